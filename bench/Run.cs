@@ -47,7 +47,8 @@ internal sealed class Run(BenchOptions options)
                 options.ValueSize,
                 options.Keys,
                 options.Duration.TotalSeconds,
-                _measurements).Write(path);
+                _measurements
+            ).Write(path);
         }
 
         return summaries.Any(summary => summary.Errors > 0) ? 1 : 0;
@@ -87,11 +88,24 @@ internal sealed class Run(BenchOptions options)
         {
             if (options.Against is "raft" or "both")
             {
-                products.Add(new RaftServers(options.Program ?? Repository.Node(), Path.Combine(options.Folder, "raft")) { Dialect = options.Api });
+                products.Add(
+                    new RaftServers(options.Program ?? Repository.Node(), Path.Combine(options.Folder, "raft"))
+                    {
+                        Dialect = options.Api,
+                    }
+                );
             }
 
-            products.AddRange(options.Beside.Select((program, at) =>
-                new RaftServers(program, Path.Combine(options.Folder, $"beside-{at + 1}")) { Dialect = options.Api, Name = $"beside-{at + 1}" }));
+            products.AddRange(
+                options.Beside.Select(
+                    (program, at) =>
+                        new RaftServers(program, Path.Combine(options.Folder, $"beside-{at + 1}"))
+                        {
+                            Dialect = options.Api,
+                            Name = $"beside-{at + 1}",
+                        }
+                )
+            );
             if (options.Against is "etcd" or "both")
             {
                 Console.WriteLine($"etcd is version {EtcdServers.VersionOf(options.EtcdProgram)}.");
@@ -132,14 +146,16 @@ internal sealed class Run(BenchOptions options)
             {
                 foreach (var clients in options.Clients)
                 {
-                    // In turn, and the other way round next time: what comes second may find a warmer or fuller machine.
+                    // In turn, and the other way round next time: what comes second may find a warmer or fuller
+                    // machine.
                     foreach (var product in repeat % 2 == 1 ? products : Enumerable.Reverse(products))
                     {
                         var idle = products.Where(other => other != product).SelectMany(other => other.ProcessIds);
                         var measured = await RoundAsync(product, work, via, clients, repeat, [.. idle], stop);
                         _measurements.Add(measured);
                         Console.Error.WriteLine(
-                            $"{repeat}/{options.Repeats} {product.Name} {measured.Work} via {measured.Via} {clients} clients: {measured.OperationsPerSecond:N0}/s, {measured.Errors} errors");
+                            $"{repeat}/{options.Repeats} {product.Name} {measured.Work} via {measured.Via} {clients} clients: {measured.OperationsPerSecond:N0}/s, {measured.Errors} errors"
+                        );
                     }
                 }
             }
@@ -154,7 +170,14 @@ internal sealed class Run(BenchOptions options)
     }
 
     private async Task<Measurement> RoundAsync(
-        IServers servers, Work work, Via via, int clients, int repeat, int[] idle, CancellationToken stop)
+        IServers servers,
+        Work work,
+        Via via,
+        int clients,
+        int repeat,
+        int[] idle,
+        CancellationToken stop
+    )
     {
         stop.ThrowIfCancellationRequested();
         var node = await servers.NodeAsync(via, stop);
@@ -167,6 +190,11 @@ internal sealed class Run(BenchOptions options)
     }
 
     private RoundResult Load(
-        IServers servers, IPEndPoint node, Work work, int clients, TimeSpan duration, CancellationToken stop) =>
-        new ClientLoad(servers.Dialect, _rows, options.Connections).Run(node, work, clients, duration, stop);
+        IServers servers,
+        IPEndPoint node,
+        Work work,
+        int clients,
+        TimeSpan duration,
+        CancellationToken stop
+    ) => new ClientLoad(servers.Dialect, _rows, options.Connections).Run(node, work, clients, duration, stop);
 }

@@ -20,9 +20,13 @@ public sealed class AlarmTests
 
         var (_, output) = await Stage.RaftctlAsync("doctor", "--json", "-e", stage.Leader.Url);
         using var doctor = JsonDocument.Parse(output);
-        var warnings = doctor.RootElement.GetProperty("findings").EnumerateArray().Count(finding =>
-            finding.GetProperty("severity").GetString() is "warning" or "critical"
-            && finding.GetProperty("check").GetString() is not "sync");
+        var warnings = doctor
+            .RootElement.GetProperty("findings")
+            .EnumerateArray()
+            .Count(finding =>
+                finding.GetProperty("severity").GetString() is "warning" or "critical"
+                && finding.GetProperty("check").GetString() is not "sync"
+            );
         await Expect(stage.Alarms).ToHaveCountAsync(warnings);
         await Expect(stage.Alarms).ToContainTextAsync(["us, which is not linked", "The subscription paid is paused"]);
         stage.NothingIsWrong();
@@ -41,20 +45,27 @@ public sealed class AlarmTests
         report["version"] = "0.3.0";
         report["keepRevisions"] = 7;
         report["sync"] = JsonNode.Parse("""{"p99Ms":250}""");
-        report["certificate"] =
-            JsonNode.Parse("""{"notBefore":"2020-01-01T00:00:00Z","notAfter":"2021-01-01T00:00:00Z"}""");
-        report["copies"] =
-            JsonNode.Parse("""{"peers":[],"placed":[{"table":"carts","unavailable":2,"warnings":[]}]}""");
+        report["certificate"] = JsonNode.Parse(
+            """{"notBefore":"2020-01-01T00:00:00Z","notAfter":"2021-01-01T00:00:00Z"}"""
+        );
+        report["copies"] = JsonNode.Parse(
+            """{"peers":[],"placed":[{"table":"carts","unavailable":2,"warnings":[]}]}"""
+        );
         await stage.Page.RouteAsync(
             url => url.EndsWith("reports=true", StringComparison.Ordinal),
-            route => route.FulfillAsync(new() { ContentType = "application/json", Body = survey.ToJsonString() }));
+            route => route.FulfillAsync(new() { ContentType = "application/json", Body = survey.ToJsonString() })
+        );
 
         await stage.ShowAsync(stage.Leader);
 
         string[] said =
         [
-            "The clocks of n1 and n2", "Versions differ", "--keep-revisions differ", "syncs of the log of n2",
-            "The certificate of n2 is valid only", "2 partitions of carts",
+            "The clocks of n1 and n2",
+            "Versions differ",
+            "--keep-revisions differ",
+            "syncs of the log of n2",
+            "The certificate of n2 is valid only",
+            "2 partitions of carts",
         ];
         foreach (var text in said)
         {

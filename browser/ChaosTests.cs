@@ -7,8 +7,9 @@ using RaftCluster.Tests.EndToEnd.Monitoring;
 namespace RaftCluster.Browser;
 
 /// <summary>
-/// A run of the chaos harness, with Prometheus and a browser looking on: the console, an alert and the dashboard show the fault while it is in
-/// force, and that it is over. Pictures of all three go to the folder that <c>PICTURES</c> names.
+/// A run of the chaos harness, with Prometheus and a browser looking on: the console, an alert and the dashboard show
+/// the fault while it is in force, and that it is over. Pictures of all three go to the folder that <c>PICTURES</c>
+/// names.
 /// </summary>
 public sealed class ChaosTests
 {
@@ -25,21 +26,38 @@ public sealed class ChaosTests
         var folder = Directory.CreateTempSubdirectory("raft-chaos-");
         var scenario = Path.Combine(folder.FullName, "scenario.json");
         await File.WriteAllTextAsync(scenario, Scenario, Stage.Cancellation);
-        using var chaos = Process.Start(Stage.Program(
-            "chaos", "RaftCluster.Chaos", ["run", "--time", "100s", "--scenario", scenario, "--folder", Path.Combine(folder.FullName, "run")]))!;
+        using var chaos = Process.Start(
+            Stage.Program(
+                "chaos",
+                "RaftCluster.Chaos",
+                ["run", "--time", "100s", "--scenario", scenario, "--folder", Path.Combine(folder.FullName, "run")]
+            )
+        )!;
         var said = chaos.StandardOutput.ReadToEndAsync(Stage.Cancellation);
         try
         {
-            var nodes = await Eventually.HasAsync("the run has named its nodes", _bound, () => TargetsAsync(Path.Combine(folder.FullName, "run", "prometheus-targets.json")));
+            var nodes = await Eventually.HasAsync(
+                "the run has named its nodes",
+                _bound,
+                () => TargetsAsync(Path.Combine(folder.FullName, "run", "prometheus-targets.json"))
+            );
             await using var prometheus = await PrometheusServer.StartAsync(nodes);
-            await using var stage = await Stage.BrowserAsync(new() { ViewportSize = new() { Width = 1280, Height = 900 }, ColorScheme = ColorScheme.Light });
+            await using var stage = await Stage.BrowserAsync(
+                new()
+                {
+                    ViewportSize = new() { Width = 1280, Height = 900 },
+                    ColorScheme = ColorScheme.Light,
+                }
+            );
             // Whoever is paused, one of two is not; the page asks all members through its own node.
             var down = await Eventually.HasAsync("one node does not respond", _bound, () => DownAsync(prometheus));
             var watched = nodes.First(node => node != down);
             await stage.Page.GotoAsync($"http://{watched}/ui#/overview");
 
             await Assertions.Expect(stage.Page.Locator(".node.unreachable")).ToHaveCountAsync(1);
-            await Assertions.Expect(stage.Page.Locator(".alarm").Filter(new() { HasText = "does not respond" })).ToBeVisibleAsync();
+            await Assertions
+                .Expect(stage.Page.Locator(".alarm").Filter(new() { HasText = "does not respond" }))
+                .ToBeVisibleAsync();
             await PictureAsync(stage, "fault-console");
             await prometheus.FiresAsync("RaftClusterNodeDown");
             await stage.Page.GotoAsync($"{prometheus.Url}classic/alerts");
@@ -49,15 +67,25 @@ public sealed class ChaosTests
                 Assert.Equal(expected, await ValueAsync(prometheus, panel));
             }
 
-            Assert.Contains(await AskAsync(prometheus, "Alerts"), alert => alert.Labels.Contains("RaftClusterNodeDown", StringComparison.Ordinal));
-            await stage.Page.GotoAsync($"{prometheus.Url}classic/graph?{Graphs("Who answers", "Writes done", "Voters in contact")}");
+            Assert.Contains(
+                await AskAsync(prometheus, "Alerts"),
+                alert => alert.Labels.Contains("RaftClusterNodeDown", StringComparison.Ordinal)
+            );
+            await stage.Page.GotoAsync(
+                $"{prometheus.Url}classic/graph?{Graphs("Who answers", "Writes done", "Voters in contact")}"
+            );
             await Assertions.Expect(stage.Page.Locator(".rickshaw_graph svg")).ToHaveCountAsync(3);
             await PictureAsync(stage, "fault-dashboard");
 
             await stage.Page.GotoAsync($"http://{watched}/ui#/overview");
-            await Assertions.Expect(stage.Page.Locator(".node.unreachable")).ToHaveCountAsync(0, new() { Timeout = (float)_bound.TotalMilliseconds });
+            await Assertions
+                .Expect(stage.Page.Locator(".node.unreachable"))
+                .ToHaveCountAsync(0, new() { Timeout = (float)_bound.TotalMilliseconds });
             await Eventually.HoldsAsync(
-                "the alert is over", _bound, async () => !(await prometheus.FiringAsync()).Contains("RaftClusterNodeDown"));
+                "the alert is over",
+                _bound,
+                async () => !(await prometheus.FiringAsync()).Contains("RaftClusterNodeDown")
+            );
             Assert.Equal(3, await ValueAsync(prometheus, "Who answers"));
         }
         finally
@@ -92,14 +120,23 @@ public sealed class ChaosTests
         Dashboards.Queries().First(query => query.Dashboard == "raftcluster-chaos" && query.Panel == panel).In("15s");
 
     private static async Task<IReadOnlyList<Sample>> AskAsync(PrometheusServer prometheus, string panel) =>
-        await Eventually.HasAsync($"the panel {panel} has an answer", _bound, () => prometheus.QueryAsync(QueryOf(panel)));
+        await Eventually.HasAsync(
+            $"the panel {panel} has an answer",
+            _bound,
+            () => prometheus.QueryAsync(QueryOf(panel))
+        );
 
     /// <summary>What a panel shows: its one line, or how many of its lines are up.</summary>
     private static async Task<double> ValueAsync(PrometheusServer prometheus, string panel) =>
         (await AskAsync(prometheus, panel)).Sum(sample => sample.Value);
 
-    private static string Graphs(params string[] panels) => string.Join('&', panels.Select((panel, at) =>
-        $"g{at}.range_input=2m&g{at}.tab=0&g{at}.expr={Uri.EscapeDataString(QueryOf(panel))}"));
+    private static string Graphs(params string[] panels) =>
+        string.Join(
+            '&',
+            panels.Select(
+                (panel, at) => $"g{at}.range_input=2m&g{at}.tab=0&g{at}.expr={Uri.EscapeDataString(QueryOf(panel))}"
+            )
+        );
 
     private static async Task PictureAsync(Stage stage, string name)
     {

@@ -16,20 +16,27 @@ public sealed partial class ClusterTests
         await Assertions.Expect(stage.Page.Locator(".node.self .name")).ToHaveTextAsync(stage.Follower.Id);
         await Assertions.Expect(stage.Page.Locator(".node.leader")).ToContainTextAsync("term ");
         await Assertions.Expect(stage.Page.Locator(".link text").First).ToHaveTextAsync(LagText());
-        await Assertions.Expect(stage.Page.Locator(".lead")).ToHaveTextAsync(
-            new Regex($@"^{stage.Leader.Id} leads in term \d+\. 3 of 3 voters work\. 1 more can fail\.$"));
+        await Assertions
+            .Expect(stage.Page.Locator(".lead"))
+            .ToHaveTextAsync(
+                new Regex($@"^{stage.Leader.Id} leads in term \d+\. 3 of 3 voters work\. 1 more can fail\.$")
+            );
         await Assertions.Expect(stage.Alarms).ToHaveCountAsync(0);
 
         await using (new Traffic(stage.Nodes))
         {
             await Assertions.Expect(Figure(stage, "Writes")).ToHaveTextAsync(RateText());
             await Assertions.Expect(Figure(stage, "Reads")).ToHaveTextAsync(RateText());
-            await Assertions.Expect(stage.Page.GetByRole(AriaRole.Img, new() { NameRegex = LatencyText() })).ToBeVisibleAsync();
+            await Assertions
+                .Expect(stage.Page.GetByRole(AriaRole.Img, new() { NameRegex = LatencyText() }))
+                .ToBeVisibleAsync();
             await Assertions.Expect(stage.Page.Locator("path.line-0").First).ToHaveAttributeAsync("d", LineText());
         }
 
         var applied = await stage.PutAsync("last", "one");
-        await Assertions.Expect(Figure(stage, "Revision")).ToHaveTextAsync(applied.ToString("N0", System.Globalization.CultureInfo.InvariantCulture));
+        await Assertions
+            .Expect(Figure(stage, "Revision"))
+            .ToHaveTextAsync(applied.ToString("N0", System.Globalization.CultureInfo.InvariantCulture));
         stage.NothingIsWrong();
     }
 
@@ -45,19 +52,31 @@ public sealed partial class ClusterTests
         await Stage.KillAsync(others[0]);
 
         await Assertions.Expect(stage.Page.Locator(".node.unreachable .name")).ToHaveTextAsync(others[0].Id);
-        await Assertions.Expect(stage.Page.Locator(".alarm.warning").Filter(new() { HasText = "The quorum is at risk: 2 of 3" })).ToContainTextAsync("raftctl doctor");
-        await Assertions.Expect(stage.Page.Locator(".alarm").Filter(new() { HasText = $"{others[0].Id} does not respond" })).ToBeVisibleAsync();
+        await Assertions
+            .Expect(stage.Page.Locator(".alarm.warning").Filter(new() { HasText = "The quorum is at risk: 2 of 3" }))
+            .ToContainTextAsync("raftctl doctor");
+        await Assertions
+            .Expect(stage.Page.Locator(".alarm").Filter(new() { HasText = $"{others[0].Id} does not respond" }))
+            .ToBeVisibleAsync();
         await Assertions.Expect(stage.Page.Locator(".node.leader")).ToBeVisibleAsync();
 
         await Stage.KillAsync(others[1]);
 
-        await Assertions.Expect(stage.Page.Locator(".alarm.critical").Filter(new() { HasText = "The quorum is lost: 1 of 3" })).ToBeVisibleAsync();
-        await Assertions.Expect(stage.Page.Locator(".alarm.critical").Filter(new() { HasText = "No leader" })).ToBeVisibleAsync();
+        await Assertions
+            .Expect(stage.Page.Locator(".alarm.critical").Filter(new() { HasText = "The quorum is lost: 1 of 3" }))
+            .ToBeVisibleAsync();
+        await Assertions
+            .Expect(stage.Page.Locator(".alarm.critical").Filter(new() { HasText = "No leader" }))
+            .ToBeVisibleAsync();
         await Assertions.Expect(stage.Page.Locator(".node.unreachable")).ToHaveCountAsync(2);
-        await Assertions.Expect(stage.Page.Locator("#where")).ToHaveTextAsync(new Regex($"{stage.Follower.Id}, .*no leader"));
+        await Assertions
+            .Expect(stage.Page.Locator("#where"))
+            .ToHaveTextAsync(new Regex($"{stage.Follower.Id}, .*no leader"));
 
         await stage.Page.GetByRole(AriaRole.Link, new() { Name = "Rows", Exact = true }).ClickAsync();
-        await Assertions.Expect(stage.Page.Locator(".notice.warn")).ToContainTextAsync($"Maybe old. This is {stage.Follower.Id}’s local replica at revision 1");
+        await Assertions
+            .Expect(stage.Page.Locator(".notice.warn"))
+            .ToContainTextAsync($"Maybe old. This is {stage.Follower.Id}’s local replica at revision 1");
         await stage.Page.GetByRole(AriaRole.Link, new() { Name = "greeting" }).ClickAsync();
         await Assertions.Expect(stage.Page.Locator("#value")).ToHaveValueAsync("hello");
         await stage.Page.Locator("#value").FillAsync("new");
@@ -76,8 +95,12 @@ public sealed partial class ClusterTests
 
         await Stage.KillAsync(stage.Follower);
 
-        await Assertions.Expect(stage.Alarms.And(stage.Page.Locator(".critical"))).ToContainTextAsync($"{stage.Follower.Id}, which this page queries, does not respond any more.");
-        await Assertions.Expect(stage.Page.Locator("#where")).ToHaveTextAsync(new Regex($"{stage.Follower.Id} is silent; as of ..:..:.., \\d+ s ago"));
+        await Assertions
+            .Expect(stage.Alarms.And(stage.Page.Locator(".critical")))
+            .ToContainTextAsync($"{stage.Follower.Id}, which this page queries, does not respond any more.");
+        await Assertions
+            .Expect(stage.Page.Locator("#where"))
+            .ToHaveTextAsync(new Regex($"{stage.Follower.Id} is silent; as of ..:..:.., \\d+ s ago"));
         await Assertions.Expect(stage.Page.Locator("body")).ToHaveClassAsync("old");
         await Assertions.Expect(stage.Page.Locator(".node.leader")).ToBeVisibleAsync();
         stage.NothingIsWrong();
@@ -93,7 +116,10 @@ public sealed partial class ClusterTests
     public async Task Each_alarm_says_what_is_so_what_to_do_and_the_command(string member, object value, string said)
     {
         await using var stage = await Stage.OpenAsync(nodes: 1);
-        await stage.Page.RouteAsync("**/v1/cluster/nodes", route => route.FulfillAsync(new() { ContentType = "application/json", Body = Surveys.Of(member, value) }));
+        await stage.Page.RouteAsync(
+            "**/v1/cluster/nodes",
+            route => route.FulfillAsync(new() { ContentType = "application/json", Body = Surveys.Of(member, value) })
+        );
         await stage.ShowAsync(stage.Leader);
 
         var alarm = stage.Page.Locator(".alarm").Filter(new() { HasText = said });
@@ -104,7 +130,8 @@ public sealed partial class ClusterTests
         stage.NothingIsWrong();
     }
 
-    private static ILocator Figure(Stage stage, string name) => stage.Page.Locator($".tiles > div[data-key='{name}'] dd");
+    private static ILocator Figure(Stage stage, string name) =>
+        stage.Page.Locator($".tiles > div[data-key='{name}'] dd");
 
     [GeneratedRegex(@"^lag \d+ entr(y|ies)$")]
     private static partial Regex LagText();
@@ -112,7 +139,9 @@ public sealed partial class ClusterTests
     [GeneratedRegex(@"^[1-9][\d,.]* /s$")]
     private static partial Regex RateText();
 
-    [GeneratedRegex(@"^Latency: writes, 99 % [\d.]+ m?s, writes, median [\d.]+ m?s, reads, 99 % [\d.]+ m?s, log sync, 99 % [\d.]+ m?s$")]
+    [GeneratedRegex(
+        @"^Latency: writes, 99 % [\d.]+ m?s, writes, median [\d.]+ m?s, reads, 99 % [\d.]+ m?s, log sync, 99 % [\d.]+ m?s$"
+    )]
     private static partial Regex LatencyText();
 
     [GeneratedRegex(@"^M[\d. ]+(L[\d. ]+)+$")]

@@ -37,18 +37,23 @@ public sealed class CopyTests
         await using var stage = await Stage.OpenAsync(nodes: 1);
         var page = stage.Page;
         await stage.SendAsync(
-            HttpMethod.Put, "/v1/tables/stock",
-            """{"leaderless":{},"conflicts":"merge","columns":[{"name":"n","type":"number","merge":"sum"}]}""");
+            HttpMethod.Put,
+            "/v1/tables/stock",
+            """{"leaderless":{},"conflicts":"merge","columns":[{"name":"n","type":"number","merge":"sum"}]}"""
+        );
         stage.Expected.Add("504");
-        await page.RouteAsync("**/v1/tables/stock/rows{,/*}", async route =>
-        {
-            if (route.Request.Method != "GET")
+        await page.RouteAsync(
+            "**/v1/tables/stock/rows{,/*}",
+            async route =>
             {
-                await route.FetchAsync();
-            }
+                if (route.Request.Method != "GET")
+                {
+                    await route.FetchAsync();
+                }
 
-            await route.ContinueAsync();
-        });
+                await route.ContinueAsync();
+            }
+        );
         await stage.ShowAsync(stage.Leader, "new/stock");
         await Assertions.Expect(page.Locator("#value")).ToHaveValueAsync("{\n  \"n\": 0\n}");
         await page.Locator("#value").FillAsync("""{"n":10}""");

@@ -22,8 +22,10 @@ public sealed class EditorTests
         await ClickAsync(page, "Save");
         await Assertions.Expect(page.Locator(".facts")).ToContainTextAsync("Version2");
         var saved = await ItemAsync(stage, "/v1/kv");
-        Assert.Equal((lease, "text/markdown"),
-            (saved.GetProperty("lease").GetInt64(), saved.GetProperty("contentType").GetString()));
+        Assert.Equal(
+            (lease, "text/markdown"),
+            (saved.GetProperty("lease").GetInt64(), saved.GetProperty("contentType").GetString())
+        );
 
         await stage.SendAsync(HttpMethod.Delete, $"/v1/leases/{lease}", "");
         await page.Locator("#value").FillAsync("late");
@@ -94,8 +96,10 @@ public sealed class EditorTests
     {
         await using var stage = await Stage.OpenAsync(nodes: 1);
         var page = stage.Page;
-        foreach (var key in (string[])["0/a  b; echo INJECTED", "$(echo x)`echo y`", "it's \\ \"so\"!", "-rf",
-            "a\n'; echo z\u202Eé"])
+        foreach (
+            var key in (string[])
+                ["0/a  b; echo INJECTED", "$(echo x)`echo y`", "it's \\ \"so\"!", "-rf", "a\n'; echo z\u202Eé"]
+        )
         {
             await stage.PutAsync(key, "v");
             await stage.ShowAsync(stage.Leader, $"row/kv/{Uri.EscapeDataString(key)}");
@@ -106,9 +110,12 @@ public sealed class EditorTests
                 new ProcessStartInfo("bash", ["-c", $"raftctl() {{ printf '%s|' \"$@\"; }}; {offered}"])
                 {
                     RedirectStandardOutput = true,
-                })!;
-            Assert.Equal($"delete|{(key[0] == '-' ? "--|" : "")}{key}|",
-                await shell.StandardOutput.ReadToEndAsync(Stage.Cancellation));
+                }
+            )!;
+            Assert.Equal(
+                $"delete|{(key[0] == '-' ? "--|" : "")}{key}|",
+                await shell.StandardOutput.ReadToEndAsync(Stage.Cancellation)
+            );
         }
 
         await page.EvaluateAsync("location.hash = '#/locks'");
@@ -122,7 +129,8 @@ public sealed class EditorTests
     private static async Task<JsonElement> ItemAsync(Stage stage, string rows)
     {
         using var http = new HttpClient();
-        return JsonDocument.Parse(
-            await http.GetStringAsync(stage.Leader.Url + rows, Stage.Cancellation)).RootElement.GetProperty("items")[0];
+        return JsonDocument
+            .Parse(await http.GetStringAsync(stage.Leader.Url + rows, Stage.Cancellation))
+            .RootElement.GetProperty("items")[0];
     }
 }

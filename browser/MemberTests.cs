@@ -8,17 +8,27 @@ public sealed class MemberTests
     {
         await using var stage = await Stage.OpenAsync();
         await stage.ShowAsync(stage.Follower, "members");
-        await stage.Page.GetByRole(AriaRole.Button, new() { Name = $"Hand over to it: {stage.Follower.Id}" }).ClickAsync();
+        await stage
+            .Page.GetByRole(AriaRole.Button, new() { Name = $"Hand over to it: {stage.Follower.Id}" })
+            .ClickAsync();
         var question = stage.Page.GetByRole(AriaRole.Dialog);
-        await Assertions.Expect(question).ToContainTextAsync($"{stage.Leader.Id} stops taking writes, waits until {stage.Follower.Id} has everything");
+        await Assertions
+            .Expect(question)
+            .ToContainTextAsync(
+                $"{stage.Leader.Id} stops taking writes, waits until {stage.Follower.Id} has everything"
+            );
         await Assertions.Expect(question).ToContainTextAsync($"raftctl leader transfer {stage.Follower.Id}");
 
         await question.GetByRole(AriaRole.Button, new() { Name = "Cancel" }).ClickAsync();
         await Assertions.Expect(stage.Page.Locator("tr.leader th")).ToHaveTextAsync(stage.Leader.Id);
-        await stage.Page.GetByRole(AriaRole.Button, new() { Name = $"Hand over to it: {stage.Follower.Id}" }).ClickAsync();
+        await stage
+            .Page.GetByRole(AriaRole.Button, new() { Name = $"Hand over to it: {stage.Follower.Id}" })
+            .ClickAsync();
         await question.GetByRole(AriaRole.Button, new() { Name = "Hand over", Exact = true }).ClickAsync();
 
-        await Assertions.Expect(stage.Page.Locator(".notice.good")).ToContainTextAsync($"{stage.Follower.Id} leads now, in term");
+        await Assertions
+            .Expect(stage.Page.Locator(".notice.good"))
+            .ToContainTextAsync($"{stage.Follower.Id} leads now, in term");
         await Assertions.Expect(stage.Page.Locator("tr.leader th")).ToHaveTextAsync(stage.Follower.Id);
         await stage.Page.GetByRole(AriaRole.Link, new() { Name = "Overview" }).ClickAsync();
         await Assertions.Expect(stage.Page.Locator(".node.leader.self .name")).ToHaveTextAsync(stage.Follower.Id);
@@ -31,7 +41,9 @@ public sealed class MemberTests
         await using var stage = await Stage.OpenAsync();
         await stage.ShowAsync(stage.Follower, "members");
         await DoAsync(stage, $"Drain: {stage.Leader.Id}", "Drain it");
-        await Assertions.Expect(stage.Page.Locator(".notice.good")).ToContainTextAsync($"{stage.Leader.Id} is drained.");
+        await Assertions
+            .Expect(stage.Page.Locator(".notice.good"))
+            .ToContainTextAsync($"{stage.Leader.Id} is drained.");
         // During the hand-over, the page may also say that nobody leads.
         var alarm = stage.Page.Locator(".alarm").Filter(new() { HasText = $"raftctl node undrain {stage.Leader.Id}" });
         await Assertions.Expect(alarm).ToBeVisibleAsync();
@@ -56,8 +68,12 @@ public sealed class MemberTests
         await stage.Page.GetByLabel("HTTP address").FillAsync("http://127.0.0.1:9");
         await stage.Page.GetByLabel("Gets a vote").SelectOptionAsync("never");
         await DoAsync(stage, "Add …", "Add the member");
-        await Assertions.Expect(stage.Page.Locator(".notice.good")).ToContainTextAsync("n9 is a member now, as a learner.");
-        await Assertions.Expect(stage.Page.Locator("tbody tr").Filter(new() { HasText = "n9" })).ToContainTextAsync("learner, promoted never");
+        await Assertions
+            .Expect(stage.Page.Locator(".notice.good"))
+            .ToContainTextAsync("n9 is a member now, as a learner.");
+        await Assertions
+            .Expect(stage.Page.Locator("tbody tr").Filter(new() { HasText = "n9" }))
+            .ToContainTextAsync("learner, promoted never");
 
         await DoAsync(stage, "Give it a vote: n9", "Promote it");
         await Assertions.Expect(stage.Page.Locator(".notice.bad")).ToContainTextAsync("Nothing was changed.");
@@ -73,7 +89,9 @@ public sealed class MemberTests
         await using var stage = await Stage.OpenAsync(nodes: 1);
         var last = await stage.PutAsync("a", "b");
         await stage.ShowAsync(stage.Leader, "backups");
-        var download = await stage.Page.RunAndWaitForDownloadAsync(() => stage.Page.GetByRole(AriaRole.Button, new() { Name = "Download" }).ClickAsync());
+        var download = await stage.Page.RunAndWaitForDownloadAsync(() =>
+            stage.Page.GetByRole(AriaRole.Button, new() { Name = "Download" }).ClickAsync()
+        );
         var file = Path.Combine(Directory.CreateTempSubdirectory("raft-browser-").FullName, download.SuggestedFilename);
         await download.SaveAsAsync(file);
         var (code, output) = await Stage.RaftctlAsync("backup", "verify", file);
@@ -83,13 +101,18 @@ public sealed class MemberTests
 
         await stage.Page.GetByLabel("Only what happened since revision").FillAsync("999");
         await stage.Page.GetByRole(AriaRole.Button, new() { Name = "Download" }).ClickAsync();
-        await Assertions.Expect(stage.Page.Locator(".notice.bad")).ToContainTextAsync("revision 999 has not happened yet");
+        await Assertions
+            .Expect(stage.Page.Locator(".notice.bad"))
+            .ToContainTextAsync("revision 999 has not happened yet");
         stage.NothingIsWrong();
     }
 
     private static async Task DoAsync(Stage stage, string button, string yes)
     {
         await stage.Page.GetByRole(AriaRole.Button, new() { Name = button }).ClickAsync();
-        await stage.Page.GetByRole(AriaRole.Dialog).GetByRole(AriaRole.Button, new() { Name = yes, Exact = true }).ClickAsync();
+        await stage
+            .Page.GetByRole(AriaRole.Dialog)
+            .GetByRole(AriaRole.Button, new() { Name = yes, Exact = true })
+            .ClickAsync();
     }
 }

@@ -5,7 +5,8 @@ namespace RaftCluster.Browser;
 /// <summary>The page as such: for the keyboard, in the dark, on a phone, and against what users write.</summary>
 public sealed class PageTests
 {
-    private const string Hostile = "<img src=x onerror=\"window.hurt=1\"><script>window.hurt=2</script>\"'&amp;</textarea>";
+    private const string Hostile =
+        "<img src=x onerror=\"window.hurt=1\"><script>window.hurt=2</script>\"'&amp;</textarea>";
 
     [Fact]
     public async Task Keyboard_reaches_and_does_everything_with_a_visible_focus()
@@ -24,7 +25,9 @@ public sealed class PageTests
         await Assertions.Expect(stage.Page.Locator("h1")).ToBeFocusedAsync();
         var wanted = $"Hand over to it: {stage.Follower.Id}";
         await TabToAsync(stage, wanted);
-        var outline = await stage.Page.EvaluateAsync<string>("() => getComputedStyle(document.activeElement).outlineStyle");
+        var outline = await stage.Page.EvaluateAsync<string>(
+            "() => getComputedStyle(document.activeElement).outlineStyle"
+        );
         Assert.Equal("solid", outline);
 
         // The node's list is brought up to date every second; the focus stays where it is.
@@ -38,7 +41,9 @@ public sealed class PageTests
         await stage.Page.Keyboard.PressAsync("Enter");
         await stage.Page.Keyboard.PressAsync("Tab");
         await stage.Page.Keyboard.PressAsync("Enter");
-        await Assertions.Expect(stage.Page.Locator(".notice.good")).ToContainTextAsync($"{stage.Follower.Id} leads now");
+        await Assertions
+            .Expect(stage.Page.Locator(".notice.good"))
+            .ToContainTextAsync($"{stage.Follower.Id} leads now");
         stage.NothingIsWrong();
     }
 
@@ -67,7 +72,12 @@ public sealed class PageTests
     [Fact]
     public async Task On_a_phone_nothing_is_wider_than_the_screen()
     {
-        await using var stage = await Stage.OpenAsync(options: new() { ViewportSize = new() { Width = 390, Height = 844 } });
+        await using var stage = await Stage.OpenAsync(
+            options: new()
+            {
+                ViewportSize = new() { Width = 390, Height = 844 },
+            }
+        );
         await Tour.FillAsync(stage);
         await stage.PutAsync(new string('k', 900), new string('y', 5_000));
         foreach (var view in Tour.Views)
@@ -75,7 +85,10 @@ public sealed class PageTests
             await Tour.ShowAsync(stage, view);
             var (width, widest) = (
                 await stage.Page.EvaluateAsync<int>("() => document.documentElement.scrollWidth"),
-                await stage.Page.EvaluateAsync<string>("""() => [...document.querySelectorAll('main *')].filter(e => !e.closest('.scroll table') && !e.closest('svg') && e.getBoundingClientRect().right > innerWidth + 1).map(e => e.outerHTML.slice(0, 80)).join('\n')"""));
+                await stage.Page.EvaluateAsync<string>(
+                    """() => [...document.querySelectorAll('main *')].filter(e => !e.closest('.scroll table') && !e.closest('svg') && e.getBoundingClientRect().right > innerWidth + 1).map(e => e.outerHTML.slice(0, 80)).join('\n')"""
+                )
+            );
             Assert.True(width == 390 && widest.Length == 0, $"{view.Name} is {width} px wide: {widest}");
         }
 
@@ -94,8 +107,16 @@ public sealed class PageTests
         {
             await Tour.ShowAsync(stage, view);
             var found = await stage.Page.RunAxe();
-            Assert.True(found.Violations.Length == 0, $"{view.Name}: " + string.Join("\n", found.Violations.Select(
-                fault => $"{fault.Id}: {fault.Help}: {string.Join(" | ", fault.Nodes.Select(node => node.Html + " " + string.Join(";", node.Any.Select(check => check.Message))))}")));
+            Assert.True(
+                found.Violations.Length == 0,
+                $"{view.Name}: "
+                    + string.Join(
+                        "\n",
+                        found.Violations.Select(fault =>
+                            $"{fault.Id}: {fault.Help}: {string.Join(" | ", fault.Nodes.Select(node => node.Html + " " + string.Join(";", node.Any.Select(check => check.Message))))}"
+                        )
+                    )
+            );
         }
     }
 
@@ -112,16 +133,25 @@ public sealed class PageTests
         await stage.PutAsync(Hostile, "{}", "carts");
         await stage.SendAsync(HttpMethod.Put, "/v1/tables/users", """{"columns":[{"name":"name","type":"string"}]}""");
         await stage.PutAsync(Hostile, System.Text.Json.JsonSerializer.Serialize(new { name = Hostile }), "users");
-        foreach (var (view, place) in new[]
-        {
-            ("rows/kv?flat", "table.rows a"), ("rows/users?flat", "table.rows td"), ("locks", "tbody th"),
-            ("leases", "tbody td"), ("tokens", "tbody td"), ("conflicts", ".version"),
-            ("changes?from=0", ".events a"),
-            ($"row/kv/{Uri.EscapeDataString(Hostile)}", "h1"), ($"rows/kv?prefix={Uri.EscapeDataString(Hostile + "x")}", ".empty"),
-        })
+        foreach (
+            var (view, place) in new[]
+            {
+                ("rows/kv?flat", "table.rows a"),
+                ("rows/users?flat", "table.rows td"),
+                ("locks", "tbody th"),
+                ("leases", "tbody td"),
+                ("tokens", "tbody td"),
+                ("conflicts", ".version"),
+                ("changes?from=0", ".events a"),
+                ($"row/kv/{Uri.EscapeDataString(Hostile)}", "h1"),
+                ($"rows/kv?prefix={Uri.EscapeDataString(Hostile + "x")}", ".empty"),
+            }
+        )
         {
             await stage.ShowAsync(stage.Leader, view);
-            await Assertions.Expect(stage.Page.Locator(place).Filter(new() { HasText = Hostile }).First).ToBeVisibleAsync();
+            await Assertions
+                .Expect(stage.Page.Locator(place).Filter(new() { HasText = Hostile }).First)
+                .ToBeVisibleAsync();
             Assert.Equal(0, await stage.Page.Locator("main img, main script").CountAsync());
             Assert.Null(await stage.Page.EvaluateAsync<int?>("() => window.hurt ?? null"));
         }
@@ -145,10 +175,18 @@ public sealed class PageTests
         stage.Expected.AddRange(["Trusted", "Content Security Policy"]);
         await stage.ShowAsync(stage.Leader);
         await Assertions.Expect(stage.Page.Locator("h1")).ToHaveTextAsync("Overview");
-        Assert.Equal("TypeError", await stage.Page.EvaluateAsync<string>(
-            "() => { try { document.body.innerHTML = '<b>x</b>'; return 'done'; } catch (failed) { return failed.name; } }"));
-        Assert.Equal("refused", await stage.Page.EvaluateAsync<string>(
-            "() => fetch('http://127.0.0.1:1/').then(() => 'done', () => 'refused')"));
+        Assert.Equal(
+            "TypeError",
+            await stage.Page.EvaluateAsync<string>(
+                "() => { try { document.body.innerHTML = '<b>x</b>'; return 'done'; } catch (failed) { return failed.name; } }"
+            )
+        );
+        Assert.Equal(
+            "refused",
+            await stage.Page.EvaluateAsync<string>(
+                "() => fetch('http://127.0.0.1:1/').then(() => 'done', () => 'refused')"
+            )
+        );
         stage.NothingIsWrong();
     }
 
@@ -179,7 +217,9 @@ public sealed class PageTests
         Assert.Equal(name, await FocusAsync(stage));
     }
 
-    private static Task<string?> FocusAsync(Stage stage) => stage.Page.EvaluateAsync<string?>("() => document.activeElement.getAttribute('aria-label')");
+    private static Task<string?> FocusAsync(Stage stage) =>
+        stage.Page.EvaluateAsync<string?>("() => document.activeElement.getAttribute('aria-label')");
 
-    private static Task<string> PaperAsync(Stage stage) => stage.Page.EvaluateAsync<string>("() => getComputedStyle(document.body).backgroundColor");
+    private static Task<string> PaperAsync(Stage stage) =>
+        stage.Page.EvaluateAsync<string>("() => getComputedStyle(document.body).backgroundColor");
 }

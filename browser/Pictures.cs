@@ -2,17 +2,26 @@ using RaftCluster.Tests.Architecture;
 
 namespace RaftCluster.Browser;
 
-/// <summary>Pictures of the real console, for the README and for whoever changes how it looks. Made only when asked for:
-/// <c>dotnet run -c Release --project browser -- -explicit only</c>, with <c>-method</c> for some of them; those for the eye go to the folder that
-/// <c>PICTURES</c> names.</summary>
+/// <summary>
+/// Pictures of the real console, for the README and for whoever changes how it looks. Made only when asked for:
+/// <c>dotnet run -c Release --project browser -- -explicit only</c>, with <c>-method</c> for some of them; those for
+/// the eye go to the folder that <c>PICTURES</c> names.
+/// </summary>
 public sealed class Pictures
 {
-    private static readonly string _folder = Environment.GetEnvironmentVariable("PICTURES") ?? Path.Combine(AppContext.BaseDirectory, "pictures");
+    private static readonly string _folder =
+        Environment.GetEnvironmentVariable("PICTURES") ?? Path.Combine(AppContext.BaseDirectory, "pictures");
 
     [Fact(Explicit = true)]
     public async Task For_the_readme()
     {
-        await using var stage = await Stage.OpenAsync(options: new() { ViewportSize = new() { Width = 1280, Height = 900 }, ColorScheme = ColorScheme.Light });
+        await using var stage = await Stage.OpenAsync(
+            options: new()
+            {
+                ViewportSize = new() { Width = 1280, Height = 900 },
+                ColorScheme = ColorScheme.Light,
+            }
+        );
         await Tour.FillAsync(stage);
         await using (new Traffic(stage.Nodes))
         {

@@ -24,7 +24,9 @@ public sealed class RowTests
         await Assertions.Expect(newest.Locator(".after code")).ToHaveTextAsync("first");
 
         await other.GetByRole(AriaRole.Button, new() { Name = "Delete" }).ClickAsync();
-        await Assertions.Expect(other.GetByRole(AriaRole.Dialog)).ToContainTextAsync("if it is still what is shown here (revision 1)");
+        await Assertions
+            .Expect(other.GetByRole(AriaRole.Dialog))
+            .ToContainTextAsync("if it is still what is shown here (revision 1)");
         await other.GetByRole(AriaRole.Button, new() { Name = "Delete the row" }).ClickAsync();
         await Assertions.Expect(other.Locator("#outcome")).ToContainTextAsync("Deleted in revision 2.");
         await Assertions.Expect(newest).ToContainTextAsync("delete kv / folder/a b%/ü");
@@ -68,7 +70,9 @@ public sealed class RowTests
 
         await stage.SendAsync(HttpMethod.Post, "/v1/compact", """{"revision":4}""");
         await stage.ShowAsync(stage.Leader, "changes?from=2");
-        await Assertions.Expect(stage.Page.Locator(".notice.bad")).ToContainTextAsync("revision 2 was compacted; the oldest that can be followed is");
+        await Assertions
+            .Expect(stage.Page.Locator(".notice.bad"))
+            .ToContainTextAsync("revision 2 was compacted; the oldest that can be followed is");
         await stage.Page.GetByRole(AriaRole.Button, new() { NameRegex = new("^Begin at revision") }).ClickAsync();
         await Assertions.Expect(stage.Page.Locator(".events > li").First.Locator(".after code")).ToHaveTextAsync("4");
         stage.NothingIsWrong();
@@ -87,14 +91,19 @@ public sealed class RowTests
 
         await stage.Page.GetByRole(AriaRole.Button, new() { Name = "Save" }).ClickAsync();
 
-        await Assertions.Expect(stage.Page.Locator(".notice.bad")).ToContainTextAsync(
-            "Changed meanwhile. Somebody wrote revision 2; what you see is based on revision 1. Nothing of yours was saved.");
+        await Assertions
+            .Expect(stage.Page.Locator(".notice.bad"))
+            .ToContainTextAsync(
+                "Changed meanwhile. Somebody wrote revision 2; what you see is based on revision 1. Nothing of yours was saved."
+            );
         await Assertions.Expect(stage.Page.Locator(".theirs")).ToHaveTextAsync("theirs");
         Assert.Equal("theirs", await stage.GetAsync("greeting"));
         await Assertions.Expect(stage.Page.Locator("#value")).ToHaveValueAsync("mine");
 
         await stage.Page.GetByRole(AriaRole.Button, new() { Name = "Write mine over it" }).ClickAsync();
-        await Assertions.Expect(stage.Page.Locator(".notice.good")).ToContainTextAsync("Saved as revision 3, version 3.");
+        await Assertions
+            .Expect(stage.Page.Locator(".notice.good"))
+            .ToContainTextAsync("Saved as revision 3, version 3.");
         Assert.Equal("mine", await stage.GetAsync("greeting"));
         stage.NothingIsWrong();
     }
@@ -105,25 +114,28 @@ public sealed class RowTests
         await using var stage = await Stage.OpenAsync(nodes: 1);
         await stage.PutAsync("visits", "1");
         var keys = new List<string>();
-        await stage.Page.RouteAsync("**/v1/kv/visits", async route =>
-        {
-            if (route.Request.Method != "PUT")
+        await stage.Page.RouteAsync(
+            "**/v1/kv/visits",
+            async route =>
             {
-                await route.ContinueAsync();
-                return;
-            }
+                if (route.Request.Method != "PUT")
+                {
+                    await route.ContinueAsync();
+                    return;
+                }
 
-            keys.Add(route.Request.Headers["idempotency-key"]);
-            if (keys.Count > 1)
-            {
-                await route.ContinueAsync();
-                return;
-            }
+                keys.Add(route.Request.Headers["idempotency-key"]);
+                if (keys.Count > 1)
+                {
+                    await route.ContinueAsync();
+                    return;
+                }
 
-            // The write is done, and its answer is lost.
-            await route.FetchAsync();
-            await route.AbortAsync();
-        });
+                // The write is done, and its answer is lost.
+                await route.FetchAsync();
+                await route.AbortAsync();
+            }
+        );
         await stage.ShowAsync(stage.Leader, "row/kv/visits");
         await Assertions.Expect(stage.Page.Locator("#value")).ToHaveValueAsync("1");
         await stage.Page.Locator("#value").FillAsync("2");
@@ -132,7 +144,9 @@ public sealed class RowTests
         await Assertions.Expect(stage.Page.Locator(".notice.warn")).ToContainTextAsync("The outcome is unknown.");
         await stage.Page.GetByRole(AriaRole.Button, new() { Name = "Retry" }).ClickAsync();
 
-        await Assertions.Expect(stage.Page.Locator(".notice.good")).ToContainTextAsync("Saved as revision 2, version 2.");
+        await Assertions
+            .Expect(stage.Page.Locator(".notice.good"))
+            .ToContainTextAsync("Saved as revision 2, version 2.");
         Assert.Equal(2, keys.Count);
         Assert.Single(keys.Distinct());
         stage.NothingIsWrong();
@@ -143,20 +157,28 @@ public sealed class RowTests
     {
         const string row = """{"name":"Ada","id":12345678901234567890.10}""";
         await using var stage = await Stage.OpenAsync(nodes: 1);
-        await stage.SendAsync(HttpMethod.Put, "/v1/tables/users", """{"columns":[{"name":"name","type":"string"},{"name":"id","type":"number"}]}""");
+        await stage.SendAsync(
+            HttpMethod.Put,
+            "/v1/tables/users",
+            """{"columns":[{"name":"name","type":"string"},{"name":"id","type":"number"}]}"""
+        );
         await stage.PutAsync("ada", row, "users");
         await stage.ShowAsync(stage.Leader, "rows/users");
         await Assertions.Expect(stage.Page.Locator("table.rows")).ToContainTextAsync("12345678901234567890.10");
 
         await stage.Page.GetByRole(AriaRole.Link, new() { Name = "ada" }).ClickAsync();
-        await Assertions.Expect(stage.Page.Locator("#value")).ToHaveValueAsync("{\n  \"name\": \"Ada\",\n  \"id\": 12345678901234567890.10\n}");
+        await Assertions
+            .Expect(stage.Page.Locator("#value"))
+            .ToHaveValueAsync("{\n  \"name\": \"Ada\",\n  \"id\": 12345678901234567890.10\n}");
         await stage.Page.Locator("#value").FillAsync("""{"name":7}""");
         await stage.Page.GetByRole(AriaRole.Button, new() { Name = "Save" }).ClickAsync();
         await Assertions.Expect(stage.Page.Locator(".notice.bad")).ToContainTextAsync("Nothing was changed.");
         await stage.Page.Locator("#value").FillAsync(row.Replace("Ada", "Grace", StringComparison.Ordinal));
         await stage.Page.GetByRole(AriaRole.Button, new() { Name = "Save" }).ClickAsync();
         await Assertions.Expect(stage.Page.Locator(".notice.good")).ToContainTextAsync("version 2");
-        await Assertions.Expect(stage.Page.Locator("#value")).ToHaveValueAsync("{\n  \"name\": \"Grace\",\n  \"id\": 12345678901234567890.10\n}");
+        await Assertions
+            .Expect(stage.Page.Locator("#value"))
+            .ToHaveValueAsync("{\n  \"name\": \"Grace\",\n  \"id\": 12345678901234567890.10\n}");
         stage.NothingIsWrong();
     }
 
@@ -164,7 +186,19 @@ public sealed class RowTests
     public async Task Pages_of_a_prefix_are_of_one_revision_and_go_back_and_forth()
     {
         await using var stage = await Stage.OpenAsync(nodes: 1);
-        var many = JsonSerializer.Serialize(new { then = Enumerable.Range(0, 120).Select(at => new { op = "put", key = $"p/{at:d3}", value = $"{at}" }) });
+        var many = JsonSerializer.Serialize(
+            new
+            {
+                then = Enumerable
+                    .Range(0, 120)
+                    .Select(at => new
+                    {
+                        op = "put",
+                        key = $"p/{at:d3}",
+                        value = $"{at}",
+                    }),
+            }
+        );
         await stage.SendAsync(HttpMethod.Post, "/v1/txn", many);
         await stage.PutAsync("other", "x");
         await stage.ShowAsync(stage.Leader, "rows/kv");
@@ -178,7 +212,9 @@ public sealed class RowTests
         await Assertions.Expect(caption).ToHaveTextAsync("Page 2, 50 rows, as of revision 2");
         await stage.Page.GetByRole(AriaRole.Button, new() { Name = "Next page" }).ClickAsync();
         await Assertions.Expect(caption).ToHaveTextAsync("Page 3, 20 rows, as of revision 2");
-        await Assertions.Expect(stage.Page.GetByRole(AriaRole.Button, new() { Name = "Next page" })).ToBeDisabledAsync();
+        await Assertions
+            .Expect(stage.Page.GetByRole(AriaRole.Button, new() { Name = "Next page" }))
+            .ToBeDisabledAsync();
         await stage.Page.GetByRole(AriaRole.Button, new() { Name = "Previous page" }).ClickAsync();
         await Assertions.Expect(stage.Page.GetByRole(AriaRole.Link, new() { Name = "p/050" })).ToBeVisibleAsync();
         stage.NothingIsWrong();

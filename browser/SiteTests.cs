@@ -39,9 +39,14 @@ public sealed class SiteTests
         await stage.SendAsync(HttpMethod.Put, "/v1/sites/us", $$"""{"urls":["{{home.Leader.Url}}"]}""");
         await home.SendAsync(HttpMethod.Put, "/v1/sites/eu", $$"""{"urls":["{{stage.Leader.Url}}"]}""");
         await home.SendAsync(
-            HttpMethod.Put, "/v1/tables/seats", """{"sites":["us","eu"],"conflicts":"home","home":{"":"us"}}""");
-        while ((await Stage.RaftctlAsync("row", "put", "seats", "7", "{}", "--ttl", "1h", "-e", stage.Leader.Url)).Code
-            != 0)
+            HttpMethod.Put,
+            "/v1/tables/seats",
+            """{"sites":["us","eu"],"conflicts":"home","home":{"":"us"}}"""
+        );
+        while (
+            (await Stage.RaftctlAsync("row", "put", "seats", "7", "{}", "--ttl", "1h", "-e", stage.Leader.Url)).Code
+            != 0
+        )
         {
             // The table is still on its way to this site.
             await Task.Delay(50, Stage.Cancellation);

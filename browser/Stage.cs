@@ -8,8 +8,8 @@ namespace RaftCluster.Browser;
 internal sealed record StagedNode(string Id, string Url, int Pid);
 
 /// <summary>
-/// A cluster of real nodes, kept by <c>raftctl up</c>, and a page of its console in a real Chromium. The page may say nothing
-/// on its console of scripts: no error, no refusal by the content policy.
+/// A cluster of real nodes, kept by <c>raftctl up</c>, and a page of its console in a real Chromium. The page may say
+/// nothing on its console of scripts: no error, no refusal by the content policy.
 /// </summary>
 internal sealed class Stage : IAsyncDisposable
 {
@@ -24,9 +24,7 @@ internal sealed class Stage : IAsyncDisposable
     private Process _up = null!;
     private IBrowserContext? _context;
 
-    private Stage()
-    {
-    }
+    private Stage() { }
 
     public IReadOnlyList<StagedNode> Nodes { get; private set; } = [];
 
@@ -47,13 +45,23 @@ internal sealed class Stage : IAsyncDisposable
     public static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     /// <summary>Starts the cluster and a browser with one empty page.</summary>
-    public static async Task<Stage> OpenAsync(int nodes = 3, BrowserNewContextOptions? options = null, string logLevel = "info")
+    public static async Task<Stage> OpenAsync(
+        int nodes = 3,
+        BrowserNewContextOptions? options = null,
+        string logLevel = "info"
+    )
     {
         var stage = new Stage();
         try
         {
             await stage.StartAsync(nodes, logLevel);
-            await stage.BrowseAsync(options ?? new() { ViewportSize = new() { Width = 1280, Height = 900 } });
+            await stage.BrowseAsync(
+                options
+                    ?? new()
+                    {
+                        ViewportSize = new() { Width = 1280, Height = 900 },
+                    }
+            );
             return stage;
         }
         catch
@@ -81,22 +89,36 @@ internal sealed class Stage : IAsyncDisposable
     /// <summary>Writes a row with nothing but HTTP.</summary>
     public async Task<long> PutAsync(string key, string value, string table = "kv", StagedNode? node = null)
     {
-        var path = table == "kv" ? $"/v1/kv/{Uri.EscapeDataString(key)}" : $"/v1/tables/{table}/rows/{Uri.EscapeDataString(key)}";
-        using var answer = await _http.PutAsync($"{(node ?? Leader).Url}{path}", new StringContent(value, null, table == "kv" ? "text/plain" : "application/json"), Cancellation);
+        var path =
+            table == "kv"
+                ? $"/v1/kv/{Uri.EscapeDataString(key)}"
+                : $"/v1/tables/{table}/rows/{Uri.EscapeDataString(key)}";
+        using var answer = await _http.PutAsync(
+            $"{(node ?? Leader).Url}{path}",
+            new StringContent(value, null, table == "kv" ? "text/plain" : "application/json"),
+            Cancellation
+        );
         answer.EnsureSuccessStatusCode();
-        return JsonDocument.Parse(await answer.Content.ReadAsStringAsync(Cancellation)).RootElement.GetProperty("revision").GetInt64();
+        return JsonDocument
+            .Parse(await answer.Content.ReadAsStringAsync(Cancellation))
+            .RootElement.GetProperty("revision")
+            .GetInt64();
     }
 
     /// <summary>Puts JSON somewhere, or sends it.</summary>
     public async Task SendAsync(HttpMethod method, string path, string json)
     {
-        using var request = new HttpRequestMessage(method, Leader.Url + path) { Content = new StringContent(json, null, "application/json") };
+        using var request = new HttpRequestMessage(method, Leader.Url + path)
+        {
+            Content = new StringContent(json, null, "application/json"),
+        };
         using var answer = await _http.SendAsync(request, Cancellation);
         answer.EnsureSuccessStatusCode();
     }
 
     /// <summary>A row's value.</summary>
-    public Task<string> GetAsync(string key) => _http.GetStringAsync($"{Leader.Url}/v1/kv/{Uri.EscapeDataString(key)}", Cancellation);
+    public Task<string> GetAsync(string key) =>
+        _http.GetStringAsync($"{Leader.Url}/v1/kv/{Uri.EscapeDataString(key)}", Cancellation);
 
     /// <summary>What a GET answers, whatever its status.</summary>
     public async Task<string> ReadAsync(string path)
@@ -140,7 +162,10 @@ internal sealed class Stage : IAsyncDisposable
 
     /// <summary>Nothing was complained about by the page, but for what was expected.</summary>
     public void NothingIsWrong() =>
-        Assert.DoesNotContain(_complaints, complaint => !Expected.Exists(part => complaint.Contains(part, StringComparison.Ordinal)));
+        Assert.DoesNotContain(
+            _complaints,
+            complaint => !Expected.Exists(part => complaint.Contains(part, StringComparison.Ordinal))
+        );
 
     public async ValueTask DisposeAsync()
     {
@@ -170,17 +195,38 @@ internal sealed class Stage : IAsyncDisposable
     private async Task StartAsync(int nodes, string logLevel)
     {
         var ports = FreePorts.FindRow(2 * nodes);
-        var start = Raftctl(
-            ["up", "--json", "--no-restart", "--nodes", $"{nodes}", "--data", _folder, "--http-port", $"{ports}",
-                "--peer-port", $"{ports + nodes}", "--log-level", logLevel]);
+        var start = Raftctl([
+            "up",
+            "--json",
+            "--no-restart",
+            "--nodes",
+            $"{nodes}",
+            "--data",
+            _folder,
+            "--http-port",
+            $"{ports}",
+            "--peer-port",
+            $"{ports + nodes}",
+            "--log-level",
+            logLevel,
+        ]);
 
         // A browser can keep a slow machine busy for seconds, and that must not change the leader.
         start.Environment["RAFT_ELECTION_TIMEOUT"] = "5s";
         _up = Process.Start(start)!;
         var line = await _up.StandardOutput.ReadLineAsync(Cancellation).AsTask().WaitAsync(_hang, Cancellation);
         var ready = JsonDocument.Parse(line ?? throw new InvalidOperationException("raftctl up ended")).RootElement;
-        Nodes = [.. ready.GetProperty("nodes").EnumerateArray().Select(node => new StagedNode(
-            node.GetProperty("id").GetString()!, node.GetProperty("http").GetString()!, node.GetProperty("pid").GetInt32()))];
+        Nodes =
+        [
+            .. ready
+                .GetProperty("nodes")
+                .EnumerateArray()
+                .Select(node => new StagedNode(
+                    node.GetProperty("id").GetString()!,
+                    node.GetProperty("http").GetString()!,
+                    node.GetProperty("pid").GetInt32()
+                )),
+        ];
         Leader = Nodes.Single(node => node.Id == ready.GetProperty("leader").GetString());
     }
 
@@ -192,15 +238,21 @@ internal sealed class Stage : IAsyncDisposable
         if (Environment.GetEnvironmentVariable("CONSOLE_FILES") is { Length: > 0 } files)
         {
             // For whoever edits the pages: the files of that folder, without a new build of the node.
-            await _context.RouteAsync("**/ui/*", route => route.FulfillAsync(
-                new() { Path = Path.Combine(files, Path.GetFileName(route.Request.Url)) }));
+            await _context.RouteAsync(
+                "**/ui/*",
+                route => route.FulfillAsync(new() { Path = Path.Combine(files, Path.GetFileName(route.Request.Url)) })
+            );
         }
 
         Page = await _context.NewPageAsync();
         Page.Console += (_, message) =>
         {
-            // The browser itself notes each answer of 400 or more, and each connection that breaks; the page deals with them.
-            if (message.Type is "error" or "warning" && !message.Text.StartsWith("Failed to load resource", StringComparison.Ordinal))
+            // The browser itself notes each answer of 400 or more, and each connection that breaks; the page deals with
+            // them.
+            if (
+                message.Type is "error" or "warning"
+                && !message.Text.StartsWith("Failed to load resource", StringComparison.Ordinal)
+            )
             {
                 _complaints.Add($"{message.Type}: {message.Text}");
             }
@@ -212,7 +264,10 @@ internal sealed class Stage : IAsyncDisposable
 
     /// <summary>A program of this working copy.</summary>
     public static ProcessStartInfo Program(string project, string name, IEnumerable<string> args) =>
-        new("dotnet", [Path.Combine(Repository.Root, project, "bin", Configuration, "net10.0", $"{name}.dll"), .. args]) { RedirectStandardOutput = true };
+        new("dotnet", [Path.Combine(Repository.Root, project, "bin", Configuration, "net10.0", $"{name}.dll"), .. args])
+        {
+            RedirectStandardOutput = true,
+        };
 
     /// <summary>The configuration that this program was built in: the last but one folder of where it stands.</summary>
     private static string Configuration => new DirectoryInfo(AppContext.BaseDirectory).Parent!.Name;

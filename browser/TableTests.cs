@@ -31,11 +31,15 @@ public sealed class TableTests
         var saved = await stage.ReadAsync("/v1/tables/users");
         Assert.All(
             ["\"default\":\"7\"", "\"default\":12345678901234567890.10", "\"default\":false", "\"maxBytes\":2048"],
-            part => Assert.Contains(part, saved, StringComparison.Ordinal));
+            part => Assert.Contains(part, saved, StringComparison.Ordinal)
+        );
 
         await page.GetByLabel("Most rows").FillAsync("5");
         await stage.SendAsync(
-            HttpMethod.Put, "/v1/tables/users", saved.Replace("2048", "4096", StringComparison.Ordinal));
+            HttpMethod.Put,
+            "/v1/tables/users",
+            saved.Replace("2048", "4096", StringComparison.Ordinal)
+        );
         await stage.PressAsync("Save the definition");
         await stage.SaysAsync("Changed meanwhile");
         Assert.DoesNotContain("maxRows", await stage.ReadAsync("/v1/tables/users"), StringComparison.Ordinal);
@@ -77,7 +81,8 @@ public sealed class TableTests
         var stock = await stage.ReadAsync("/v1/tables/stock");
         Assert.All(
             ["\"merge\":\"sum\"", "\"w\":\"all\"", "\"ttl\":\"30m\""],
-            part => Assert.Contains(part, stock, StringComparison.Ordinal));
+            part => Assert.Contains(part, stock, StringComparison.Ordinal)
+        );
 
         await stage.ShowAsync(stage.Leader, "table");
         await page.GetByLabel("Table name").FillAsync("orders");
@@ -104,7 +109,8 @@ public sealed class TableTests
         await stage.SendAsync(
             HttpMethod.Put,
             "/v1/tables/stock",
-            """{"conflicts":"merge","columns":[{"name":"count","type":"number","merge":"sum"}]}""");
+            """{"conflicts":"merge","columns":[{"name":"count","type":"number","merge":"sum"}]}"""
+        );
         await stage.ShowAsync(stage.Leader, "table/stock");
         await Expect(stage.Page.GetByLabel("Merged as")).ToBeVisibleAsync();
         await stage.Page.GetByLabel("Most rows").FillAsync("5");
@@ -113,7 +119,8 @@ public sealed class TableTests
         var saved = await stage.ReadAsync("/v1/tables/stock");
         Assert.All(
             ["\"merge\":\"sum\"", "\"conflicts\":\"merge\"", "\"maxRows\":5"],
-            part => Assert.Contains(part, saved, StringComparison.Ordinal));
+            part => Assert.Contains(part, saved, StringComparison.Ordinal)
+        );
 
         await stage.ShowAsync(stage.Leader, "table/stock");
         await stage.Page.GetByLabel("offline devices").UncheckAsync();
@@ -142,7 +149,18 @@ public sealed class TableTests
         await stage.SendAsync(
             HttpMethod.Post,
             "/v1/txn",
-            JsonSerializer.Serialize(new { then = keys.Select(key => new { op = "put", key, value = "v" }) }));
+            JsonSerializer.Serialize(
+                new
+                {
+                    then = keys.Select(key => new
+                    {
+                        op = "put",
+                        key,
+                        value = "v",
+                    }),
+                }
+            )
+        );
         await stage.ShowAsync(stage.Leader, "rows/kv");
         var names = page.Locator(".rows tbody th");
         await Expect(names).ToHaveTextAsync(["/", "big/", "é/", "big", "big0"]);

@@ -17,10 +17,24 @@ public sealed class TokenTests : IDisposable
         var file = Path.Combine(_folder, "token");
         File.WriteAllText(file, Token);
         _url = $"http://127.0.0.1:{port}";
-        _node = Process.Start(Stage.Program("src/Node", "raftcluster-node",
-        [
-            "--node", "n1", "--data", Path.Combine(_folder, "n1"), "--http", _url, "--peer", $"127.0.0.1:{port + 1}", "--admin-token-file", file,
-        ]))!;
+        _node = Process.Start(
+            Stage.Program(
+                "src/Node",
+                "raftcluster-node",
+                [
+                    "--node",
+                    "n1",
+                    "--data",
+                    Path.Combine(_folder, "n1"),
+                    "--http",
+                    _url,
+                    "--peer",
+                    $"127.0.0.1:{port + 1}",
+                    "--admin-token-file",
+                    file,
+                ]
+            )
+        )!;
     }
 
     public void Dispose()
@@ -35,7 +49,12 @@ public sealed class TokenTests : IDisposable
     public async Task Wrong_token_is_asked_for_again_and_a_good_one_is_kept_for_the_tab()
     {
         await ReadyAsync();
-        await using var stage = await Stage.BrowserAsync(new() { ViewportSize = new() { Width = 1280, Height = 900 } });
+        await using var stage = await Stage.BrowserAsync(
+            new()
+            {
+                ViewportSize = new() { Width = 1280, Height = 900 },
+            }
+        );
         var dialog = stage.Page.GetByRole(AriaRole.Dialog);
         await stage.Page.GotoAsync($"{_url}/ui");
 

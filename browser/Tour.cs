@@ -55,11 +55,14 @@ internal static class Tour
             ("kv/config/web", "{\n  \"port\": 443,\n  \"tls\": true,\n  \"hosts\": [\"example.org\"]\n}"),
             ("kv/services/web/1?ttl=10m", "10.0.0.7:80"),
             ("kv/maintenance?ttl=2h", "until noon"),
-            ("tables/users", """
+            (
+                "tables/users",
+                """
                 {"columns":[{"name":"name","type":"string"},{"name":"email","type":"string","nullable":true},
                 {"name":"logins","type":"number","default":0},{"name":"admin","type":"boolean","default":false},
                 {"name":"teams","type":"array","default":[]}],"maxRows":10000}
-                """),
+                """
+            ),
             ("tables/users/rows/ada", """{"name":"Ada","email":"ada@example.org","logins":7,"admin":true}"""),
             ("tables/users/rows/barbara", """{"name":"Barbara","logins":1024,"teams":["storage","oncall"]}"""),
             ("tables/users/rows/edsger", """{"name":"Edsger","email":"ewd@example.org","logins":68}"""),

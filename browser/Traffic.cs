@@ -7,7 +7,8 @@ internal sealed class Traffic : IAsyncDisposable
     private readonly HttpClient _http = new();
     private readonly Task[] _clients;
 
-    public Traffic(IReadOnlyList<StagedNode> nodes) => _clients = [.. nodes.Select(node => Task.Run(() => RunAsync(node)))];
+    public Traffic(IReadOnlyList<StagedNode> nodes) =>
+        _clients = [.. nodes.Select(node => Task.Run(() => RunAsync(node)))];
 
     public async ValueTask DisposeAsync()
     {
@@ -23,13 +24,21 @@ internal sealed class Traffic : IAsyncDisposable
         {
             for (var round = 0L; ; round++)
             {
-                await AskAsync(new HttpRequestMessage(HttpMethod.Put, $"{node.Url}/v1/kv/sensors/{node.Id}/{round % 40:d2}")
-                {
-                    Content = new StringContent($"{{\"celsius\":{18 + (round % 9)},\"round\":{round}}}", null, "application/json"),
-                });
+                await AskAsync(
+                    new HttpRequestMessage(HttpMethod.Put, $"{node.Url}/v1/kv/sensors/{node.Id}/{round % 40:d2}")
+                    {
+                        Content = new StringContent(
+                            $"{{\"celsius\":{18 + (round % 9)},\"round\":{round}}}",
+                            null,
+                            "application/json"
+                        ),
+                    }
+                );
                 for (var read = 0; read < 3; read++)
                 {
-                    await AskAsync(new HttpRequestMessage(HttpMethod.Get, $"{node.Url}/v1/kv/sensors/{node.Id}/{round % 40:d2}"));
+                    await AskAsync(
+                        new HttpRequestMessage(HttpMethod.Get, $"{node.Url}/v1/kv/sensors/{node.Id}/{round % 40:d2}")
+                    );
                 }
 
                 // Some writes in a row, and then a rest, so that the lines rise and fall.

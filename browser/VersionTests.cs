@@ -49,16 +49,18 @@ public sealed class VersionTests
         await stage.SendAsync(HttpMethod.Put, "/v1/tables/users", """{"columns":[{"name":"age","type":"number"}]}""");
         await stage.ShowAsync(stage.Leader, "new/users");
         await Expect(page.Locator("#value")).ToHaveValueAsync("{\n  \"age\": 0\n}");
-        foreach (var (text, verdict) in new[]
-        {
-            ("\uFEFF{\"age\":1e400}", "Valid JSON."),
-            ("""{"age":"7"}""", "takes number, not string"),
-            ("""{"age":1,"age":2}""", "stands twice"),
-            ("""{"agee":1}""", "no column “agee”"),
-            ("""{"age":01}""", "Line 1, column 8"),
-            (new string('[', 5_000), "nested too deeply"),
-            ("{\n  \"age\": 1,\n}", "Line 3, column 1: a name in double quotes"),
-        })
+        foreach (
+            var (text, verdict) in new[]
+            {
+                ("\uFEFF{\"age\":1e400}", "Valid JSON."),
+                ("""{"age":"7"}""", "takes number, not string"),
+                ("""{"age":1,"age":2}""", "stands twice"),
+                ("""{"agee":1}""", "no column “agee”"),
+                ("""{"age":01}""", "Line 1, column 8"),
+                (new string('[', 5_000), "nested too deeply"),
+                ("{\n  \"age\": 1,\n}", "Line 3, column 1: a name in double quotes"),
+            }
+        )
         {
             await page.Locator("#value").FillAsync(text);
             await Expect(page.Locator(".verdict")).ToContainTextAsync(verdict);
@@ -97,7 +99,9 @@ public sealed class VersionTests
         await Expect(page.Locator(".empty")).ToHaveTextAsync("No row of carts has conflicts.");
         await stage.SaysAsync("42 is the merged row now.");
         Assert.Equal(
-            """{"same":1,"id":9007199254740993,"note":"new"}""", await stage.ReadAsync("/v1/tables/carts/rows/42"));
+            """{"same":1,"id":9007199254740993,"note":"new"}""",
+            await stage.ReadAsync("/v1/tables/carts/rows/42")
+        );
 
         await stage.PutAsync("42", """{"note":"again"}""", "carts");
         await stage.SendAsync(HttpMethod.Put, "/v1/tables/carts/rows/42?ttl=1h", """{"note":"brief"}""");

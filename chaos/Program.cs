@@ -13,7 +13,9 @@ var configuration = new InvocationConfiguration
     ProcessTerminationTimeout = TimeSpan.FromSeconds(60),
     EnableDefaultExceptionHandler = false,
 };
-var root = new RootCommand("Breaks clusters the way machines break, and proves from what clients saw that no promise was broken.")
+var root = new RootCommand(
+    "Breaks clusters the way machines break, and proves from what clients saw that no promise was broken."
+)
 {
     RunCommand.Create(),
     RunCommand.CreateCheck(),

@@ -7,9 +7,14 @@ namespace RaftCluster.Tests;
 internal static class Seeds
 {
     private static readonly ulong _seed = ulong.Parse(
-        Environment.GetEnvironmentVariable("RAFT_TEST_SEED") is { Length: > 0 } stated ? stated : "1", CultureInfo.InvariantCulture);
+        Environment.GetEnvironmentVariable("RAFT_TEST_SEED") is { Length: > 0 } stated ? stated : "1",
+        CultureInfo.InvariantCulture
+    );
 
-    /// <summary>Draws all samples from one seeded sequence. CsCheck's own seed fixes only the first sample, and has no effect here.</summary>
+    /// <summary>
+    /// Draws all samples from one seeded sequence. CsCheck's own seed fixes only the first sample, and has no effect
+    /// here.
+    /// </summary>
     public static Gen<T> Seeded<T>(this Gen<T> samples)
     {
         // Several threads would draw in any order, and take the processors from the clusters of other tests.

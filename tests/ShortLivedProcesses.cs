@@ -2,13 +2,17 @@ using System.Runtime.CompilerServices;
 
 namespace RaftCluster.Tests;
 
-/// <summary>The tests start hundreds of nodes and tools that live for seconds. These inherit settings with which the runtime warms up cheaply.</summary>
+/// <summary>
+/// The tests start hundreds of nodes and tools that live for seconds. These inherit settings with which the runtime
+/// warms up cheaply.
+/// </summary>
 internal static class ShortLivedProcesses
 {
     [ModuleInitializer]
     internal static void Tune()
     {
-        // A method is compiled anew only when it is called very often, and counting begins after eight quiet seconds. The numbers are hexadecimal.
+        // A method is compiled anew only when it is called very often, and counting begins after eight quiet seconds.
+        // The numbers are hexadecimal.
         Environment.SetEnvironmentVariable("DOTNET_TC_CallCountingDelayMs", "2000");
         Environment.SetEnvironmentVariable("DOTNET_TC_CallCountThreshold", "1000");
         Environment.SetEnvironmentVariable("DOTNET_TieredPGO", "0");

@@ -18,8 +18,11 @@ internal sealed class CacheRun(TimeSpan time, byte[] value)
         AbsoluteExpirationRelativeToNow = TimeSpan.FromHours(1),
     };
 
-    private static string BuiltNode => typeof(CacheRun).Assembly.GetCustomAttributes<AssemblyMetadataAttribute>()
-        .Single(metadata => metadata.Key == "Node").Value!;
+    private static string BuiltNode =>
+        typeof(CacheRun)
+            .Assembly.GetCustomAttributes<AssemblyMetadataAttribute>()
+            .Single(metadata => metadata.Key == "Node")
+            .Value!;
 
     internal async Task<int> RunAsync(string? node, CancellationToken cancellationToken)
     {
@@ -30,7 +33,10 @@ internal sealed class CacheRun(TimeSpan time, byte[] value)
         {
             await RedisAsync("in one server's memory", ["--appendonly", "no"], cancellationToken);
             await RedisAsync(
-                "synced to one disk", ["--appendonly", "yes", "--appendfsync", "always"], cancellationToken);
+                "synced to one disk",
+                ["--appendonly", "yes", "--appendfsync", "always"],
+                cancellationToken
+            );
         }
         catch (Win32Exception missing)
         {
@@ -88,19 +94,22 @@ internal sealed class CacheRun(TimeSpan time, byte[] value)
     private async Task<List<TimeSpan>> RoundAsync(int callers, Func<string, Task> send)
     {
         var started = Stopwatch.GetTimestamp();
-        var all = await Task.WhenAll(Enumerable.Range(0, callers).Select(async _ =>
-        {
-            var times = new List<TimeSpan>();
-            do
-            {
-                var sent = Stopwatch.GetTimestamp();
-                await send($"key/{Random.Shared.Next(Keys)}");
-                times.Add(Stopwatch.GetElapsedTime(sent));
-            }
-            while (Stopwatch.GetElapsedTime(started) < time);
+        var all = await Task.WhenAll(
+            Enumerable
+                .Range(0, callers)
+                .Select(async _ =>
+                {
+                    var times = new List<TimeSpan>();
+                    do
+                    {
+                        var sent = Stopwatch.GetTimestamp();
+                        await send($"key/{Random.Shared.Next(Keys)}");
+                        times.Add(Stopwatch.GetElapsedTime(sent));
+                    } while (Stopwatch.GetElapsedTime(started) < time);
 
-            return times;
-        }));
+                    return times;
+                })
+        );
         return [.. all.SelectMany(times => times).Order()];
     }
 }

@@ -13,7 +13,17 @@ internal sealed class RedisServer(Process process, DirectoryInfo folder, int por
     {
         var (folder, port) = (Directory.CreateTempSubdirectory("redis-"), FreePort());
         string[] all =
-            ["--bind", "127.0.0.1", "--port", $"{port}", "--dir", folder.FullName, "--save", "", .. arguments];
+        [
+            "--bind",
+            "127.0.0.1",
+            "--port",
+            $"{port}",
+            "--dir",
+            folder.FullName,
+            "--save",
+            "",
+            .. arguments,
+        ];
         var process = Process.Start(new ProcessStartInfo("redis-server", all) { RedirectStandardOutput = true })!;
         var server = new RedisServer(process, folder, port);
         try

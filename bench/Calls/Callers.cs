@@ -31,10 +31,14 @@ internal sealed class Callers : IAsyncDisposable
         Repeat("write", client => client.PutAsync(name, new byte[1], null, End));
         for (var rival = 0; rival < 2; rival++)
         {
-            Repeat("lock wait", async client =>
-                await HoldAsync(await client.Locks.AcquireAsync($"{name}/l", null, End)));
-            Repeat("election", async client =>
-                await HoldAsync(await client.Elections.CampaignAsync(name, "", null, End)));
+            Repeat(
+                "lock wait",
+                async client => await HoldAsync(await client.Locks.AcquireAsync($"{name}/l", null, End))
+            );
+            Repeat(
+                "election",
+                async client => await HoldAsync(await client.Elections.CampaignAsync(name, "", null, End))
+            );
         }
 
         Follow("feed", client => client.Follow(new() { Table = "kv", Prefix = $"{name}/changes/" }));
@@ -60,12 +64,15 @@ internal sealed class Callers : IAsyncDisposable
         }
     }
 
-    internal List<Gap> GapsSince(long moment) => [.. _kinds.Select(kind =>
-    {
-        var times = kind.Value.Successes.Where(at => at > moment).Append(moment).Order().ToList();
-        var longest = times.Zip(times.Skip(1), Stopwatch.GetElapsedTime).Max();
-        return new Gap(kind.Key, longest, kind.Value.Failures.Count);
-    })];
+    internal List<Gap> GapsSince(long moment) =>
+        [
+            .. _kinds.Select(kind =>
+            {
+                var times = kind.Value.Successes.Where(at => at > moment).Append(moment).Order().ToList();
+                var longest = times.Zip(times.Skip(1), Stopwatch.GetElapsedTime).Max();
+                return new Gap(kind.Key, longest, kind.Value.Failures.Count);
+            }),
+        ];
 
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
@@ -75,42 +82,51 @@ internal sealed class Callers : IAsyncDisposable
         _end.Dispose();
     }
 
-    private void Repeat(string kind, Func<RaftClusterClient, Task> call) => Start(kind, async (client, served) =>
-    {
-        await call(client);
-        served();
-    });
-
-    private void Follow<T>(string kind, Func<RaftClusterClient, IAsyncEnumerable<T>> events) =>
-        Start(kind, async (client, served) =>
-        {
-            await foreach (var _ in events(client).WithCancellation(End))
+    private void Repeat(string kind, Func<RaftClusterClient, Task> call) =>
+        Start(
+            kind,
+            async (client, served) =>
             {
+                await call(client);
                 served();
             }
-        });
+        );
+
+    private void Follow<T>(string kind, Func<RaftClusterClient, IAsyncEnumerable<T>> events) =>
+        Start(
+            kind,
+            async (client, served) =>
+            {
+                await foreach (var _ in events(client).WithCancellation(End))
+                {
+                    served();
+                }
+            }
+        );
 
     private void Start(string name, Func<RaftClusterClient, Action, Task> work)
     {
         _ = _kinds.TryAdd(name, new Kind());
         var kind = _kinds[name];
-        _running.Add(Task.Run(async () =>
-        {
-            using var client = new RaftClusterClient(_endpoints);
-            while (true)
+        _running.Add(
+            Task.Run(async () =>
             {
-                try
+                using var client = new RaftClusterClient(_endpoints);
+                while (true)
                 {
-                    await work(client, () => kind.Successes.Enqueue(Stopwatch.GetTimestamp()));
-                }
-                catch (RaftClusterException failed)
-                {
-                    kind.Failures.Enqueue(failed);
-                }
+                    try
+                    {
+                        await work(client, () => kind.Successes.Enqueue(Stopwatch.GetTimestamp()));
+                    }
+                    catch (RaftClusterException failed)
+                    {
+                        kind.Failures.Enqueue(failed);
+                    }
 
-                await Task.Delay(_pause, End);
-            }
-        }));
+                    await Task.Delay(_pause, End);
+                }
+            })
+        );
     }
 
     /// <summary>Holds for so long that the rival waits in the queue.</summary>
@@ -124,12 +140,17 @@ internal sealed class Callers : IAsyncDisposable
 
     private async Task WatchConfigurationAsync(Action served)
     {
-        var configuration = new ConfigurationBuilder().AddRaftCluster($"{_name}/changes/", source =>
-        {
-            Array.ForEach(_endpoints, endpoint => source.Settings.Endpoints.Add(endpoint.ToString()));
-            source.KeepLocalCopy = false;
-            source.Optional = true;
-        }).Build();
+        var configuration = new ConfigurationBuilder()
+            .AddRaftCluster(
+                $"{_name}/changes/",
+                source =>
+                {
+                    Array.ForEach(_endpoints, endpoint => source.Settings.Endpoints.Add(endpoint.ToString()));
+                    source.KeepLocalCopy = false;
+                    source.Optional = true;
+                }
+            )
+            .Build();
         using ((IDisposable)configuration)
         using (ChangeToken.OnChange(configuration.GetReloadToken, served))
         {
@@ -140,7 +161,13 @@ internal sealed class Callers : IAsyncDisposable
     private async Task ChangeAsync(Uri[] survivors)
     {
         using var client = new RaftClusterClient(
-            new RaftClusterOptions { Endpoints = [.. survivors], FollowLeader = false, Patience = _timeLimit });
+            new RaftClusterOptions
+            {
+                Endpoints = [.. survivors],
+                FollowLeader = false,
+                Patience = _timeLimit,
+            }
+        );
         for (var key = 0; ; key++)
         {
             _ = await client.PutAsync($"{_name}/changes/{key}", "1"u8.ToArray(), null, End);

@@ -14,8 +14,11 @@ internal static class FreezeRun
     /// <summary>Long enough for every kind to meet the frozen node.</summary>
     private static readonly TimeSpan _frozen = TimeSpan.FromSeconds(4);
 
-    private static string BuiltNode => typeof(FreezeRun).Assembly.GetCustomAttributes<AssemblyMetadataAttribute>()
-        .Single(metadata => metadata.Key == "Node").Value!;
+    private static string BuiltNode =>
+        typeof(FreezeRun)
+            .Assembly.GetCustomAttributes<AssemblyMetadataAttribute>()
+            .Single(metadata => metadata.Key == "Node")
+            .Value!;
 
     internal static async Task RunAsync(string? node, int repeats, CancellationToken stop)
     {
@@ -33,10 +36,13 @@ internal static class FreezeRun
             foreach (var kind in gaps.GroupBy(gap => gap.Kind))
             {
                 var sorted = kind.Select(gap => gap.Longest.TotalMilliseconds).Order().ToList();
-                Console.WriteLine(string.Create(
-                    CultureInfo.InvariantCulture,
-                    $"| {(isLeader ? "the leader" : "a follower")} | {kind.Key} | {sorted[sorted.Count / 2]:0} "
-                    + $"| {sorted[^1]:0} | {sorted.Count} | {kind.Sum(gap => gap.Failures)} |"));
+                Console.WriteLine(
+                    string.Create(
+                        CultureInfo.InvariantCulture,
+                        $"| {(isLeader ? "the leader" : "a follower")} | {kind.Key} | {sorted[sorted.Count / 2]:0} "
+                            + $"| {sorted[^1]:0} | {sorted.Count} | {kind.Sum(gap => gap.Failures)} |"
+                    )
+                );
             }
         }
     }

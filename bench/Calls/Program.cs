@@ -5,17 +5,20 @@ var repeat = new Option<int>("--repeat") { Description = "How often each freezes
 var node = new Option<string?>("--node") { Description = "The node's program. Default: that of this build." };
 var command = new RootCommand("Measures how long each kind of call of the .NET client stalls when a node freezes.")
 {
-    repeat, node,
+    repeat,
+    node,
 };
-command.SetAction(async (parsed, cancellationToken) =>
-{
-    if (parsed.GetValue(repeat) < 1 || OperatingSystem.IsWindows())
+command.SetAction(
+    async (parsed, cancellationToken) =>
     {
-        await Console.Error.WriteLineAsync("--repeat is at least 1, and nodes freeze only by Unix's signals.");
-        return 2;
-    }
+        if (parsed.GetValue(repeat) < 1 || OperatingSystem.IsWindows())
+        {
+            await Console.Error.WriteLineAsync("--repeat is at least 1, and nodes freeze only by Unix's signals.");
+            return 2;
+        }
 
-    await FreezeRun.RunAsync(parsed.GetValue(node), parsed.GetValue(repeat), cancellationToken);
-    return 0;
-});
+        await FreezeRun.RunAsync(parsed.GetValue(node), parsed.GetValue(repeat), cancellationToken);
+        return 0;
+    }
+);
 return await command.Parse(args).InvokeAsync();

@@ -11,20 +11,33 @@ internal static partial class BenchCommand
         var only = List("--only", "The rows of the table.", string.Join(',', CostRow.All), CostRow.Parse);
         var rows = Number("--rows", "How many rows; rounded down to hundreds.", 500_000, 5_000, 10_000_000);
         var scale = Number("--scale", "The length of the rounds, in per cent.", 100, 1, 1_000);
-        var etcd = new Option<string>(
-            "--etcd")
-        { Description = "The etcd program.", DefaultValueFactory = _ => "etcd" };
+        var etcd = new Option<string>("--etcd")
+        {
+            Description = "The etcd program.",
+            DefaultValueFactory = _ => "etcd",
+        };
         var (folder, program) = RecoveryOptions();
         var command = new Command("cost", "Compares processor time with etcd's, request by request.")
         {
-            only, rows, scale, etcd, folder, program,
+            only,
+            rows,
+            scale,
+            etcd,
+            folder,
+            program,
         };
-        command.SetAction((parsed, stop) => OrOneLineAsync(() => new CostRun(
-            parsed.GetValue(program) ?? Repository.Node(),
-            parsed.GetRequiredValue(etcd),
-            Path.Combine(parsed.GetRequiredValue(folder), $"raftcluster-bench-{Environment.ProcessId}"),
-            parsed.GetValue(rows) / CostClient.Batch * CostClient.Batch,
-            parsed.GetValue(scale) / 100.0).MeasureAsync(parsed.GetRequiredValue(only), stop)));
+        command.SetAction(
+            (parsed, stop) =>
+                OrOneLineAsync(() =>
+                    new CostRun(
+                        parsed.GetValue(program) ?? Repository.Node(),
+                        parsed.GetRequiredValue(etcd),
+                        Path.Combine(parsed.GetRequiredValue(folder), $"raftcluster-bench-{Environment.ProcessId}"),
+                        parsed.GetValue(rows) / CostClient.Batch * CostClient.Batch,
+                        parsed.GetValue(scale) / 100.0
+                    ).MeasureAsync(parsed.GetRequiredValue(only), stop)
+                )
+        );
         return command;
     }
 }

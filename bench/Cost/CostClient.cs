@@ -65,10 +65,13 @@ internal sealed class CostClient(GrpcChannel channel, int rows, long filled, Can
         const int modRevision = 2;
         var at = _random.Next(_revisions.Length);
         var key = $"/pods/{_own}/{at}";
-        var answer = await CallAsync("KV/Txn", new Message()
-            .Add(1, new Message().Add(2, modRevision).Add(3, key).Add(6, _revisions[at]))
-            .Add(2, new Message().Add(2, Put(key, 4096)))
-            .Add(3, new Message().Add(1, new Message().Add(1, key))));
+        var answer = await CallAsync(
+            "KV/Txn",
+            new Message()
+                .Add(1, new Message().Add(2, modRevision).Add(3, key).Add(6, _revisions[at]))
+                .Add(2, new Message().Add(2, Put(key, 4096)))
+                .Add(3, new Message().Add(1, new Message().Add(1, key)))
+        );
         Check(answer.Number(2) == 1, "an update's condition holds");
         _revisions[at] = answer.Revision();
     }

@@ -23,8 +23,13 @@ internal sealed record CostRow(string Name, string Title, int Clients, int Write
         new("get1", "linearizable get", 1, 0, static (client, _) => client.GetAsync(isLocal: false)),
         new("range100", "range of 100 rows", 8, 0, static (client, _) => client.RangeAsync()),
         new("page", "page of 500 from a fifth of the rows", 1, 0, static (client, at) => client.PageAsync(at, false)),
-        new("old-page", "the same at the revision of the fill", 1, 0,
-            static (client, at) => client.PageAsync(at, true)),
+        new(
+            "old-page",
+            "the same at the revision of the fill",
+            1,
+            0,
+            static (client, at) => client.PageAsync(at, true)
+        ),
         new("count", "count of all rows", 1, 0, static (client, _) => client.CountAsync()),
         new("update", "conditional update of 4 KiB", 64, 20_000, static (client, _) => client.UpdateAsync()),
         new("watch", "put, until its watch event", 1, 1_000, static (client, _) => client.WatchAsync()),
@@ -33,7 +38,8 @@ internal sealed record CostRow(string Name, string Title, int Clients, int Write
 
     /// <summary>Reads a name.</summary>
     /// <exception cref="FormatException">There is no such row.</exception>
-    public static CostRow Parse(string name) => All.FirstOrDefault(row => row.Name == name)
+    public static CostRow Parse(string name) =>
+        All.FirstOrDefault(row => row.Name == name)
         ?? throw new FormatException($"no row is called '{name}': {string.Join(", ", All)}");
 
     /// <summary>Its name: what help shows of it.</summary>

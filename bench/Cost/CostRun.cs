@@ -35,7 +35,8 @@ internal sealed class CostRun(string program, string etcd, string folder, int ro
             await other.StartAsync(stop);
             var (ours, theirs) = (new CostSide(own, rows), new CostSide(other, rows));
             Console.WriteLine(
-                $"{rows:N0} rows, etcd {EtcdServers.VersionOf(etcd)}, {Environment.ProcessorCount} processors");
+                $"{rows:N0} rows, etcd {EtcdServers.VersionOf(etcd)}, {Environment.ProcessorCount} processors"
+            );
             Console.WriteLine();
             Console.WriteLine("| Request | Clients | µs | etcd | Ratio | Requests/s | etcd | p99, ms | etcd |");
             Console.WriteLine("|---|--:|--:|--:|--:|--:|--:|--:|--:|");
@@ -74,9 +75,15 @@ internal sealed class CostRun(string program, string etcd, string folder, int ro
         var ratio = ours.Microseconds / theirs.Microseconds;
         string[] cells =
         [
-            row.Title, $"{row.Clients}", Figure(ours.Microseconds), Figure(theirs.Microseconds),
-            ratio < 0.01 ? $"{ratio:F3}" : $"{ratio:F2}", Figure(ours.Rate), Figure(theirs.Rate),
-            Figure(ours.P99Milliseconds), Figure(theirs.P99Milliseconds),
+            row.Title,
+            $"{row.Clients}",
+            Figure(ours.Microseconds),
+            Figure(theirs.Microseconds),
+            ratio < 0.01 ? $"{ratio:F3}" : $"{ratio:F2}",
+            Figure(ours.Rate),
+            Figure(theirs.Rate),
+            Figure(ours.P99Milliseconds),
+            Figure(theirs.P99Milliseconds),
         ];
         Console.WriteLine($"| {string.Join(" | ", cells)} |");
     }
@@ -89,8 +96,11 @@ internal sealed class CostRun(string program, string etcd, string folder, int ro
         var (own, other, idling) = (ours.Used, theirs.Used, _idling * scale);
         await Task.Delay(idling, stop);
         double PerSecond(double used) => used * 1000 / idling.TotalSeconds;
-        Print("idle cluster, ms of processor time a second", PerSecond(ours.Used - own),
-            PerSecond(theirs.Used - other));
+        Print(
+            "idle cluster, ms of processor time a second",
+            PerSecond(ours.Used - own),
+            PerSecond(theirs.Used - other)
+        );
         Print("memory of the largest node, MiB", ours.Resident(), theirs.Resident());
         Print("disk of a node, MiB", DiskOf(ours), DiskOf(theirs));
         Print("restart of all nodes after a kill, s", await ours.RestartAsync(stop), await theirs.RestartAsync(stop));
@@ -98,6 +108,7 @@ internal sealed class CostRun(string program, string etcd, string folder, int ro
     }
 
     private double DiskOf(CostSide side) =>
-        new DirectoryInfo(Path.Combine(folder, side.Servers.Name)).EnumerateFiles("*", SearchOption.AllDirectories)
+        new DirectoryInfo(Path.Combine(folder, side.Servers.Name))
+            .EnumerateFiles("*", SearchOption.AllDirectories)
             .Sum(static file => file.Exists ? file.Length : 0) / (double)(side.Servers.Nodes.Count << 20);
 }

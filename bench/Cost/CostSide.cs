@@ -35,21 +35,33 @@ internal sealed class CostSide(IFailoverServers servers, int rows)
             var (before, begun, next) = (Used, Stopwatch.GetTimestamp(), -1);
             bool GoesOn(int number) =>
                 writes > 0 ? number < writes : number == 0 || Stopwatch.GetElapsedTime(begun) < duration;
-            var times = await Task.WhenAll(Enumerable.Range(0, row.Clients).Select(at => Task.Run(
-                async () =>
-                {
-                    var latency = new Histogram();
-                    await using var client = new CostClient(channels[at % Connections], rows, _filled, stop);
-                    for (int number; GoesOn(number = Interlocked.Increment(ref next));)
-                    {
-                        var sent = Stopwatch.GetTimestamp();
-                        await row.Send(client, number);
-                        latency.Record((long)Stopwatch.GetElapsedTime(sent).TotalNanoseconds);
-                    }
+            var times = await Task.WhenAll(
+                Enumerable
+                    .Range(0, row.Clients)
+                    .Select(at =>
+                        Task.Run(
+                            async () =>
+                            {
+                                var latency = new Histogram();
+                                await using var client = new CostClient(
+                                    channels[at % Connections],
+                                    rows,
+                                    _filled,
+                                    stop
+                                );
+                                for (int number; GoesOn(number = Interlocked.Increment(ref next)); )
+                                {
+                                    var sent = Stopwatch.GetTimestamp();
+                                    await row.Send(client, number);
+                                    latency.Record((long)Stopwatch.GetElapsedTime(sent).TotalNanoseconds);
+                                }
 
-                    return latency;
-                },
-                stop)));
+                                return latency;
+                            },
+                            stop
+                        )
+                    )
+            );
             total.Seconds += Stopwatch.GetElapsedTime(begun).TotalSeconds;
             Array.ForEach(times, total.Latency.Merge);
             if (writes > 0)
@@ -83,12 +95,17 @@ internal sealed class CostSide(IFailoverServers servers, int rows)
         await Task.WhenAll(numbers.Select(at => servers.Process(at).DisposeAsync().AsTask()));
         var (key, begun) = (Encoding.ASCII.GetBytes(CostClient.KeyOf(0)), Stopwatch.GetTimestamp());
         numbers.ForEach(servers.Start);
-        await Task.WhenAll(numbers.Select(at => Until.SoonAsync(
-            $"{servers.Name}'s {servers.Nodes[at]} serves",
-            [servers.Process(at)],
-            () => servers.HasAsync(servers.Nodes[at], key, isLocal: false, stop),
-            TimeSpan.FromMinutes(10),
-            stop)));
+        await Task.WhenAll(
+            numbers.Select(at =>
+                Until.SoonAsync(
+                    $"{servers.Name}'s {servers.Nodes[at]} serves",
+                    [servers.Process(at)],
+                    () => servers.HasAsync(servers.Nodes[at], key, isLocal: false, stop),
+                    TimeSpan.FromMinutes(10),
+                    stop
+                )
+            )
+        );
         return Stopwatch.GetElapsedTime(begun).TotalSeconds;
     }
 }

@@ -9,8 +9,9 @@ namespace RaftCluster.Bench.Cost;
 internal sealed class GrpcChannel(IPEndPoint node) : IDisposable
 {
     // A window that never fills, so that the client sends no pings to measure the line.
-    private readonly HttpClient _http =
-        new(new SocketsHttpHandler { UseProxy = false, InitialHttp2StreamWindowSize = 16 << 20 });
+    private readonly HttpClient _http = new(
+        new SocketsHttpHandler { UseProxy = false, InitialHttp2StreamWindowSize = 16 << 20 }
+    );
 
     /// <summary>Sends a message, and reads the first answer.</summary>
     /// <param name="method">The service and its method, as <c>KV/Put</c>.</param>
@@ -25,7 +26,8 @@ internal sealed class GrpcChannel(IPEndPoint node) : IDisposable
         {
             var why = response.Headers.Concat(response.TrailingHeaders).Where(header => header.Key == "grpc-message");
             throw new IOException(
-                $"{method} at {node} failed: {string.Concat(why.SelectMany(header => header.Value))}");
+                $"{method} at {node} failed: {string.Concat(why.SelectMany(header => header.Value))}"
+            );
         }
 
         return new Message(body.AsSpan(GrpcRequest.PrefixLength));
@@ -33,7 +35,10 @@ internal sealed class GrpcChannel(IPEndPoint node) : IDisposable
 
     /// <summary>Sends a message, and reads answers as they come.</summary>
     public async IAsyncEnumerable<Message> FollowAsync(
-        string method, Message request, [System.Runtime.CompilerServices.EnumeratorCancellation] CancellationToken stop)
+        string method,
+        Message request,
+        [System.Runtime.CompilerServices.EnumeratorCancellation] CancellationToken stop
+    )
     {
         using var response = await SendAsync(method, request, HttpCompletionOption.ResponseHeadersRead, stop);
         var stream = await response.Content.ReadAsStreamAsync(stop);
@@ -51,7 +56,11 @@ internal sealed class GrpcChannel(IPEndPoint node) : IDisposable
     public void Dispose() => _http.Dispose();
 
     private async Task<HttpResponseMessage> SendAsync(
-        string method, Message message, HttpCompletionOption completion, CancellationToken stop)
+        string method,
+        Message message,
+        HttpCompletionOption completion,
+        CancellationToken stop
+    )
     {
         using var request = new HttpRequestMessage(HttpMethod.Post, $"http://{node}/etcdserverpb.{method}")
         {

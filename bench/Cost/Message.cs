@@ -38,7 +38,7 @@ internal sealed class Message
     /// <summary>The number in a field; 0 when it is missing.</summary>
     public long Number(int field)
     {
-        for (var rest = Bytes; EtcdGrpc.NextField(ref rest) is var (tag, number);)
+        for (var rest = Bytes; EtcdGrpc.NextField(ref rest) is var (tag, number); )
         {
             if (tag == field << 3)
             {
@@ -53,7 +53,7 @@ internal sealed class Message
     public int Count(int field)
     {
         var count = 0;
-        for (var rest = Bytes; EtcdGrpc.NextField(ref rest) is var (tag, _);)
+        for (var rest = Bytes; EtcdGrpc.NextField(ref rest) is var (tag, _); )
         {
             count += tag >> 3 == field ? 1 : 0;
         }

@@ -9,36 +9,53 @@ internal static partial class BenchCommand
     private static Command OfDevices()
     {
         var writes = Number("--writes", "How many writes a device makes offline.", 10_000, 1, 1_000_000);
-        var rows = Number("--rows", "How many rows a new device downloads. pouchdb-server downloads the writes.",
-            100_000, 1, 10_000_000);
-        var pouch = new Option<FileInfo>("--pouchdb") { Description = "Also measures this program of pouchdb-server." }
-            .AcceptExistingOnly();
+        var rows = Number(
+            "--rows",
+            "How many rows a new device downloads. pouchdb-server downloads the writes.",
+            100_000,
+            1,
+            10_000_000
+        );
+        var pouch = new Option<FileInfo>("--pouchdb")
+        {
+            Description = "Also measures this program of pouchdb-server.",
+        }.AcceptExistingOnly();
         var (folder, program) = RecoveryOptions();
         var command = new Command("devices", "Measures a device's upload of offline writes, and its first download.")
         {
-            writes, rows, pouch, folder, program,
+            writes,
+            rows,
+            pouch,
+            folder,
+            program,
         };
-        command.SetAction((parsed, stop) => OrOneLineAsync(async () =>
-        {
-            var data = Directory.CreateDirectory(
-                Path.Combine(parsed.GetRequiredValue(folder), $"raftcluster-bench-{Environment.ProcessId}")).FullName;
-            try
-            {
-                var run = new DevicesRun(data, parsed.GetValue(writes), parsed.GetValue(rows), stop);
-                Console.WriteLine(DevicesRun.Head);
-                Console.WriteLine(await run.MeasureAsync(parsed.GetValue(program) ?? Repository.Node()));
-                if (parsed.GetValue(pouch) is { } server)
+        command.SetAction(
+            (parsed, stop) =>
+                OrOneLineAsync(async () =>
                 {
-                    Console.WriteLine(await run.MeasurePouchAsync(server.FullName));
-                }
+                    var data = Directory
+                        .CreateDirectory(
+                            Path.Combine(parsed.GetRequiredValue(folder), $"raftcluster-bench-{Environment.ProcessId}")
+                        )
+                        .FullName;
+                    try
+                    {
+                        var run = new DevicesRun(data, parsed.GetValue(writes), parsed.GetValue(rows), stop);
+                        Console.WriteLine(DevicesRun.Head);
+                        Console.WriteLine(await run.MeasureAsync(parsed.GetValue(program) ?? Repository.Node()));
+                        if (parsed.GetValue(pouch) is { } server)
+                        {
+                            Console.WriteLine(await run.MeasurePouchAsync(server.FullName));
+                        }
 
-                return 0;
-            }
-            finally
-            {
-                Directory.Delete(data, recursive: true);
-            }
-        }));
+                        return 0;
+                    }
+                    finally
+                    {
+                        Directory.Delete(data, recursive: true);
+                    }
+                })
+        );
         return command;
     }
 }

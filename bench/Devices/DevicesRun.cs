@@ -32,7 +32,8 @@ internal sealed class DevicesRun(string folder, int writes, int rows, Cancellati
             "then",
             rows,
             static key => $$"""{"op":"put","table":"tasks","key":"ada/{{key}}","value":{{_job}}}""",
-            stop);
+            stop
+        );
 
         using var device = new TaskApp(Path.Combine(folder, "device.db"), server.Url);
         _ = await device.RunAsync("status", stop);
@@ -60,15 +61,21 @@ internal sealed class DevicesRun(string folder, int writes, int rows, Cancellati
         Expect(writes, await pair.CountArrivedAsync(stop));
         _ = await device.SendAsync("PUT", "/fresh", "{}", stop);
         var download = await ReplicateAsync($"{server.Url}/bench", "fresh");
-        Expect(writes,
-            (await device.SendAsync("GET", "/fresh", null, stop))!.Value.GetProperty("doc_count").GetInt64());
+        Expect(
+            writes,
+            (await device.SendAsync("GET", "/fresh", null, stop))!.Value.GetProperty("doc_count").GetInt64()
+        );
         return Line("pouchdb-server, 1 process, no sync to disk", upload, writes, download);
 
         async Task<TimeSpan> ReplicateAsync(string source, string target)
         {
             var begun = Stopwatch.GetTimestamp();
             _ = await device.SendAsync(
-                "POST", "/_replicate", $$"""{"source":"{{source}}","target":"{{target}}","batch_size":1000}""", stop);
+                "POST",
+                "/_replicate",
+                $$"""{"source":"{{source}}","target":"{{target}}","batch_size":1000}""",
+                stop
+            );
             return Stopwatch.GetElapsedTime(begun);
         }
     }
@@ -81,8 +88,10 @@ internal sealed class DevicesRun(string folder, int writes, int rows, Cancellati
         }
     }
 
-    private string Line(string product, TimeSpan upload, int downloaded, TimeSpan download) => string.Create(
-        CultureInfo.InvariantCulture,
-        $"| {product} | {writes:N0} | {upload.TotalSeconds:F2} | {downloaded:N0} | "
-        + $"{downloaded / download.TotalSeconds:N0} |");
+    private string Line(string product, TimeSpan upload, int downloaded, TimeSpan download) =>
+        string.Create(
+            CultureInfo.InvariantCulture,
+            $"| {product} | {writes:N0} | {upload.TotalSeconds:F2} | {downloaded:N0} | "
+                + $"{downloaded / download.TotalSeconds:N0} |"
+        );
 }

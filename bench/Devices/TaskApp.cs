@@ -10,7 +10,8 @@ internal sealed class TaskApp(string file, string url) : IDisposable
         {
             RedirectStandardInput = true,
             RedirectStandardOutput = true,
-        })!;
+        }
+    )!;
 
     /// <summary>Runs a command.</summary>
     /// <returns>How long it took, and how many lines it printed.</returns>
@@ -20,9 +21,10 @@ internal sealed class TaskApp(string file, string url) : IDisposable
         await _process.StandardInput.WriteLineAsync(command.AsMemory(), stop);
         while (await _process.StandardOutput.ReadLineAsync(stop) is var line and not "ok")
         {
-            lines += line?.StartsWith("failed", StringComparison.Ordinal) == false
-                ? 1
-                : throw new IOException($"the task list did not do '{command}': {line}");
+            lines +=
+                line?.StartsWith("failed", StringComparison.Ordinal) == false
+                    ? 1
+                    : throw new IOException($"the task list did not do '{command}': {line}");
         }
 
         return (Stopwatch.GetElapsedTime(begun), lines);
@@ -38,9 +40,15 @@ internal sealed class TaskApp(string file, string url) : IDisposable
     private static string Program()
     {
         var built = new DirectoryInfo(AppContext.BaseDirectory);
-        var program = Path.GetFullPath(Path.Combine(
-            built.FullName, "../../../../samples/tasks/bin", built.Parent!.Name, built.Name,
-            "RaftCluster.Samples.Tasks.dll"));
+        var program = Path.GetFullPath(
+            Path.Combine(
+                built.FullName,
+                "../../../../samples/tasks/bin",
+                built.Parent!.Name,
+                built.Name,
+                "RaftCluster.Samples.Tasks.dll"
+            )
+        );
         return File.Exists(program) ? program : throw new FileNotFoundException($"{program} is not built");
     }
 }

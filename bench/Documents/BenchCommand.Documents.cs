@@ -16,19 +16,31 @@ internal static partial class BenchCommand
         var (folder, program) = RecoveryOptions();
         var command = new Command("documents", "Measures keystrokes of Yjs editors, here and with Hocuspocus.")
         {
-            rate, documents, editors, duration, warmUp, folder, program,
+            rate,
+            documents,
+            editors,
+            duration,
+            warmUp,
+            folder,
+            program,
         };
-        command.SetAction((parsed, stop) => OrOneLineAsync(() => new DocumentsRun(
-            parsed.GetValue(program) ?? Repository.Node(),
-            Path.Combine(parsed.GetRequiredValue(folder), $"raftcluster-bench-{Environment.ProcessId}"),
-            new()
-            {
-                ["rate"] = parsed.GetValue(rate),
-                ["documents"] = parsed.GetValue(documents),
-                ["editors"] = parsed.GetValue(editors),
-                ["duration"] = parsed.GetValue(duration).TotalSeconds,
-                ["warmUp"] = parsed.GetValue(warmUp).TotalSeconds,
-            }).MeasureAsync(stop)));
+        command.SetAction(
+            (parsed, stop) =>
+                OrOneLineAsync(() =>
+                    new DocumentsRun(
+                        parsed.GetValue(program) ?? Repository.Node(),
+                        Path.Combine(parsed.GetRequiredValue(folder), $"raftcluster-bench-{Environment.ProcessId}"),
+                        new()
+                        {
+                            ["rate"] = parsed.GetValue(rate),
+                            ["documents"] = parsed.GetValue(documents),
+                            ["editors"] = parsed.GetValue(editors),
+                            ["duration"] = parsed.GetValue(duration).TotalSeconds,
+                            ["warmUp"] = parsed.GetValue(warmUp).TotalSeconds,
+                        }
+                    ).MeasureAsync(stop)
+                )
+        );
         return command;
     }
 }

@@ -49,10 +49,14 @@ internal sealed class DocumentsRun(string program, string folder, JsonObject pla
             {
                 using var body = new StringContent("{}", null, "application/json");
                 using var answer = await http.PutAsync(
-                    new Uri($"http://{servers.Nodes[0]}/v1/tables/notes"), body, stop);
+                    new Uri($"http://{servers.Nodes[0]}/v1/tables/notes"),
+                    body,
+                    stop
+                );
                 return answer.IsSuccessStatusCode ? "made" : null;
             },
-            stop);
+            stop
+        );
         await TypeAsync(servers.Name, servers.Nodes, servers.ProcessIds, stop);
     }
 
@@ -60,18 +64,25 @@ internal sealed class DocumentsRun(string program, string folder, JsonObject pla
     {
         var address = new IPEndPoint(IPAddress.Loopback, ServerProcess.FreePorts(1)[0]);
         await using var server = ServerProcess.Start(
-            "node", [Path.Combine(_scripts, "hocuspocus.js"), $"{address.Port}", folder],
-            Path.Combine(folder, "peer.log"));
+            "node",
+            [Path.Combine(_scripts, "hocuspocus.js"), $"{address.Port}", folder],
+            Path.Combine(folder, "peer.log")
+        );
         _ = await Until.AnsweredAsync(
             "Hocuspocus is ready",
             [server],
             async () => await http.GetStringAsync(new Uri($"http://{address}"), stop),
-            stop);
+            stop
+        );
         await TypeAsync("hocuspocus", [address], [server.Id], stop);
     }
 
     private async Task TypeAsync(
-        string product, IEnumerable<IPEndPoint> nodes, IEnumerable<int> processes, CancellationToken stop)
+        string product,
+        IEnumerable<IPEndPoint> nodes,
+        IEnumerable<int> processes,
+        CancellationToken stop
+    )
     {
         plan["product"] = product;
         plan["nodes"] = new JsonArray([.. nodes.Select(static node => JsonValue.Create($"{node}"))]);

@@ -12,28 +12,57 @@ internal static partial class BenchCommand
     {
         var against = Against();
         const string known = "kill, stop, transfer, freeze, freeze-follower";
-        var losses = List("--loss", $"{known}.", "kill,stop,transfer", name => name switch
-        {
-            "kill" => Loss.Kill,
-            "stop" => Loss.Stop,
-            "transfer" => Loss.Transfer,
-            "freeze" => Loss.Freeze,
-            "freeze-follower" => Loss.FreezeFollower,
-            _ => throw new FormatException($"a leader can't be lost by '{name}': {known}"),
-        });
+        var losses = List(
+            "--loss",
+            $"{known}.",
+            "kill,stop,transfer",
+            name =>
+                name switch
+                {
+                    "kill" => Loss.Kill,
+                    "stop" => Loss.Stop,
+                    "transfer" => Loss.Transfer,
+                    "freeze" => Loss.Freeze,
+                    "freeze-follower" => Loss.FreezeFollower,
+                    _ => throw new FormatException($"a leader can't be lost by '{name}': {known}"),
+                }
+        );
         var repeat = Number("--repeat", "How often each.", 20, 1, 1_000);
         var every = Number("--every", "Milliseconds between two writes.", 2, 1, 1_000);
         var (folder, program) = RecoveryOptions();
         var (etcd, nodeOptions) = (Etcd(), NodeOptions());
         var command = new Command("gaps", "Measures for how long no write is acknowledged when the leader goes.")
         {
-            against, losses, repeat, every, folder, program, etcd, nodeOptions,
+            against,
+            losses,
+            repeat,
+            every,
+            folder,
+            program,
+            etcd,
+            nodeOptions,
         };
-        command.SetAction((parsed, stop) => OrOneLineAsync(WithProductsAsync(
-            parsed.GetRequiredValue(against),
-            Products(parsed.GetValue(program), parsed.GetRequiredValue(etcd), parsed.GetRequiredValue(folder), Split(parsed.GetValue(nodeOptions))),
-            products => new GapRun(
-                products, parsed.GetRequiredValue(losses), parsed.GetValue(repeat), TimeSpan.FromMilliseconds(parsed.GetValue(every))).MeasureAsync(stop))));
+        command.SetAction(
+            (parsed, stop) =>
+                OrOneLineAsync(
+                    WithProductsAsync(
+                        parsed.GetRequiredValue(against),
+                        Products(
+                            parsed.GetValue(program),
+                            parsed.GetRequiredValue(etcd),
+                            parsed.GetRequiredValue(folder),
+                            Split(parsed.GetValue(nodeOptions))
+                        ),
+                        products =>
+                            new GapRun(
+                                products,
+                                parsed.GetRequiredValue(losses),
+                                parsed.GetValue(repeat),
+                                TimeSpan.FromMilliseconds(parsed.GetValue(every))
+                            ).MeasureAsync(stop)
+                    )
+                )
+        );
         return command;
     }
 
@@ -47,54 +76,89 @@ internal static partial class BenchCommand
         var (etcd, nodeOptions) = (Etcd(), NodeOptions());
         var command = new Command("elections", "Counts the elections of a busy machine on which no node fails.")
         {
-            against, duration, clients, hogs, folder, program, etcd, nodeOptions,
+            against,
+            duration,
+            clients,
+            hogs,
+            folder,
+            program,
+            etcd,
+            nodeOptions,
         };
-        command.SetAction((parsed, stop) => OrOneLineAsync(WithProductsAsync(
-            parsed.GetRequiredValue(against),
-            Products(parsed.GetValue(program), parsed.GetRequiredValue(etcd), parsed.GetRequiredValue(folder), Split(parsed.GetValue(nodeOptions))),
-            async products =>
-            {
-                foreach (var product in products)
-                {
-                    await new ElectionRun(product, parsed.GetValue(clients), parsed.GetValue(hogs), parsed.GetValue(duration)).MeasureAsync(stop);
-                    await product.DisposeAsync();
-                }
+        command.SetAction(
+            (parsed, stop) =>
+                OrOneLineAsync(
+                    WithProductsAsync(
+                        parsed.GetRequiredValue(against),
+                        Products(
+                            parsed.GetValue(program),
+                            parsed.GetRequiredValue(etcd),
+                            parsed.GetRequiredValue(folder),
+                            Split(parsed.GetValue(nodeOptions))
+                        ),
+                        async products =>
+                        {
+                            foreach (var product in products)
+                            {
+                                await new ElectionRun(
+                                    product,
+                                    parsed.GetValue(clients),
+                                    parsed.GetValue(hogs),
+                                    parsed.GetValue(duration)
+                                ).MeasureAsync(stop);
+                                await product.DisposeAsync();
+                            }
 
-                return 0;
-            })));
+                            return 0;
+                        }
+                    )
+                )
+        );
         return command;
     }
 
     private static Option<string> Against()
     {
-        var against = new Option<string>("--against") { Description = "The products.", DefaultValueFactory = _ => "both" };
+        var against = new Option<string>("--against")
+        {
+            Description = "The products.",
+            DefaultValueFactory = _ => "both",
+        };
         against.AcceptOnlyFromAmong("raft", "etcd", "both");
         return against;
     }
 
-    private static Option<string> Etcd() => new("--etcd") { Description = "The etcd program.", DefaultValueFactory = _ => "etcd" };
+    private static Option<string> Etcd() =>
+        new("--etcd") { Description = "The etcd program.", DefaultValueFactory = _ => "etcd" };
 
-    private static Option<string?> NodeOptions() => new("--node-options")
-    {
-        Description = "Further options of this product's nodes, such as '--election-timeout 300ms'.",
-    };
+    private static Option<string?> NodeOptions() =>
+        new("--node-options")
+        {
+            Description = "Further options of this product's nodes, such as '--election-timeout 300ms'.",
+        };
 
     private static string[] Split(string? options) => options?.Split(' ', StringSplitOptions.RemoveEmptyEntries) ?? [];
 
     private static (Func<IFailoverServers> Raft, Func<IFailoverServers> Etcd, string Folder) Products(
-        string? program, string etcd, string folder, string[] nodeOptions)
+        string? program,
+        string etcd,
+        string folder,
+        string[] nodeOptions
+    )
     {
         var data = Path.Combine(folder, $"raftcluster-bench-{Environment.ProcessId}");
         return (
             () => new RaftServers(program ?? Repository.Node(), Path.Combine(data, "raft"), nodeOptions),
             () => new EtcdServers(etcd, Path.Combine(data, "etcd"), Dialects.EtcdGrpc),
-            data);
+            data
+        );
     }
 
     private static async Task<int> WithProductsAsync(
         string against,
         (Func<IFailoverServers> Raft, Func<IFailoverServers> Etcd, string Folder) make,
-        Func<IReadOnlyList<IFailoverServers>, Task<int>> measure)
+        Func<IReadOnlyList<IFailoverServers>, Task<int>> measure
+    )
     {
         var products = new List<IFailoverServers>();
         try

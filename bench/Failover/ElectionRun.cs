@@ -5,7 +5,9 @@ using RaftCluster.Bench.Servers;
 
 namespace RaftCluster.Bench.Failover;
 
-/// <summary>How often a leader that lives is replaced on a busy machine: each time is an interruption for nothing.</summary>
+/// <summary>
+/// How often a leader that lives is replaced on a busy machine: each time is an interruption for nothing.
+/// </summary>
 /// <param name="servers">Whose leader.</param>
 /// <param name="clients">How many clients write.</param>
 /// <param name="hogs">How many threads compute for nothing beside them.</param>
@@ -23,8 +25,17 @@ internal sealed class ElectionRun(IFailoverServers servers, int clients, int hog
         var rows = new Rows(10_000, keySize: 32, valueSize: 256);
         var begunAt = await servers.TermAsync(stop);
         using var end = CancellationTokenSource.CreateLinkedTokenSource(stop);
-        var computing = Enumerable.Range(0, hogs).Select(_ => Task.Factory.StartNew(
-            () => Compute(end.Token), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default)).ToArray();
+        var computing = Enumerable
+            .Range(0, hogs)
+            .Select(_ =>
+                Task.Factory.StartNew(
+                    () => Compute(end.Token),
+                    CancellationToken.None,
+                    TaskCreationOptions.LongRunning,
+                    TaskScheduler.Default
+                )
+            )
+            .ToArray();
         var writes = 0L;
         var begun = Stopwatch.GetTimestamp();
         while (Stopwatch.GetElapsedTime(begun) < duration && !stop.IsCancellationRequested)
@@ -36,16 +47,21 @@ internal sealed class ElectionRun(IFailoverServers servers, int clients, int hog
             }
 
             var node = await servers.NodeAsync(Via.Leader, stop);
-            writes += Round.Run(clients, _ => servers.Dialect.Open(node, Work.Put, rows, 1), rows.Count, _round, stop).Operations;
+            writes += Round
+                .Run(clients, _ => servers.Dialect.Open(node, Work.Put, rows, 1), rows.Count, _round, stop)
+                .Operations;
         }
 
         var seconds = Stopwatch.GetElapsedTime(begun).TotalSeconds;
         await end.CancelAsync();
         await Task.WhenAll(computing);
         var elections = await servers.TermAsync(stop) - begunAt;
-        Console.WriteLine(string.Create(
-            CultureInfo.InvariantCulture,
-            $"{servers.Name}: {elections} elections in {seconds:0} s, with {clients} clients ({writes / seconds:N0} writes a second) and {hogs} computing threads"));
+        Console.WriteLine(
+            string.Create(
+                CultureInfo.InvariantCulture,
+                $"{servers.Name}: {elections} elections in {seconds:0} s, with {clients} clients ({writes / seconds:N0} writes a second) and {hogs} computing threads"
+            )
+        );
         return 0;
     }
 

@@ -24,12 +24,19 @@ internal enum Loss
     FreezeFollower,
 }
 
-/// <summary>For how long no write is acknowledged when the leader goes: one client, through a node that stays.</summary>
+/// <summary>
+/// For how long no write is acknowledged when the leader goes: one client, through a node that stays.
+/// </summary>
 /// <param name="products">Whose leaders.</param>
 /// <param name="losses">How they go.</param>
 /// <param name="repeats">How often each.</param>
 /// <param name="every">How often a write is sent.</param>
-internal sealed class GapRun(IReadOnlyList<IFailoverServers> products, IReadOnlyList<Loss> losses, int repeats, TimeSpan every)
+internal sealed class GapRun(
+    IReadOnlyList<IFailoverServers> products,
+    IReadOnlyList<Loss> losses,
+    int repeats,
+    TimeSpan every
+)
 {
     private const int SigKill = 9;
     private const int SigTerm = 15;
@@ -45,7 +52,9 @@ internal sealed class GapRun(IReadOnlyList<IFailoverServers> products, IReadOnly
     public async Task<int> MeasureAsync(CancellationToken stop)
     {
         await StartAsync(stop);
-        Console.WriteLine("| Product | The leader | Median, ms | Worst, ms | Best, ms | Times | Writes refused or unanswered |");
+        Console.WriteLine(
+            "| Product | The leader | Median, ms | Worst, ms | Best, ms | Times | Writes refused or unanswered |"
+        );
         Console.WriteLine("|---|---|---:|---:|---:|---:|---:|");
         foreach (var loss in losses)
         {
@@ -54,12 +63,17 @@ internal sealed class GapRun(IReadOnlyList<IFailoverServers> products, IReadOnly
             {
                 var of = gaps.Where(gap => gap.Product == product.Name).ToList();
                 var sorted = of.Select(gap => gap.Milliseconds).Order().ToArray();
-                Console.WriteLine(string.Create(
-                    CultureInfo.InvariantCulture,
-                    $"| {product.Name} | {Words(loss)} | {Statistics.Median(sorted):0} | {sorted[^1]:0} | {sorted[0]:0} | {sorted.Length} | {of.Sum(gap => gap.Failed)} |"));
+                Console.WriteLine(
+                    string.Create(
+                        CultureInfo.InvariantCulture,
+                        $"| {product.Name} | {Words(loss)} | {Statistics.Median(sorted):0} | {sorted[^1]:0} | {sorted[0]:0} | {sorted.Length} | {of.Sum(gap => gap.Failed)} |"
+                    )
+                );
                 foreach (var gap in of.Where(gap => gap.Refusals > 0))
                 {
-                    Console.Error.WriteLine($"{product.Name}, time {gap.Round}: {gap.Refusals} times it did not go: {gap.LastRefusal}");
+                    Console.Error.WriteLine(
+                        $"{product.Name}, time {gap.Round}: {gap.Refusals} times it did not go: {gap.LastRefusal}"
+                    );
                 }
             }
         }
@@ -97,23 +111,31 @@ internal sealed class GapRun(IReadOnlyList<IFailoverServers> products, IReadOnly
         return gaps;
     }
 
-    private static string Words(Loss loss) => loss switch
-    {
-        Loss.Kill => "is killed",
-        Loss.Stop => "is asked to stop",
-        Loss.Transfer => "hands over",
-        Loss.Freeze => "freezes",
-        _ => "stays, and a follower freezes",
-    };
+    private static string Words(Loss loss) =>
+        loss switch
+        {
+            Loss.Kill => "is killed",
+            Loss.Stop => "is asked to stop",
+            Loss.Transfer => "hands over",
+            Loss.Freeze => "freezes",
+            _ => "stays, and a follower freezes",
+        };
 
     private async Task<WriteGap> LoseAsync(IFailoverServers servers, Loss loss, int round, CancellationToken stop)
     {
-        for (var refusals = new List<string>(); ;)
+        for (var refusals = new List<string>(); ; )
         {
             try
             {
                 var (gap, failed) = await LoseOnceAsync(servers, loss, stop);
-                return new WriteGap(servers.Name, round, gap.TotalMilliseconds, failed, refusals.Count, refusals.LastOrDefault());
+                return new WriteGap(
+                    servers.Name,
+                    round,
+                    gap.TotalMilliseconds,
+                    failed,
+                    refusals.Count,
+                    refusals.LastOrDefault()
+                );
             }
             catch (RefusedException refused) when (refusals.Count < MostRefusals)
             {
@@ -124,7 +146,11 @@ internal sealed class GapRun(IReadOnlyList<IFailoverServers> products, IReadOnly
         }
     }
 
-    private async Task<(TimeSpan Gap, int Failed)> LoseOnceAsync(IFailoverServers servers, Loss loss, CancellationToken stop)
+    private async Task<(TimeSpan Gap, int Failed)> LoseOnceAsync(
+        IFailoverServers servers,
+        Loss loss,
+        CancellationToken stop
+    )
     {
         var leader = await servers.LeaderAsync(stop);
         var asked = (leader + 1) % 3;
@@ -159,7 +185,13 @@ internal sealed class GapRun(IReadOnlyList<IFailoverServers> products, IReadOnly
                     servers.Process(heir).Send(SigStop);
                     break;
                 default:
-                    servers.Process(leader).Send(loss == Loss.Kill ? SigKill : loss == Loss.Stop ? SigTerm : SigStop);
+                    servers
+                        .Process(leader)
+                        .Send(
+                            loss == Loss.Kill ? SigKill
+                            : loss == Loss.Stop ? SigTerm
+                            : SigStop
+                        );
                     break;
             }
 
@@ -207,7 +239,14 @@ internal sealed class GapRun(IReadOnlyList<IFailoverServers> products, IReadOnly
 /// <param name="Failed">How many writes were refused, or not answered.</param>
 /// <param name="Refusals">How often it did not go before, though it was asked to.</param>
 /// <param name="LastRefusal">Why, the last time.</param>
-internal sealed record WriteGap(string Product, int Round, double Milliseconds, int Failed, int Refusals, string? LastRefusal);
+internal sealed record WriteGap(
+    string Product,
+    int Round,
+    double Milliseconds,
+    int Failed,
+    int Refusals,
+    string? LastRefusal
+);
 
 /// <summary>A leader did not go.</summary>
 internal sealed class RefusedException(string why) : Exception(why);

@@ -5,14 +5,17 @@ using RaftCluster.Bench.Servers;
 namespace RaftCluster.Bench.Failover;
 
 /// <summary>
-/// Sends a write through one node every few milliseconds, whether or not earlier ones were answered, and notes when each
-/// was acknowledged: one that hangs does not hide that later ones are served.
+/// Sends a write through one node every few milliseconds, whether or not earlier ones were answered, and notes when
+/// each was acknowledged: one that hangs does not hide that later ones are served.
 /// </summary>
 internal sealed class Prober : IAsyncDisposable
 {
     private const int MostUnderWay = 2_000;
 
-    private readonly HttpClient _http = new(new SocketsHttpHandler { UseProxy = false, UseCookies = false }) { Timeout = TimeSpan.FromSeconds(10) };
+    private readonly HttpClient _http = new(new SocketsHttpHandler { UseProxy = false, UseCookies = false })
+    {
+        Timeout = TimeSpan.FromSeconds(10),
+    };
     private readonly CancellationTokenSource _end = new();
     private readonly ConcurrentQueue<(long Sent, long Acknowledged)> _acknowledged = new();
     private readonly IFailoverServers _servers;
@@ -36,7 +39,9 @@ internal sealed class Prober : IAsyncDisposable
     /// <summary>Whether a write that was sent after a moment is acknowledged.</summary>
     public bool HasServedSince(long moment) => _acknowledged.Any(write => write.Sent > moment);
 
-    /// <summary>When the first acknowledgement came, as a <see cref="Stopwatch.GetTimestamp"/>; null while there is none.</summary>
+    /// <summary>
+    /// When the first acknowledgement came, as a <see cref="Stopwatch.GetTimestamp"/>; null while there is none.
+    /// </summary>
     public long? FirstAcknowledgement => _acknowledged.IsEmpty ? null : _acknowledged.Min(write => write.Acknowledged);
 
     /// <summary>The longest time without an acknowledgement, of those that ended after a moment.</summary>
@@ -102,7 +107,8 @@ internal sealed class Prober : IAsyncDisposable
                 Interlocked.Increment(ref _failed);
             }
         }
-        catch (Exception lost) when (lost is HttpRequestException or OperationCanceledException or ObjectDisposedException)
+        catch (Exception lost)
+            when (lost is HttpRequestException or OperationCanceledException or ObjectDisposedException)
         {
             Interlocked.Increment(ref _failed);
         }

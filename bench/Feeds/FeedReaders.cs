@@ -9,8 +9,8 @@ using RaftCluster.Bench.Wire;
 namespace RaftCluster.Bench.Feeds;
 
 /// <summary>
-/// Readers of one node's change feed: so many that follow a prefix of ten rows each, and some that follow everything. They
-/// count what they get and look no closer, since they share the processors with what is measured.
+/// Readers of one node's change feed: so many that follow a prefix of ten rows each, and some that follow everything.
+/// They count what they get and look no closer, since they share the processors with what is measured.
 /// </summary>
 internal sealed class FeedReaders : IDisposable
 {
@@ -28,7 +28,13 @@ internal sealed class FeedReaders : IDisposable
     public Histogram Delays => _all.Count > 0 ? _all[0].Delays! : new Histogram();
 
     /// <summary>Connects them, and waits until each has heard from the node.</summary>
-    public static async Task<FeedReaders> OpenAsync(IPEndPoint node, Rows rows, int prefixes, int all, CancellationToken stop)
+    public static async Task<FeedReaders> OpenAsync(
+        IPEndPoint node,
+        Rows rows,
+        int prefixes,
+        int all,
+        CancellationToken stop
+    )
     {
         var readers = new FeedReaders();
         var count = rows.Count / RowsOfPrefix;
@@ -65,7 +71,9 @@ internal sealed class FeedReaders : IDisposable
         {
             if (Stopwatch.GetElapsedTime(begun).TotalSeconds > 30)
             {
-                throw new IOException($"a reader that follows everything has {_all.Min(reader => reader.Events)} of {events} events");
+                throw new IOException(
+                    $"a reader that follows everything has {_all.Min(reader => reader.Events)} of {events} events"
+                );
             }
 
             await Task.Delay(20, stop);
@@ -73,7 +81,9 @@ internal sealed class FeedReaders : IDisposable
 
         if (_all.Exists(reader => reader.Events != events))
         {
-            throw new IOException($"a reader that follows everything has {_all.Max(reader => reader.Events)} events where there were {events}");
+            throw new IOException(
+                $"a reader that follows everything has {_all.Max(reader => reader.Events)} events where there were {events}"
+            );
         }
     }
 
@@ -116,7 +126,11 @@ internal sealed class FeedReaders : IDisposable
             try
             {
                 await _socket.SendAsync(
-                    Encoding.ASCII.GetBytes($"GET /v1/changes{query} HTTP/1.0\r\nHost: {node}\r\nAccept: application/x-ndjson\r\n\r\n"), end);
+                    Encoding.ASCII.GetBytes(
+                        $"GET /v1/changes{query} HTTP/1.0\r\nHost: {node}\r\nAccept: application/x-ndjson\r\n\r\n"
+                    ),
+                    end
+                );
                 var kept = 0;
                 while (true)
                 {
@@ -129,7 +143,8 @@ internal sealed class FeedReaders : IDisposable
                     kept = Take(_buffer.AsSpan(0, kept + count));
                 }
             }
-            catch (Exception ended) when (ended is IOException or SocketException or OperationCanceledException or ObjectDisposedException)
+            catch (Exception ended)
+                when (ended is IOException or SocketException or OperationCanceledException or ObjectDisposedException)
             {
                 // What is missing shows in the count.
                 _begun.TrySetException(ended);

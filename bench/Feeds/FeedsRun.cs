@@ -7,7 +7,9 @@ using RaftCluster.Bench.Wire;
 
 namespace RaftCluster.Bench.Feeds;
 
-/// <summary>What readers of the change feed cost those who write: the same load with and without them, in turn.</summary>
+/// <summary>
+/// What readers of the change feed cost those who write: the same load with and without them, in turn.
+/// </summary>
 /// <param name="dll">The built node.</param>
 /// <param name="folder">Where data and logs go; removed afterwards.</param>
 internal sealed class FeedsRun(string dll, string folder) : IDisposable
@@ -26,7 +28,14 @@ internal sealed class FeedsRun(string dll, string folder) : IDisposable
     /// <param name="repeats">How often each count is measured.</param>
     /// <param name="stop">Ends the run.</param>
     public async Task<int> MeasureAsync(
-        IReadOnlyList<int> counts, int all, Via via, int clients, TimeSpan duration, int repeats, CancellationToken stop)
+        IReadOnlyList<int> counts,
+        int all,
+        Via via,
+        int clients,
+        TimeSpan duration,
+        int repeats,
+        CancellationToken stop
+    )
     {
         try
         {
@@ -67,7 +76,14 @@ internal sealed class FeedsRun(string dll, string folder) : IDisposable
     public void Dispose() => _http.Dispose();
 
     private async Task<FeedRound> RoundAsync(
-        RaftServers servers, int count, int all, Via via, int clients, TimeSpan duration, CancellationToken stop)
+        RaftServers servers,
+        int count,
+        int all,
+        Via via,
+        int clients,
+        TimeSpan duration,
+        CancellationToken stop
+    )
     {
         stop.ThrowIfCancellationRequested();
         var leader = await servers.NodeAsync(Via.Leader, stop);
@@ -93,14 +109,15 @@ internal sealed class FeedsRun(string dll, string folder) : IDisposable
             used.Servers / round.Operations * 1e6,
             used.Generator / round.Operations * 1e6,
             used.Others / round.Seconds,
-            round.Errors);
+            round.Errors
+        );
     }
 
     /// <summary>The revision once the writes that were under way at the end are done too.</summary>
     private async Task<long> LastRevisionAsync(IPEndPoint node, CancellationToken stop)
     {
         var revision = 0L;
-        for (var last = -1L; last != revision;)
+        for (var last = -1L; last != revision; )
         {
             last = revision;
             await Task.Delay(300, stop);
@@ -121,7 +138,8 @@ internal sealed class FeedsRun(string dll, string folder) : IDisposable
         var without = Median(rounds.Where(round => round.Readers == counts[0]), round => round.Rate);
         Console.WriteLine(
             "| readers | writes/s | of the first line | least..most | p50 ms | p99 ms | events/s | event p50 ms "
-            + "| servers µs/write | load µs/write | others' processors |");
+                + "| servers µs/write | load µs/write | others' processors |"
+        );
         Console.WriteLine("|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|");
         foreach (var count in counts)
         {
@@ -129,18 +147,29 @@ internal sealed class FeedsRun(string dll, string folder) : IDisposable
             var rate = Median(of, round => round.Rate);
             Console.WriteLine(
                 $"| {count:N0} | {rate:N0} | {rate / without:P0} | {of.Min(round => round.Rate):N0}..{of.Max(round => round.Rate):N0} "
-                + $"| {Median(of, round => round.P50):0.0} | {Median(of, round => round.P99):0.0} | {Median(of, round => round.Events):N0} "
-                + $"| {Median(of, round => round.Delay):0.0} | {Median(of, round => round.Servers):0} | {Median(of, round => round.Generator):0} "
-                + $"| {Median(of, round => round.Others):0.00} |");
+                    + $"| {Median(of, round => round.P50):0.0} | {Median(of, round => round.P99):0.0} | {Median(of, round => round.Events):N0} "
+                    + $"| {Median(of, round => round.Delay):0.0} | {Median(of, round => round.Servers):0} | {Median(of, round => round.Generator):0} "
+                    + $"| {Median(of, round => round.Others):0.00} |"
+            );
         }
     }
 
-    private static double Median(IEnumerable<FeedRound> rounds, Func<FeedRound, double> of) => Statistics.Median(rounds.Select(of));
+    private static double Median(IEnumerable<FeedRound> rounds, Func<FeedRound, double> of) =>
+        Statistics.Median(rounds.Select(of));
 
     /// <summary>One round.</summary>
     private sealed record FeedRound(
-        int Readers, double Rate, double P50, double P99, double Events, double Delay,
-        double Servers, double Generator, double Others, long Errors)
+        int Readers,
+        double Rate,
+        double P50,
+        double P99,
+        double Events,
+        double Delay,
+        double Servers,
+        double Generator,
+        double Others,
+        long Errors
+    )
     {
         public override string ToString() =>
             $"{Readers} readers: {Rate:N0} writes/s, {Events:N0} events/s, servers {Servers:0} µs/write, load {Generator:0} µs/write, "

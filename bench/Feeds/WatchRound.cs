@@ -6,13 +6,18 @@ using RaftCluster.Bench.Wire;
 
 namespace RaftCluster.Bench.Feeds;
 
-/// <summary>Watches a thousand keys, each by itself, and writes them in turn at a steady rate. It times each write until its event arrives.</summary>
+/// <summary>
+/// Watches a thousand keys, each by itself, and writes them in turn at a steady rate. It times each write until its
+/// event arrives.
+/// </summary>
 internal static class WatchRound
 {
     private const int Keys = 1_000;
     private const int WritesASecond = 2_000;
 
-    /// <summary>It divides <see cref="Keys"/>: one writer alone writes a key, so its events come in the order of its writes.</summary>
+    /// <summary>
+    /// It divides <see cref="Keys"/>: one writer alone writes a key, so its events come in the order of its writes.
+    /// </summary>
     private const int Writers = 100;
 
     /// <summary>Runs it.</summary>
@@ -23,15 +28,28 @@ internal static class WatchRound
         var sentAt = new long[turns * Keys];
         var seen = new int[Keys];
         const int Share = Keys / ClientLoad.UsualConnections;
-        var watches = Enumerable.Range(0, Keys).Chunk(Share).Select(watched => new WatchConnection(node, rows, watched)).ToList();
-        var writers = Enumerable.Range(0, Writers).Select(_ => Dialects.EtcdGrpc.Open(node, Work.Put, rows, 1)).ToList();
+        var watches = Enumerable
+            .Range(0, Keys)
+            .Chunk(Share)
+            .Select(watched => new WatchConnection(node, rows, watched))
+            .ToList();
+        var writers = Enumerable
+            .Range(0, Writers)
+            .Select(_ => Dialects.EtcdGrpc.Open(node, Work.Put, rows, 1))
+            .ToList();
 
         // The threads need a moment to start.
         var begun = Stopwatch.GetTimestamp() + (Stopwatch.Frequency / 5);
         var latency = new Histogram();
         try
         {
-            Task.WaitAll([.. watches.Select(watch => OnThread(() => Read(watch))), .. writers.Select((writer, first) => OnThread(() => Write(writer, first)))], stop);
+            Task.WaitAll(
+                [
+                    .. watches.Select(watch => OnThread(() => Read(watch))),
+                    .. writers.Select((writer, first) => OnThread(() => Write(writer, first))),
+                ],
+                stop
+            );
             return new RoundResult(Stopwatch.GetElapsedTime(begun).TotalSeconds, latency.Count, 0, null, latency);
         }
         catch (AggregateException failed) when (failed.InnerException is IOException or SocketException)
@@ -46,7 +64,7 @@ internal static class WatchRound
 
         void Read(WatchConnection watch)
         {
-            for (var left = turns * Share; left > 0;)
+            for (var left = turns * Share; left > 0; )
             {
                 for (var (row, events) = watch.Receive(); events > 0; events--, left--)
                 {
@@ -79,5 +97,6 @@ internal static class WatchRound
         }
     }
 
-    private static Task OnThread(Action act) => Task.Factory.StartNew(act, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+    private static Task OnThread(Action act) =>
+        Task.Factory.StartNew(act, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
 }

@@ -60,13 +60,14 @@ internal sealed record GrowthOptions
 
     /// <summary>Reads the name of a cause.</summary>
     /// <exception cref="FormatException">There is none such.</exception>
-    public static Cause Parse(string name) => name switch
-    {
-        "clients" => Cause.Clients,
-        "values" => Cause.Values,
-        "rows" => Cause.Rows,
-        "nodes" => Cause.Nodes,
-        "readers" => Cause.Readers,
-        _ => throw new FormatException($"no growth is called '{name}': clients, values, rows, nodes, readers"),
-    };
+    public static Cause Parse(string name) =>
+        name switch
+        {
+            "clients" => Cause.Clients,
+            "values" => Cause.Values,
+            "rows" => Cause.Rows,
+            "nodes" => Cause.Nodes,
+            "readers" => Cause.Readers,
+            _ => throw new FormatException($"no growth is called '{name}': clients, values, rows, nodes, readers"),
+        };
 }

@@ -30,14 +30,22 @@ internal sealed class GrowthRun(GrowthOptions options)
         {
             foreach (var cause in options.Only)
             {
-                await (cause switch
-                {
-                    Cause.Clients => WithServersAsync(3, servers => ClientsAsync(servers, stop), stop),
-                    Cause.Values => WithServersAsync(3, servers => ValuesAsync(servers, stop), stop),
-                    Cause.Rows => EachAsync(options.Rows, rows => WithServersAsync(3, servers => RowsAsync(servers, rows, stop), stop)),
-                    Cause.Nodes => EachAsync(options.Nodes, nodes => WithServersAsync(nodes, servers => NodesAsync(servers, nodes, stop), stop)),
-                    _ => WithServersAsync(3, servers => ReadersAsync(servers, stop), stop),
-                });
+                await (
+                    cause switch
+                    {
+                        Cause.Clients => WithServersAsync(3, servers => ClientsAsync(servers, stop), stop),
+                        Cause.Values => WithServersAsync(3, servers => ValuesAsync(servers, stop), stop),
+                        Cause.Rows => EachAsync(
+                            options.Rows,
+                            rows => WithServersAsync(3, servers => RowsAsync(servers, rows, stop), stop)
+                        ),
+                        Cause.Nodes => EachAsync(
+                            options.Nodes,
+                            nodes => WithServersAsync(nodes, servers => NodesAsync(servers, nodes, stop), stop)
+                        ),
+                        _ => WithServersAsync(3, servers => ReadersAsync(servers, stop), stop),
+                    }
+                );
                 Write();
             }
         }
@@ -67,7 +75,11 @@ internal sealed class GrowthRun(GrowthOptions options)
     {
         foreach (var size in options.Values)
         {
-            var rows = new Rows((int)Math.Clamp(MostBytes / size, GrowthOptions.UsualClients, UsualRows), keySize: 32, size);
+            var rows = new Rows(
+                (int)Math.Clamp(MostBytes / size, GrowthOptions.UsualClients, UsualRows),
+                keySize: 32,
+                size
+            );
             await WriteAsync(servers, rows, stop);
             await StepAsync(servers, Cause.Values, size, _all, rows, GrowthOptions.UsualClients, stop);
         }
@@ -104,14 +116,27 @@ internal sealed class GrowthRun(GrowthOptions options)
         foreach (var count in options.Readers)
         {
             // One of them follows everything and reads the time; the others ten rows each.
-            using var readers = await FeedReaders.OpenAsync(leader, rows, Math.Max(0, count - 1), Math.Min(1, count), stop);
+            using var readers = await FeedReaders.OpenAsync(
+                leader,
+                rows,
+                Math.Max(0, count - 1),
+                Math.Min(1, count),
+                stop
+            );
             await StepAsync(servers, Cause.Readers, count, [Work.Put], rows, GrowthOptions.UsualClients, stop, readers);
         }
     }
 
     private async Task StepAsync(
-        RaftServers servers, Cause cause, int at, IReadOnlyList<Work> works, Rows rows, int clients, CancellationToken stop,
-        FeedReaders? readers = null)
+        RaftServers servers,
+        Cause cause,
+        int at,
+        IReadOnlyList<Work> works,
+        Rows rows,
+        int clients,
+        CancellationToken stop,
+        FeedReaders? readers = null
+    )
     {
         var load = new ClientLoad(servers.Dialect, rows);
         foreach (var work in works)
@@ -124,32 +149,43 @@ internal sealed class GrowthRun(GrowthOptions options)
                 var before = Processor.Read(servers.ProcessIds, []);
                 var round = load.Run(node, work, clients, options.Duration, stop);
                 var used = Processor.Read(servers.ProcessIds, []).Since(before);
-                _steps.Add(new GrowthStep(
-                    cause,
-                    at,
-                    work.Name(),
-                    repeat,
-                    round.Operations / round.Seconds,
-                    round.Latency.Percentile(0.5) / 1e6,
-                    round.Latency.Percentile(0.99) / 1e6,
-                    round.Operations == 0 ? 0 : used.Servers * 1e6 / round.Operations,
-                    round.Errors,
-                    round.LastError,
-                    Statistics.Median(servers.ProcessIds.Select(id => Memory.Resident(id) / (double)(1 << 20))),
-                    readers is null || at == 0 ? null : readers.Delays.Percentile(0.5) / 1e6,
-                    used.Others / round.Seconds));
+                _steps.Add(
+                    new GrowthStep(
+                        cause,
+                        at,
+                        work.Name(),
+                        repeat,
+                        round.Operations / round.Seconds,
+                        round.Latency.Percentile(0.5) / 1e6,
+                        round.Latency.Percentile(0.99) / 1e6,
+                        round.Operations == 0 ? 0 : used.Servers * 1e6 / round.Operations,
+                        round.Errors,
+                        round.LastError,
+                        Statistics.Median(servers.ProcessIds.Select(id => Memory.Resident(id) / (double)(1 << 20))),
+                        readers is null || at == 0 ? null : readers.Delays.Percentile(0.5) / 1e6,
+                        used.Others / round.Seconds
+                    )
+                );
                 var last = _steps[^1];
                 var errors = last.Errors > 0 ? $", {last.Errors} errors: {last.LastError}" : "";
-                Say(string.Create(
-                    CultureInfo.InvariantCulture,
-                    $"{GrowthReport.Name(cause)} {at:N0} {last.Work} {repeat}/{options.Repeats}: {last.Rate:N0}/s, p99 {last.P99:0.00} ms{errors}"));
+                Say(
+                    string.Create(
+                        CultureInfo.InvariantCulture,
+                        $"{GrowthReport.Name(cause)} {at:N0} {last.Work} {repeat}/{options.Repeats}: {last.Rate:N0}/s, p99 {last.P99:0.00} ms{errors}"
+                    )
+                );
             }
         }
     }
 
     private static async Task WriteAsync(RaftServers servers, Rows rows, CancellationToken stop) =>
         new ClientLoad(servers.Dialect, rows).Write(
-            await servers.NodeAsync(Via.Leader, stop), Work.Put, rows.ValueSize > LongValue ? 4 : 16, 0, rows.Count);
+            await servers.NodeAsync(Via.Leader, stop),
+            Work.Put,
+            rows.ValueSize > LongValue ? 4 : 16,
+            0,
+            rows.Count
+        );
 
     private static async Task EachAsync(IEnumerable<int> steps, Func<int, Task> measure)
     {
@@ -171,7 +207,8 @@ internal sealed class GrowthRun(GrowthOptions options)
         Directory.Delete(folder, recursive: true);
     }
 
-    private GrowthReport Report() => new(_at, Environment.ProcessorCount, options.Duration.TotalSeconds, options.Repeats, _steps);
+    private GrowthReport Report() =>
+        new(_at, Environment.ProcessorCount, options.Duration.TotalSeconds, options.Repeats, _steps);
 
     private void Write()
     {

@@ -12,7 +12,9 @@ namespace RaftCluster.Bench.Growth;
 /// <param name="Errors">Wrong answers, and requests that got none.</param>
 /// <param name="LastError">What one of them was.</param>
 /// <param name="ResidentMebibytes">The median memory of a node afterwards.</param>
-/// <param name="EventMilliseconds">With readers: half of the events were read no later after the leader took the write up.</param>
+/// <param name="EventMilliseconds">
+/// With readers: half of the events were read no later after the leader took the write up.
+/// </param>
 /// <param name="OtherProcessors">How many processors were kept busy by what is no part of the benchmark.</param>
 internal sealed record GrowthStep(
     Cause Cause,
@@ -27,4 +29,5 @@ internal sealed record GrowthStep(
     string? LastError,
     double ResidentMebibytes,
     double? EventMilliseconds,
-    double OtherProcessors);
+    double OtherProcessors
+);

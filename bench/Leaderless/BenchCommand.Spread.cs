@@ -16,21 +16,35 @@ internal static partial class BenchCommand
         var (folder, program) = RecoveryOptions();
         var command = new Command("spread", "Measures balance, joins and the cost of a put as a placed table grows.")
         {
-            nodes, keys, clients, duration, folder, program,
+            nodes,
+            keys,
+            clients,
+            duration,
+            folder,
+            program,
         };
 
         // All nodes share this machine's processors, and an election would count as the cost of puts.
         string[] options = ["--election-timeout", "5s"];
-        command.SetAction((parsed, stop) => OrOneLineAsync(WithProductsAsync(
-            "raft",
-            Products(parsed.GetValue(program), etcd: "", parsed.GetRequiredValue(folder), options),
-            async products =>
-            {
-                await using var run = new SpreadRun(
-                    (RaftServers)products[0], parsed.GetValue(keys), parsed.GetValue(clients),
-                    parsed.GetValue(duration));
-                return await run.MeasureAsync(parsed.GetValue(nodes), stop);
-            })));
+        command.SetAction(
+            (parsed, stop) =>
+                OrOneLineAsync(
+                    WithProductsAsync(
+                        "raft",
+                        Products(parsed.GetValue(program), etcd: "", parsed.GetRequiredValue(folder), options),
+                        async products =>
+                        {
+                            await using var run = new SpreadRun(
+                                (RaftServers)products[0],
+                                parsed.GetValue(keys),
+                                parsed.GetValue(clients),
+                                parsed.GetValue(duration)
+                            );
+                            return await run.MeasureAsync(parsed.GetValue(nodes), stop);
+                        }
+                    )
+                )
+        );
         return command;
     }
 }

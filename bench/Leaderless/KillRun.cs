@@ -6,7 +6,10 @@ using RaftCluster.Bench.Servers;
 
 namespace RaftCluster.Bench.Leaderless;
 
-/// <summary>Kills each node in turn while four clients write through the others, and compares the slowest request with the slowest before.</summary>
+/// <summary>
+/// Kills each node in turn while four clients write through the others, and compares the slowest request with the
+/// slowest before.
+/// </summary>
 /// <param name="servers">The cluster.</param>
 /// <param name="work">The clients' requests.</param>
 /// <param name="window">How long requests are timed before a kill, and after it.</param>
@@ -31,8 +34,12 @@ internal sealed class KillRun(IFailoverServers servers, Work work, TimeSpan wind
             var (before, after) = await KillAsync(victim, warmUp, stop);
             var bad = before.Concat(after).Count(request => !request.IsGood);
             failed += bad;
-            Console.WriteLine(string.Create(
-                CultureInfo.InvariantCulture, $"{role,-9}{before.Count + after.Count,10}{bad,8}{Slowest(before),13:0.0} ms{Slowest(after),12:0.0} ms"));
+            Console.WriteLine(
+                string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"{role, -9}{before.Count + after.Count, 10}{bad, 8}{Slowest(before), 13:0.0} ms{Slowest(after), 12:0.0} ms"
+                )
+            );
             servers.Start(victim);
             await servers.ReadyAsync(stop);
         }
@@ -41,13 +48,23 @@ internal sealed class KillRun(IFailoverServers servers, Work work, TimeSpan wind
     }
 
     private static double Slowest(List<Timed> requests) =>
-        requests.Select(request => Stopwatch.GetElapsedTime(request.Sent, request.Answered).TotalMilliseconds).DefaultIfEmpty(double.NaN).Max();
+        requests
+            .Select(request => Stopwatch.GetElapsedTime(request.Sent, request.Answered).TotalMilliseconds)
+            .DefaultIfEmpty(double.NaN)
+            .Max();
 
-    private async Task<(List<Timed> Before, List<Timed> After)> KillAsync(int victim, TimeSpan warmUp, CancellationToken stop)
+    private async Task<(List<Timed> Before, List<Timed> After)> KillAsync(
+        int victim,
+        TimeSpan warmUp,
+        CancellationToken stop
+    )
     {
         using var end = CancellationTokenSource.CreateLinkedTokenSource(stop);
         var living = servers.Nodes.Where((_, at) => at != victim).ToList();
-        var clients = Enumerable.Range(0, Clients).Select(client => StartAsync(living[client % living.Count], client, end.Token)).ToList();
+        var clients = Enumerable
+            .Range(0, Clients)
+            .Select(client => StartAsync(living[client % living.Count], client, end.Token))
+            .ToList();
         await Task.Delay(warmUp, stop);
         var begun = Stopwatch.GetTimestamp();
         await Task.Delay(window, stop);
@@ -55,14 +72,25 @@ internal sealed class KillRun(IFailoverServers servers, Work work, TimeSpan wind
         await servers.Process(victim).DisposeAsync();
         await Task.Delay(window, stop);
         await end.CancelAsync();
-        var requests = (await Task.WhenAll(clients)).SelectMany(client => client).Where(request => request.Answered > begun).ToList();
-        return (requests.FindAll(request => request.Answered < killed), requests.FindAll(request => request.Answered >= killed));
+        var requests = (await Task.WhenAll(clients))
+            .SelectMany(client => client)
+            .Where(request => request.Answered > begun)
+            .ToList();
+        return (
+            requests.FindAll(request => request.Answered < killed),
+            requests.FindAll(request => request.Answered >= killed)
+        );
     }
 
     private async Task<List<Timed>> StartAsync(IPEndPoint node, int client, CancellationToken end)
     {
         using var connection = servers.Dialect.Open(node, work, _rows, slots: 1);
-        return await Task.Factory.StartNew(() => Send(connection, client, end), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+        return await Task.Factory.StartNew(
+            () => Send(connection, client, end),
+            CancellationToken.None,
+            TaskCreationOptions.LongRunning,
+            TaskScheduler.Default
+        );
     }
 
     private List<Timed> Send(IConnection connection, int client, CancellationToken end)

@@ -39,8 +39,12 @@ internal sealed class SpreadRun(RaftServers servers, int keys, int clients, Time
             return 1;
         }
 
-        await Parallel.ForAsync(0, keys, new ParallelOptions { MaxDegreeOfParallelism = 64, CancellationToken = stop },
-            async (key, token) => await PutAsync(servers.Nodes[key % 3], $"/rows/{key}", _row, token));
+        await Parallel.ForAsync(
+            0,
+            keys,
+            new ParallelOptions { MaxDegreeOfParallelism = 64, CancellationToken = stop },
+            async (key, token) => await PutAsync(servers.Nodes[key % 3], $"/rows/{key}", _row, token)
+        );
         var first = await CostAsync(stop);
         Console.WriteLine("nodes  fullest/fair  moved/fair  failed in join  µs a put  against 3 nodes");
         Print(3, await FullestAsync(stop), double.NaN, 0, first, first);
@@ -65,17 +69,25 @@ internal sealed class SpreadRun(RaftServers servers, int keys, int clients, Time
     }
 
     private static void Print(int nodes, double fullest, double moved, long failed, double cost, double first) =>
-        Console.WriteLine(string.Create(
-            CultureInfo.InvariantCulture,
-            $"{nodes,5}{fullest,14:0.000}{moved,12:0.000}{failed,16}{cost,10:0}{cost / first,17:0.00}")
-            .Replace("NaN", "  -", StringComparison.Ordinal));
+        Console.WriteLine(
+            string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"{nodes, 5}{fullest, 14:0.000}{moved, 12:0.000}{failed, 16}{cost, 10:0}{cost / first, 17:0.00}"
+                )
+                .Replace("NaN", "  -", StringComparison.Ordinal)
+        );
 
     private static HashSet<string> CopiesIn(JsonElement placement) =>
-    [
-        .. placement.GetProperty("layout").EnumerateArray().SelectMany(
-            one => one.GetProperty("holders").EnumerateArray()
-            .Select(holder => $"{one.GetProperty("partition")} {holder}")),
-    ];
+        [
+            .. placement
+                .GetProperty("layout")
+                .EnumerateArray()
+                .SelectMany(one =>
+                    one.GetProperty("holders")
+                        .EnumerateArray()
+                        .Select(holder => $"{one.GetProperty("partition")} {holder}")
+                ),
+        ];
 
     /// <returns>The copies that moved over the newcomer's share, and the puts that failed meanwhile.</returns>
     private async Task<(double Moved, long Failed)> JoinAsync(int count, CancellationToken stop)
@@ -90,9 +102,9 @@ internal sealed class SpreadRun(RaftServers servers, int keys, int clients, Time
         {
             await Task.Delay(200, stop);
             placement = await GetAsync("/placement?layout=true", stop);
-        }
-        while (placement.GetProperty("members").GetArrayLength() < count
-            || !placement.GetProperty("settled").GetBoolean());
+        } while (
+            placement.GetProperty("members").GetArrayLength() < count || !placement.GetProperty("settled").GetBoolean()
+        );
 
         await end.CancelAsync();
         return ((double)CopiesIn(placement).Except(before).Count() * count / before.Count, (await writing).Failed);
@@ -138,15 +150,19 @@ internal sealed class SpreadRun(RaftServers servers, int keys, int clients, Time
     private async Task<(long Done, long Failed)> WriteAsync(List<IPEndPoint> nodes, int each, CancellationToken end)
     {
         var (done, failed) = (0L, 0L);
-        await Task.WhenAll(Enumerable.Range(0, each * nodes.Count).Select(async client =>
-        {
-            for (var random = new Random(client); !end.IsCancellationRequested;)
-            {
-                var node = nodes[client % nodes.Count];
-                var isDone = await PutAsync(node, $"/rows/{random.Next(keys)}", _row, CancellationToken.None);
-                Interlocked.Increment(ref isDone ? ref done : ref failed);
-            }
-        }));
+        await Task.WhenAll(
+            Enumerable
+                .Range(0, each * nodes.Count)
+                .Select(async client =>
+                {
+                    for (var random = new Random(client); !end.IsCancellationRequested; )
+                    {
+                        var node = nodes[client % nodes.Count];
+                        var isDone = await PutAsync(node, $"/rows/{random.Next(keys)}", _row, CancellationToken.None);
+                        Interlocked.Increment(ref isDone ? ref done : ref failed);
+                    }
+                })
+        );
         return (done, failed);
     }
 
@@ -165,7 +181,8 @@ internal sealed class SpreadRun(RaftServers servers, int keys, int clients, Time
     private async Task<JsonElement> GetAsync(string path, CancellationToken stop)
     {
         using var json = JsonDocument.Parse(
-            await _http.GetStringAsync(new Uri($"http://{Nodes[0]}/{Table}{path}"), stop));
+            await _http.GetStringAsync(new Uri($"http://{Nodes[0]}/{Table}{path}"), stop)
+        );
         return json.RootElement.Clone();
     }
 }

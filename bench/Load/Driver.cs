@@ -9,7 +9,9 @@ namespace RaftCluster.Bench.Load;
 /// <param name="seed">Chooses the rows.</param>
 internal sealed class Driver(Func<IConnection> connect, int rows, ulong seed)
 {
-    /// <summary>After so many broken connections in a row the server is gone, and trying on would only burn the processor.</summary>
+    /// <summary>
+    /// After so many broken connections in a row the server is gone, and trying on would only burn the processor.
+    /// </summary>
     private const int MaximumFailuresInARow = 20;
 
     private const int MaximumRefusals = 20;
@@ -107,9 +109,10 @@ internal sealed class Driver(Func<IConnection> connect, int rows, ulong seed)
         }
     }
 
-    private static string What(Answer answer) => answer.Status == 0
-        ? "an answer was not what was asked for"
-        : $"an answer was not what was asked for: status {answer.Status}";
+    private static string What(Answer answer) =>
+        answer.Status == 0
+            ? "an answer was not what was asked for"
+            : $"an answer was not what was asked for: status {answer.Status}";
 
     private void Drive(IConnection connection, long until, ref int failures, CancellationToken stop)
     {

@@ -15,13 +15,17 @@ internal interface IConnection : IDisposable
     void Send(int slot, int row);
 
     /// <summary>Waits for the next answer, of whichever slot.</summary>
-    /// <exception cref="System.Net.Sockets.SocketException">The connection broke, or nothing came for a long time.</exception>
+    /// <exception cref="System.Net.Sockets.SocketException">
+    /// The connection broke, or nothing came for a long time.
+    /// </exception>
     /// <exception cref="IOException">The server closed it, or spoke nonsense.</exception>
     Answer Receive();
 }
 
 /// <summary>An answer.</summary>
 /// <param name="Slot">The slot that is free again.</param>
-/// <param name="Good">Whether it was what the request asked for: the right status, and the row's whole value for a get.</param>
+/// <param name="Good">
+/// Whether it was what the request asked for: the right status, and the row's whole value for a get.
+/// </param>
 /// <param name="Status">Its HTTP status; 0 over gRPC.</param>
 internal readonly record struct Answer(int Slot, bool Good, int Status = 0);

@@ -26,7 +26,12 @@ internal static class Round
     /// <param name="duration">How long.</param>
     /// <param name="stop">Ends it earlier.</param>
     public static RoundResult Run(
-        int connections, Func<int, IConnection> connect, int rows, TimeSpan duration, CancellationToken stop)
+        int connections,
+        Func<int, IConnection> connect,
+        int rows,
+        TimeSpan duration,
+        CancellationToken stop
+    )
     {
         var drivers = new Driver[connections];
         for (var i = 0; i < connections; i++)
@@ -50,17 +55,29 @@ internal static class Round
             latency.Count,
             drivers.Sum(driver => driver.Errors),
             drivers.Select(driver => driver.LastError).FirstOrDefault(error => error is not null),
-            latency);
+            latency
+        );
     }
 
     /// <summary>Has each client send so many requests. The same seed gives the same rows.</summary>
     /// <exception cref="IOException">An answer was not what was asked for.</exception>
-    public static void Send(int connections, Func<int, IConnection> connect, int rows, int each, int seed) => OnThreads(
-        [.. Enumerable.Range(0, connections).Select(number => new Driver(() => connect(number), rows, (ulong)((seed * connections) + number + 1)))],
-        (driver, _) => driver.Send(each));
+    public static void Send(int connections, Func<int, IConnection> connect, int rows, int each, int seed) =>
+        OnThreads(
+            [
+                .. Enumerable
+                    .Range(0, connections)
+                    .Select(number => new Driver(
+                        () => connect(number),
+                        rows,
+                        (ulong)((seed * connections) + number + 1)
+                    )),
+            ],
+            (driver, _) => driver.Send(each)
+        );
 
     /// <summary>Touches every row once.</summary>
-    public static void Sweep(int connections, Func<int, IConnection> connect, int rows) => Sweep(connections, connect, 0, rows, step: 1);
+    public static void Sweep(int connections, Func<int, IConnection> connect, int rows) =>
+        Sweep(connections, connect, 0, rows, step: 1);
 
     /// <summary>Touches the rows of a range once, each connection its own part of it.</summary>
     /// <param name="connections">How many connections.</param>
@@ -79,7 +96,10 @@ internal static class Round
         }
 
         int Part(int number) => first + ((int)((long)((last - first) / step) * number / connections) * step);
-        OnThreads(drivers, (driver, number) => driver.Sweep(Part(number), number + 1 == connections ? last : Part(number + 1), step));
+        OnThreads(
+            drivers,
+            (driver, number) => driver.Sweep(Part(number), number + 1 == connections ? last : Part(number + 1), step)
+        );
     }
 
     private static void OnThreads(Driver[] drivers, Action<Driver, int> body)
@@ -102,7 +122,8 @@ internal static class Round
                         Interlocked.CompareExchange(ref failure, broken, null);
                     }
                 },
-                StackSize);
+                StackSize
+            );
         }
 
         foreach (var thread in threads)

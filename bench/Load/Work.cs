@@ -7,8 +7,8 @@ internal enum Work
     Put,
 
     /// <summary>
-    /// The same by clients that share connections: what they put while a request is under way goes together in the next one. Of etcd
-    /// the same as <see cref="Put"/>, since gRPC shares connections anyhow.
+    /// The same by clients that share connections: what they put while a request is under way goes together in the next
+    /// one. Of etcd the same as <see cref="Put"/>, since gRPC shares connections anyhow.
     /// </summary>
     PutGathered,
 
@@ -18,7 +18,9 @@ internal enum Work
     /// <summary>Reads a row of the asked node's own copy, at once.</summary>
     GetLocal,
 
-    /// <summary>Reads a row no older than what the client has seen; of etcd, which has no such thing, its local read.</summary>
+    /// <summary>
+    /// Reads a row no older than what the client has seen; of etcd, which has no such thing, its local read.
+    /// </summary>
     GetSession,
 
     /// <summary>Nine linearizable reads, then a write.</summary>
@@ -27,7 +29,9 @@ internal enum Work
     /// <summary>Writes <see cref="WorkNames.TransactionKeys"/> rows in one transaction.</summary>
     Transaction,
 
-    /// <summary>Writes a row of JSON in a table that the leader writes; of etcd the same as <see cref="Put"/>, as the next ones.</summary>
+    /// <summary>
+    /// Writes a row of JSON in a table that the leader writes; of etcd the same as <see cref="Put"/>, as the next ones.
+    /// </summary>
     PutTable,
 
     /// <summary>Writes a row of a table without a leader, and waits until a majority has it on disk.</summary>
@@ -36,7 +40,10 @@ internal enum Work
     /// <summary>The same, and waits for one disk.</summary>
     PutCopiedOne,
 
-    /// <summary>Reads a row of a table without a leader, from a majority of the copies; of etcd the same as <see cref="GetLinearizable"/>.</summary>
+    /// <summary>
+    /// Reads a row of a table without a leader, from a majority of the copies; of etcd the same as
+    /// <see cref="GetLinearizable"/>.
+    /// </summary>
     GetCopied,
 }
 
@@ -56,43 +63,48 @@ internal static class WorkNames
     /// <summary>How many rows a transaction writes; etcd takes 128 at most.</summary>
     public const int TransactionKeys = 100;
 
-    /// <summary>The longest value of a row that a transaction writes, in bytes: the whole stays below HTTP/2's first window.</summary>
+    /// <summary>
+    /// The longest value of a row that a transaction writes, in bytes: the whole stays below HTTP/2's first window.
+    /// </summary>
     public const int LongestTransactionValue = 500;
 
     /// <summary>All names, as they are listed to people.</summary>
-    public const string All = "put, put-gathered, get-linearizable, get-local, get-session, mix, txn, put-table, put-copied, put-copied-1, get-copied";
+    public const string All =
+        "put, put-gathered, get-linearizable, get-local, get-session, mix, txn, put-table, put-copied, put-copied-1, get-copied";
 
     /// <summary>Reads a name of the command line.</summary>
     /// <exception cref="FormatException">There is no such work.</exception>
-    public static Work Parse(string name) => name switch
-    {
-        "put" => Work.Put,
-        "put-gathered" => Work.PutGathered,
-        "get-linearizable" => Work.GetLinearizable,
-        "get-local" => Work.GetLocal,
-        "get-session" => Work.GetSession,
-        "mix" => Work.Mix,
-        "txn" => Work.Transaction,
-        "put-table" => Work.PutTable,
-        "put-copied" => Work.PutCopied,
-        "put-copied-1" => Work.PutCopiedOne,
-        "get-copied" => Work.GetCopied,
-        _ => throw new FormatException($"no work is called '{name}': {All}"),
-    };
+    public static Work Parse(string name) =>
+        name switch
+        {
+            "put" => Work.Put,
+            "put-gathered" => Work.PutGathered,
+            "get-linearizable" => Work.GetLinearizable,
+            "get-local" => Work.GetLocal,
+            "get-session" => Work.GetSession,
+            "mix" => Work.Mix,
+            "txn" => Work.Transaction,
+            "put-table" => Work.PutTable,
+            "put-copied" => Work.PutCopied,
+            "put-copied-1" => Work.PutCopiedOne,
+            "get-copied" => Work.GetCopied,
+            _ => throw new FormatException($"no work is called '{name}': {All}"),
+        };
 
     /// <summary>The name of a work.</summary>
-    public static string Name(this Work work) => work switch
-    {
-        Work.Put => "put",
-        Work.PutGathered => "put-gathered",
-        Work.GetLinearizable => "get-linearizable",
-        Work.GetLocal => "get-local",
-        Work.GetSession => "get-session",
-        Work.Mix => "mix",
-        Work.PutTable => "put-table",
-        Work.PutCopied => "put-copied",
-        Work.PutCopiedOne => "put-copied-1",
-        Work.GetCopied => "get-copied",
-        _ => "txn",
-    };
+    public static string Name(this Work work) =>
+        work switch
+        {
+            Work.Put => "put",
+            Work.PutGathered => "put-gathered",
+            Work.GetLinearizable => "get-linearizable",
+            Work.GetLocal => "get-local",
+            Work.GetSession => "get-session",
+            Work.Mix => "mix",
+            Work.PutTable => "put-table",
+            Work.PutCopied => "put-copied",
+            Work.PutCopiedOne => "put-copied-1",
+            Work.GetCopied => "get-copied",
+            _ => "txn",
+        };
 }

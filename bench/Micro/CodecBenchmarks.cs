@@ -11,12 +11,16 @@ public class CodecBenchmarks
 {
     private readonly byte[] _key = Sample.Key(1);
     private readonly byte[] _entry = Sample.Entry(64);
-    private readonly ReadOnlyMemory<byte>[] _puts = [.. Enumerable.Range(0, 64).Select(row => (ReadOnlyMemory<byte>)Sample.Put(row))];
+    private readonly ReadOnlyMemory<byte>[] _puts =
+    [
+        .. Enumerable.Range(0, 64).Select(row => (ReadOnlyMemory<byte>)Sample.Put(row)),
+    ];
     private readonly byte[] _target = new byte[HistoryKey.UsualLength];
 
     /// <summary>A request's key and value as a transaction.</summary>
     [Benchmark]
-    public byte[] EncodePut() => EntryCodec.EncodePut(Sample.Table, _key, new ReadOnlySequence<byte>(Sample.Value), null, Precondition.None);
+    public byte[] EncodePut() =>
+        EntryCodec.EncodePut(Sample.Table, _key, new ReadOnlySequence<byte>(Sample.Value), null, Precondition.None);
 
     /// <summary>64 transactions as an entry.</summary>
     [Benchmark]

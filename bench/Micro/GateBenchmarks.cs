@@ -9,7 +9,9 @@ using RaftCluster.Node.Core.Consistency;
 
 namespace RaftCluster.Micro;
 
-/// <summary>The gate before every read, on a node that is a cluster by itself: what it costs without a network.</summary>
+/// <summary>
+/// The gate before every read, on a node that is a cluster by itself: what it costs without a network.
+/// </summary>
 [MemoryDiagnoser]
 public class GateBenchmarks
 {
@@ -26,7 +28,15 @@ public class GateBenchmarks
         var self = new Member("n1", new Uri("http://127.0.0.1:1"), FreePort());
         _storage = await NodeStorage.OpenAsync(_folder.FullName, [self]);
         _consensus = ConsensusNode.Open(
-            new ConsensusOptions { Self = self, Members = [self], ClusterId = 1 }, _storage, NullLoggerFactory.Instance);
+            new ConsensusOptions
+            {
+                Self = self,
+                Members = [self],
+                ClusterId = 1,
+            },
+            _storage,
+            NullLoggerFactory.Instance
+        );
         await _consensus.StartAsync();
         await _consensus.WaitForLeaderAsync(CancellationToken.None);
         _gate = new ReadGate(_consensus, _storage.Rows, new Freshness(TimeProvider.System));

@@ -35,12 +35,17 @@ public class StoreBenchmarks : IDisposable
     {
         var at = _store.Applied;
         var transactions = HasKeys ? [.. _transactions.Select(Keyed)] : _transactions;
-        return _store.Apply(at.Index + 1, 1, EntryCodec.ComposeEntry(new RequestId(1, 2), at.Time + 1, transactions)).Count;
+        return _store
+            .Apply(at.Index + 1, 1, EntryCodec.ComposeEntry(new RequestId(1, 2), at.Time + 1, transactions))
+            .Count;
     }
 
-    private ReadOnlyMemory<byte> Keyed(ReadOnlyMemory<byte> transaction) => EntryCodec.EncodeFramed(
-        new IdempotencyOptions($"order {++_keys}", (UInt128)_keys, KeepForMs: 86_400_000, KeepAtMost: 2_000_000), [],
-        transaction.Span);
+    private ReadOnlyMemory<byte> Keyed(ReadOnlyMemory<byte> transaction) =>
+        EntryCodec.EncodeFramed(
+            new IdempotencyOptions($"order {++_keys}", (UInt128)_keys, KeepForMs: 86_400_000, KeepAtMost: 2_000_000),
+            [],
+            transaction.Span
+        );
 
     /// <summary>Closes the store.</summary>
     [GlobalCleanup]

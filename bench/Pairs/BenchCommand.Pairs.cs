@@ -9,28 +9,54 @@ internal static partial class BenchCommand
 {
     private static Command InPairs()
     {
-        var before = new Option<string>("--before") { Description = "The build of the node to compare with.", Required = true };
+        var before = new Option<string>("--before")
+        {
+            Description = "The build of the node to compare with.",
+            Required = true,
+        };
         var works = List("--work", WorkNames.All + ".", "put,get-linearizable,get-local,txn", WorkNames.Parse);
         var pairs = Number("--pairs", "How many pairs of new clusters each work gets.", 12, Ratio.FewestPairs, 1_000);
         var turns = Number("--turns", "How often the two clusters of a pair take turns.", 24, 1, 1_000);
         var starts = Number("--starts", "How many pairs of starts are timed.", 60, Ratio.FewestPairs, 1_000);
         var keys = Number("--keys", "How many rows.", 10_000, WorkNames.TransactionKeys, 10_000_000);
-        var newest = new Option<bool>("--newest-formats") { Description = "Each build uses its newest formats, not those that it begins with." };
-        var (folder, program) = RecoveryOptions();
-        var command = new Command("pairs", "Compares two builds: processor time and allocations of a request, and the time of a start.")
+        var newest = new Option<bool>("--newest-formats")
         {
-            before, works, pairs, turns, starts, keys, newest, folder, program,
+            Description = "Each build uses its newest formats, not those that it begins with.",
         };
-        command.SetAction((parsed, stop) => OrOneLineAsync(() => new PairsRun(new PairsOptions(
-            parsed.GetValue(program) ?? Repository.Node(),
-            parsed.GetRequiredValue(before),
-            parsed.GetRequiredValue(works),
-            parsed.GetValue(pairs),
-            parsed.GetValue(turns),
-            parsed.GetValue(starts),
-            parsed.GetValue(keys),
-            parsed.GetValue(newest),
-            Path.Combine(parsed.GetRequiredValue(folder), $"raftcluster-bench-{Environment.ProcessId}"))).MeasureAsync(stop)));
+        var (folder, program) = RecoveryOptions();
+        var command = new Command(
+            "pairs",
+            "Compares two builds: processor time and allocations of a request, and the time of a start."
+        )
+        {
+            before,
+            works,
+            pairs,
+            turns,
+            starts,
+            keys,
+            newest,
+            folder,
+            program,
+        };
+        command.SetAction(
+            (parsed, stop) =>
+                OrOneLineAsync(() =>
+                    new PairsRun(
+                        new PairsOptions(
+                            parsed.GetValue(program) ?? Repository.Node(),
+                            parsed.GetRequiredValue(before),
+                            parsed.GetRequiredValue(works),
+                            parsed.GetValue(pairs),
+                            parsed.GetValue(turns),
+                            parsed.GetValue(starts),
+                            parsed.GetValue(keys),
+                            parsed.GetValue(newest),
+                            Path.Combine(parsed.GetRequiredValue(folder), $"raftcluster-bench-{Environment.ProcessId}")
+                        )
+                    ).MeasureAsync(stop)
+                )
+        );
         return command;
     }
 }

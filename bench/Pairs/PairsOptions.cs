@@ -13,4 +13,13 @@ namespace RaftCluster.Bench.Pairs;
 /// <param name="NewestFormats">Whether each cluster first raises its state version.</param>
 /// <param name="Folder">Where data and logs go; removed afterwards.</param>
 internal sealed record PairsOptions(
-    string Program, string Before, IReadOnlyList<Work> Works, int Pairs, int Turns, int Starts, int Keys, bool NewestFormats, string Folder);
+    string Program,
+    string Before,
+    IReadOnlyList<Work> Works,
+    int Pairs,
+    int Turns,
+    int Starts,
+    int Keys,
+    bool NewestFormats,
+    string Folder
+);

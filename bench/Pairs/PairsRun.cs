@@ -7,8 +7,9 @@ using RaftCluster.Bench.Wire;
 namespace RaftCluster.Bench.Pairs;
 
 /// <summary>
-/// Compares two builds. Both clusters of a pair get the same requests, so they flush and merge the same files. They take short turns, so
-/// both meet the same machine. Each pair has new processes and folders, so the pairs are independent.
+/// Compares two builds. Both clusters of a pair get the same requests, so they flush and merge the same files. They
+/// take short turns, so both meet the same machine. Each pair has new processes and folders, so the pairs are
+/// independent.
 /// </summary>
 internal sealed class PairsRun(PairsOptions options)
 {
@@ -35,7 +36,10 @@ internal sealed class PairsRun(PairsOptions options)
         }
 
         var starts = await PairsAsync<Starts>(
-            options.Starts, nodes: 1, async nodes => [await StartTwiceAsync(nodes[0], stop), await StartTwiceAsync(nodes[1], stop)]);
+            options.Starts,
+            nodes: 1,
+            async nodes => [await StartTwiceAsync(nodes[0], stop), await StartTwiceAsync(nodes[1], stop)]
+        );
         Print("first start, ms", [.. starts.Select(pair => (pair.Now.First, pair.Before.First))]);
         Print("start after a kill, ms", [.. starts.Select(pair => (pair.Now.Second, pair.Before.Second))]);
         return 0;
@@ -43,15 +47,22 @@ internal sealed class PairsRun(PairsOptions options)
 
     private static void Print(string what, List<(double Now, double Before)> pairs)
     {
-        var (now, before) = (Statistics.Median(pairs.Select(pair => pair.Now)), Statistics.Median(pairs.Select(pair => pair.Before)));
+        var (now, before) = (
+            Statistics.Median(pairs.Select(pair => pair.Now)),
+            Statistics.Median(pairs.Select(pair => pair.Before))
+        );
         var ratio = Ratio.Of(pairs);
-        Console.WriteLine($"| {what} | {pairs.Count} | {now:N0} | {before:N0} | {ratio.Mean:F3} | {ratio.Low:F3}–{ratio.High:F3} |");
+        Console.WriteLine(
+            $"| {what} | {pairs.Count} | {now:N0} | {before:N0} | {ratio.Mean:F3} | {ratio.Low:F3}–{ratio.High:F3} |"
+        );
     }
 
     private static async Task<Starts> StartTwiceAsync(RaftServers node, CancellationToken stop) =>
         new(await TimeStartAsync(node, node.Launch, stop), await TimeStartAsync(node, () => node.Start(0), stop));
 
-    /// <summary>The milliseconds from the start of a node to its first acknowledged write. The node is killed then.</summary>
+    /// <summary>
+    /// The milliseconds from the start of a node to its first acknowledged write. The node is killed then.
+    /// </summary>
     private static async Task<double> TimeStartAsync(RaftServers node, Action start, CancellationToken stop)
     {
         using var http = new HttpClient();
@@ -71,21 +82,36 @@ internal sealed class PairsRun(PairsOptions options)
     }
 
     private static Task<Usage[]> UsedAsync(RaftServers[] clusters, CancellationToken stop) =>
-        Task.WhenAll(clusters.Select(async cluster =>
-    {
-        await cluster.SettleAsync(stop);
-        return new Usage(Processor.Read(cluster.ProcessIds, []).Servers * 1e6, await cluster.AllocatedAsync(stop));
-    }));
+        Task.WhenAll(
+            clusters.Select(async cluster =>
+            {
+                await cluster.SettleAsync(stop);
+                return new Usage(
+                    Processor.Read(cluster.ProcessIds, []).Servers * 1e6,
+                    await cluster.AllocatedAsync(stop)
+                );
+            })
+        );
 
-    private async Task<List<(T Now, T Before)>> PairsAsync<T>(int count, int nodes, Func<RaftServers[], Task<T[]>> measure)
+    private async Task<List<(T Now, T Before)>> PairsAsync<T>(
+        int count,
+        int nodes,
+        Func<RaftServers[], Task<T[]>> measure
+    )
     {
         var pairs = new List<(T, T)>();
         while (pairs.Count < count)
         {
             try
             {
-                await using var now = new RaftServers(options.Program, Path.Combine(options.Folder, "now")) { Count = nodes };
-                await using var before = new RaftServers(options.Before, Path.Combine(options.Folder, "before")) { Count = nodes };
+                await using var now = new RaftServers(options.Program, Path.Combine(options.Folder, "now"))
+                {
+                    Count = nodes,
+                };
+                await using var before = new RaftServers(options.Before, Path.Combine(options.Folder, "before"))
+                {
+                    Count = nodes,
+                };
                 var placeOfNow = pairs.Count % 2;
                 var measured = await measure(placeOfNow == 0 ? [now, before] : [before, now]);
                 pairs.Add((measured[placeOfNow], measured[1 - placeOfNow]));
@@ -126,12 +152,17 @@ internal sealed class PairsRun(PairsOptions options)
         }
 
         var requests = options.Turns * Clients * each;
-        return [.. (await UsedAsync(clusters, stop)).Zip(
-            begun,
-            (end, start) =>
-                new Usage((end.Microseconds - start.Microseconds) / requests, (end.Bytes - start.Bytes) / requests))];
+        return
+        [
+            .. (await UsedAsync(clusters, stop)).Zip(
+                begun,
+                (end, start) =>
+                    new Usage((end.Microseconds - start.Microseconds) / requests, (end.Bytes - start.Bytes) / requests)
+            ),
+        ];
 
-        async Task TurnAsync(RaftServers cluster, int turn) => _load.Send(await cluster.NodeAsync(Via.Leader, stop), work, Clients, each, seed: turn);
+        async Task TurnAsync(RaftServers cluster, int turn) =>
+            _load.Send(await cluster.NodeAsync(Via.Leader, stop), work, Clients, each, seed: turn);
     }
 
     /// <summary>Processor time and allocations of all nodes of a cluster.</summary>

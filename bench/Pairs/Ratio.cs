@@ -19,7 +19,13 @@ internal readonly record struct Ratio(double Mean, double Low, double High)
         return new Ratio(Math.Exp(mean), Math.Exp(mean - margin), Math.Exp(mean + margin));
     }
 
-    /// <summary>The 97.5 % quantile of Student's distribution, by the series of Abramowitz and Stegun, 26.7.5.</summary>
+    /// <summary>
+    /// The 97.5 % quantile of Student's distribution, by the series of Abramowitz and Stegun, 26.7.5.
+    /// </summary>
     private static double StudentsT(double freedom) =>
-        1.95996 + (2.37227 / freedom) + (2.82250 / Math.Pow(freedom, 2)) + (2.55585 / Math.Pow(freedom, 3)) + (1.58953 / Math.Pow(freedom, 4));
+        1.95996
+        + (2.37227 / freedom)
+        + (2.82250 / Math.Pow(freedom, 2))
+        + (2.55585 / Math.Pow(freedom, 3))
+        + (1.58953 / Math.Pow(freedom, 4));
 }

@@ -18,10 +18,12 @@ internal sealed record JsonReport(
     int ValueSize,
     int Keys,
     double Seconds,
-    IReadOnlyList<Measurement> Measurements)
+    IReadOnlyList<Measurement> Measurements
+)
 {
     /// <summary>Writes it to a file.</summary>
-    public void Write(string path) => File.WriteAllText(path, JsonSerializer.Serialize(this, JsonReportContext.Default.JsonReport));
+    public void Write(string path) =>
+        File.WriteAllText(path, JsonSerializer.Serialize(this, JsonReportContext.Default.JsonReport));
 }
 
 [JsonSourceGenerationOptions(WriteIndented = true, PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase)]

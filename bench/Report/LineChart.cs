@@ -3,7 +3,9 @@ using System.Xml.Linq;
 
 namespace RaftCluster.Bench.Report;
 
-/// <summary>Lines over two logarithmic scales, where twice as much is as far everywhere. What is 0 stands at the left edge.</summary>
+/// <summary>
+/// Lines over two logarithmic scales, where twice as much is as far everywhere. What is 0 stands at the left edge.
+/// </summary>
 internal static class LineChart
 {
     private const double Width = 760;
@@ -25,8 +27,10 @@ internal static class LineChart
         var (lowest, mostY) = Range(points.Select(point => point.Y));
         // On the axis itself the lowest point would pass for nothing at all.
         var leastY = Steps(lowest / 5, lowest * 0.95).Last();
-        double X(double x) => Left + ((Width - Left - Right) * Math.Log(Math.Max(1, x) / leastX) / Math.Log(mostX / leastX));
-        double Y(double y) => Height - Bottom - ((Height - Top - Bottom) * Math.Log(y / leastY) / Math.Log(mostY / leastY));
+        double X(double x) =>
+            Left + ((Width - Left - Right) * Math.Log(Math.Max(1, x) / leastX) / Math.Log(mostX / leastX));
+        double Y(double y) =>
+            Height - Bottom - ((Height - Top - Bottom) * Math.Log(y / leastY) / Math.Log(mostY / leastY));
 
         var shapes = new List<XElement>();
         foreach (var y in Steps(leastY, mostY))
@@ -71,18 +75,24 @@ internal static class LineChart
 
     private static (double Least, double Most) Range(IEnumerable<double> values)
     {
-        var (least, most) = values.Aggregate((Least: double.MaxValue, Most: 0d), (range, value) => (Math.Min(range.Least, value), Math.Max(range.Most, value)));
-        return most == 0 ? (1, 10) : least == most ? (least / 2, most * 2) : (least, most);
+        var (least, most) = values.Aggregate(
+            (Least: double.MaxValue, Most: 0d),
+            (range, value) => (Math.Min(range.Least, value), Math.Max(range.Most, value))
+        );
+        return most == 0 ? (1, 10)
+            : least == most ? (least / 2, most * 2)
+            : (least, most);
     }
 
-    private static string Short(double x) => x switch
-    {
-        >= 1_000_000 and var large when large % 1_000_000 == 0 => $"{large / 1_000_000:0}M",
-        >= 1_000 and var large when large % 1_000 == 0 => $"{large / 1_000:0}k",
-        >= 1_048_576 and var large => $"{large / 1_048_576:0}Mi",
-        >= 1_024 and var large => $"{large / 1_024:0}Ki",
-        _ => x.ToString("0", CultureInfo.InvariantCulture),
-    };
+    private static string Short(double x) =>
+        x switch
+        {
+            >= 1_000_000 and var large when large % 1_000_000 == 0 => $"{large / 1_000_000:0}M",
+            >= 1_000 and var large when large % 1_000 == 0 => $"{large / 1_000:0}k",
+            >= 1_048_576 and var large => $"{large / 1_048_576:0}Mi",
+            >= 1_024 and var large => $"{large / 1_024:0}Ki",
+            _ => x.ToString("0", CultureInfo.InvariantCulture),
+        };
 
     /// <summary>A line.</summary>
     /// <param name="Name">What it is of.</param>

@@ -2,7 +2,9 @@ using System.Globalization;
 
 namespace RaftCluster.Bench.Report;
 
-/// <summary>Processor time, read from <c>/proc</c>: how much was used by whom. All zero where there is no <c>/proc</c>.</summary>
+/// <summary>
+/// Processor time, read from <c>/proc</c>: how much was used by whom. All zero where there is no <c>/proc</c>.
+/// </summary>
 /// <param name="Machine">Seconds that all processors were busy.</param>
 /// <param name="Servers">Seconds that the servers under load used.</param>
 /// <param name="Generator">Seconds that this process used.</param>
@@ -16,13 +18,14 @@ internal readonly record struct Processor(double Machine, double Servers, double
     public double Others => Math.Max(0, Machine - Servers - Generator - Idle);
 
     /// <summary>Reads it.</summary>
-    public static Processor Read(IEnumerable<int> servers, IEnumerable<int> idle) => OperatingSystem.IsLinux()
-        ? new Processor(Busy(), servers.Sum(Used), Used(Environment.ProcessId), idle.Sum(Used))
-        : default;
+    public static Processor Read(IEnumerable<int> servers, IEnumerable<int> idle) =>
+        OperatingSystem.IsLinux()
+            ? new Processor(Busy(), servers.Sum(Used), Used(Environment.ProcessId), idle.Sum(Used))
+            : default;
 
     /// <summary>What was used since <paramref name="before"/>.</summary>
-    public Processor Since(Processor before) => new(
-        Machine - before.Machine, Servers - before.Servers, Generator - before.Generator, Idle - before.Idle);
+    public Processor Since(Processor before) =>
+        new(Machine - before.Machine, Servers - before.Servers, Generator - before.Generator, Idle - before.Idle);
 
     private static double Busy()
     {

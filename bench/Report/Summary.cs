@@ -18,17 +18,20 @@ internal sealed record Summary(Measurement Median, long Errors, double Spread, d
 
     /// <summary>Gathers the repeats, in the order in which they were first measured.</summary>
     public static IReadOnlyList<Summary> Of(IEnumerable<Measurement> measurements) =>
-    [
-        .. measurements.GroupBy(m => (m.Work, m.Via, m.Clients, m.Product, m.Protocol)).Select(group =>
-        {
-            var ordered = group.OrderBy(m => m.OperationsPerSecond).ToList();
-            var median = ordered[ordered.Count / 2];
-            var distance = ordered[^1].OperationsPerSecond - ordered[0].OperationsPerSecond;
-            return new Summary(
-                median,
-                ordered.Sum(m => m.Errors),
-                median.OperationsPerSecond == 0 ? 0 : distance / median.OperationsPerSecond,
-                ordered.Max(m => m.OtherProcessors));
-        }),
-    ];
+        [
+            .. measurements
+                .GroupBy(m => (m.Work, m.Via, m.Clients, m.Product, m.Protocol))
+                .Select(group =>
+                {
+                    var ordered = group.OrderBy(m => m.OperationsPerSecond).ToList();
+                    var median = ordered[ordered.Count / 2];
+                    var distance = ordered[^1].OperationsPerSecond - ordered[0].OperationsPerSecond;
+                    return new Summary(
+                        median,
+                        ordered.Sum(m => m.Errors),
+                        median.OperationsPerSecond == 0 ? 0 : distance / median.OperationsPerSecond,
+                        ordered.Max(m => m.OtherProcessors)
+                    );
+                }),
+        ];
 }

@@ -22,39 +22,65 @@ internal static class Svg
     /// <param name="height">Pixels.</param>
     /// <param name="title">What it shows; read to those who don't see it.</param>
     /// <param name="shapes">What is on it.</param>
-    public static XElement Picture(double width, double height, string title, IEnumerable<XElement> shapes) => new(
-        _svg + "svg",
-        new XAttribute("viewBox", Text($"0 0 {width:0} {height:0}")),
-        new XAttribute("width", Text($"{width:0}")),
-        new XAttribute("height", Text($"{height:0}")),
-        new XAttribute("font-family", "system-ui, sans-serif"),
-        new XAttribute("font-size", "12"),
-        new XAttribute("role", "img"),
-        new XElement(_svg + "title", title),
-        Rectangle(0, 0, width, height, "#ffffff"),
-        Label(12, 22, title, "start", Ink, size: 15),
-        shapes);
+    public static XElement Picture(double width, double height, string title, IEnumerable<XElement> shapes) =>
+        new(
+            _svg + "svg",
+            new XAttribute("viewBox", Text($"0 0 {width:0} {height:0}")),
+            new XAttribute("width", Text($"{width:0}")),
+            new XAttribute("height", Text($"{height:0}")),
+            new XAttribute("font-family", "system-ui, sans-serif"),
+            new XAttribute("font-size", "12"),
+            new XAttribute("role", "img"),
+            new XElement(_svg + "title", title),
+            Rectangle(0, 0, width, height, "#ffffff"),
+            Label(12, 22, title, "start", Ink, size: 15),
+            shapes
+        );
 
     /// <summary>A filled rectangle.</summary>
-    public static XElement Rectangle(double x, double y, double width, double height, string colour) => new(
-        _svg + "rect", Place("x", x), Place("y", y), Place("width", Math.Max(0, width)), Place("height", height), new XAttribute("fill", colour));
+    public static XElement Rectangle(double x, double y, double width, double height, string colour) =>
+        new(
+            _svg + "rect",
+            Place("x", x),
+            Place("y", y),
+            Place("width", Math.Max(0, width)),
+            Place("height", height),
+            new XAttribute("fill", colour)
+        );
 
     /// <summary>A line.</summary>
-    public static XElement Line(double x1, double y1, double x2, double y2, string colour, double width = 1) => new(
-        _svg + "line", Place("x1", x1), Place("y1", y1), Place("x2", x2), Place("y2", y2), new XAttribute("stroke", colour), Place("stroke-width", width));
+    public static XElement Line(double x1, double y1, double x2, double y2, string colour, double width = 1) =>
+        new(
+            _svg + "line",
+            Place("x1", x1),
+            Place("y1", y1),
+            Place("x2", x2),
+            Place("y2", y2),
+            new XAttribute("stroke", colour),
+            Place("stroke-width", width)
+        );
 
     /// <summary>Points joined by lines, each with a dot.</summary>
     public static IEnumerable<XElement> Curve(IReadOnlyCollection<(double X, double Y)> points, string colour) =>
-    [
-        new(
-            _svg + "polyline",
-            new XAttribute("points", string.Join(' ', points.Select(point => Text($"{point.X:0.#},{point.Y:0.#}")))),
-            new XAttribute("fill", "none"),
-            new XAttribute("stroke", colour),
-            new XAttribute("stroke-width", "2")),
-        .. points.Select(point => new XElement(
-            _svg + "circle", Place("cx", point.X), Place("cy", point.Y), new XAttribute("r", "3"), new XAttribute("fill", colour))),
-    ];
+        [
+            new(
+                _svg + "polyline",
+                new XAttribute(
+                    "points",
+                    string.Join(' ', points.Select(point => Text($"{point.X:0.#},{point.Y:0.#}")))
+                ),
+                new XAttribute("fill", "none"),
+                new XAttribute("stroke", colour),
+                new XAttribute("stroke-width", "2")
+            ),
+            .. points.Select(point => new XElement(
+                _svg + "circle",
+                Place("cx", point.X),
+                Place("cy", point.Y),
+                new XAttribute("r", "3"),
+                new XAttribute("fill", colour)
+            )),
+        ];
 
     /// <summary>A text.</summary>
     /// <param name="x">Where it is anchored.</param>
@@ -63,14 +89,16 @@ internal static class Svg
     /// <param name="anchor">start, middle or end.</param>
     /// <param name="colour">Its colour.</param>
     /// <param name="size">Its size in pixels.</param>
-    public static XElement Label(double x, double y, string text, string anchor, string colour = Ink, int size = 12) => new(
-        _svg + "text",
-        Place("x", x),
-        Place("y", y),
-        new XAttribute("text-anchor", anchor),
-        new XAttribute("fill", colour),
-        new XAttribute("font-size", size),
-        text);
+    public static XElement Label(double x, double y, string text, string anchor, string colour = Ink, int size = 12) =>
+        new(
+            _svg + "text",
+            Place("x", x),
+            Place("y", y),
+            new XAttribute("text-anchor", anchor),
+            new XAttribute("fill", colour),
+            new XAttribute("font-size", size),
+            text
+        );
 
     private static XAttribute Place(string name, double value) => new(name, Text($"{value:0.#}"));
 

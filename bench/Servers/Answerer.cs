@@ -21,10 +21,15 @@ internal static class Answerer
     {
         var builder = WebApplication.CreateSlimBuilder();
         builder.Logging.ClearProviders();
-        builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel => kestrel.Listen(
-            IPAddress.Loopback,
-            port,
-            listen => listen.Protocols = grpc ? HttpProtocols.Http2 : HttpProtocols.Http1));
+        builder
+            .WebHost.UseKestrelCore()
+            .ConfigureKestrel(kestrel =>
+                kestrel.Listen(
+                    IPAddress.Loopback,
+                    port,
+                    listen => listen.Protocols = grpc ? HttpProtocols.Http2 : HttpProtocols.Http1
+                )
+            );
         await using var app = builder.Build();
         var value = new byte[valueSize];
         app.Run(grpc ? context => AnswerCallAsync(context, value) : context => AnswerAsync(context, value));
@@ -44,9 +49,10 @@ internal static class Answerer
         await context.Request.Body.CopyToAsync(Stream.Null, context.RequestAborted);
 
         // A header (field 1, empty), and for a range a row (field 2).
-        byte[] message = context.Request.Path == EtcdGrpc.PutPath
-            ? [10, 0]
-            : [10, 0, 18, (byte)((value.Length & 0x7F) | 0x80), (byte)(value.Length >> 7), .. value];
+        byte[] message =
+            context.Request.Path == EtcdGrpc.PutPath
+                ? [10, 0]
+                : [10, 0, 18, (byte)((value.Length & 0x7F) | 0x80), (byte)(value.Length >> 7), .. value];
         byte[] whole = [0, 0, 0, (byte)(message.Length >> 8), (byte)message.Length, .. message];
         context.Response.ContentType = "application/grpc";
         await context.Response.Body.WriteAsync(whole, context.RequestAborted);

@@ -30,13 +30,22 @@ internal sealed class CeilingServers(string folder, IDialect dialect, int valueS
     {
         _node = new IPEndPoint(IPAddress.Loopback, ServerProcess.FreePorts(1)[0]);
         Directory.CreateDirectory(folder);
-        _processes.Add(ServerProcess.Start(
-            "dotnet",
-            [
-                typeof(CeilingServers).Assembly.Location, "answer", "--port", $"{_node.Port}",
-                "--grpc", $"{dialect == Dialects.EtcdGrpc}", "--value-size", $"{valueSize}",
-            ],
-            Path.Combine(folder, "ceiling.log")));
+        _processes.Add(
+            ServerProcess.Start(
+                "dotnet",
+                [
+                    typeof(CeilingServers).Assembly.Location,
+                    "answer",
+                    "--port",
+                    $"{_node.Port}",
+                    "--grpc",
+                    $"{dialect == Dialects.EtcdGrpc}",
+                    "--value-size",
+                    $"{valueSize}",
+                ],
+                Path.Combine(folder, "ceiling.log")
+            )
+        );
         await Until.AnsweredAsync(
             "the ceiling's server is up",
             _processes,
@@ -53,7 +62,8 @@ internal sealed class CeilingServers(string folder, IDialect dialect, int valueS
                     return null;
                 }
             },
-            stop);
+            stop
+        );
     }
 
     /// <inheritdoc/>

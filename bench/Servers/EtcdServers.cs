@@ -38,15 +38,25 @@ internal sealed class EtcdServers(string program, string folder, IDialect dialec
     /// <summary>The version of an etcd program, as <c>3.5.16</c>.</summary>
     public static string VersionOf(string program)
     {
-        using var asked = System.Diagnostics.Process.Start(new System.Diagnostics.ProcessStartInfo(program, "--version") { RedirectStandardOutput = true })!;
+        using var asked = System.Diagnostics.Process.Start(
+            new System.Diagnostics.ProcessStartInfo(program, "--version") { RedirectStandardOutput = true }
+        )!;
         return asked.StandardOutput.ReadToEnd().Split('\n')[0].Split(' ')[^1].Trim();
     }
 
     /// <inheritdoc/>
-    /// <remarks>Reads copy etcd's buffer of written keys, which keeps its size until a commit has no key. A lease makes such a commit within 100 ms.</remarks>
+    /// <remarks>
+    /// Reads copy etcd's buffer of written keys, which keeps its size until a commit has no key. A lease makes such a
+    /// commit within 100 ms.
+    /// </remarks>
     public async Task FlushAsync(CancellationToken stop)
     {
-        using var granted = await PostAsync(await NodeAsync(Via.Leader, stop), "/v3/lease/grant", "{\"TTL\":86400}", stop);
+        using var granted = await PostAsync(
+            await NodeAsync(Via.Leader, stop),
+            "/v3/lease/grant",
+            "{\"TTL\":86400}",
+            stop
+        );
         await this.SettleAsync(stop);
     }
 
@@ -54,7 +64,10 @@ internal sealed class EtcdServers(string program, string folder, IDialect dialec
     public void Launch()
     {
         var ports = ServerProcess.FreePorts(2 * Count);
-        var members = string.Join(',', Enumerable.Range(0, Count).Select(i => $"e{i + 1}=http://127.0.0.1:{ports[Count + i]}"));
+        var members = string.Join(
+            ',',
+            Enumerable.Range(0, Count).Select(i => $"e{i + 1}=http://127.0.0.1:{ports[Count + i]}")
+        );
         Directory.CreateDirectory(folder);
         for (var i = 0; i < Count; i++)
         {
@@ -76,10 +89,20 @@ internal sealed class EtcdServers(string program, string folder, IDialect dialec
         var leader = await NodeAsync(Via.Leader, stop);
         using var added = await PostAsync(leader, "/v3/cluster/member/add", $"{{\"peerURLs\":[\"{peer}\"]}}", stop);
         var id = added.RootElement.GetProperty("member").GetProperty("ID").GetString()!;
-        var members = string.Join(',', added.RootElement.GetProperty("members").EnumerateArray().Select(member =>
-            $"{(member.TryGetProperty("name", out var named) ? named.GetString() : name)}={member.GetProperty("peerURLs")[0].GetString()}"));
+        var members = string.Join(
+            ',',
+            added
+                .RootElement.GetProperty("members")
+                .EnumerateArray()
+                .Select(member =>
+                    $"{(member.TryGetProperty("name", out var named) ? named.GetString() : name)}={member.GetProperty("peerURLs")[0].GetString()}"
+                )
+        );
         var process = ServerProcess.Start(
-            program, Arguments(name, ports[0], ports[1], members, isNew: false), Path.Combine(folder, $"{name}.log"));
+            program,
+            Arguments(name, ports[0], ports[1], members, isNew: false),
+            Path.Combine(folder, $"{name}.log")
+        );
         return new Newcomer(new IPEndPoint(IPAddress.Loopback, ports[0]), process, id);
     }
 
@@ -87,7 +110,12 @@ internal sealed class EtcdServers(string program, string folder, IDialect dialec
     public async Task LeaveAsync(Newcomer newcomer, CancellationToken stop)
     {
         var leader = await NodeAsync(Via.Leader, stop);
-        using var removed = await PostAsync(leader, "/v3/cluster/member/remove", $"{{\"ID\":\"{newcomer.Member}\"}}", stop);
+        using var removed = await PostAsync(
+            leader,
+            "/v3/cluster/member/remove",
+            $"{{\"ID\":\"{newcomer.Member}\"}}",
+            stop
+        );
         await newcomer.Process.DisposeAsync();
     }
 
@@ -95,33 +123,40 @@ internal sealed class EtcdServers(string program, string folder, IDialect dialec
     public async Task<bool> HasAsync(IPEndPoint node, byte[] key, bool isLocal, CancellationToken stop)
     {
         using var asked = new StringContent(
-            $"{{\"key\":\"{Convert.ToBase64String(key)}\",\"serializable\":{(isLocal ? "true" : "false")}}}");
+            $"{{\"key\":\"{Convert.ToBase64String(key)}\",\"serializable\":{(isLocal ? "true" : "false")}}}"
+        );
         using var answer = await _http.PostAsync(new Uri($"http://{node}/v3/kv/range"), asked, stop);
         return answer.IsSuccessStatusCode
             && (await answer.Content.ReadAsStringAsync(stop)).Contains("\"kvs\"", StringComparison.Ordinal);
     }
 
     /// <inheritdoc/>
-    public Task<IPEndPoint> NodeAsync(Via via, CancellationToken stop) => Until.AnsweredAsync(
-        "etcd has a leader",
-        _processes,
-        async () =>
-        {
-            foreach (var node in _nodes)
+    public Task<IPEndPoint> NodeAsync(Via via, CancellationToken stop) =>
+        Until.AnsweredAsync(
+            "etcd has a leader",
+            _processes,
+            async () =>
             {
-                using var asked = new StringContent("{}");
-                using var answer = await _http.PostAsync(new Uri($"http://{node}/v3/maintenance/status"), asked, stop);
-                using var status = JsonDocument.Parse(await answer.Content.ReadAsStringAsync(stop));
-                var id = status.RootElement.GetProperty("header").GetProperty("member_id").GetString();
-                if (status.RootElement.GetProperty("leader").GetString() == id)
+                foreach (var node in _nodes)
                 {
-                    return via == Via.Leader ? node : _nodes.First(other => other != node);
+                    using var asked = new StringContent("{}");
+                    using var answer = await _http.PostAsync(
+                        new Uri($"http://{node}/v3/maintenance/status"),
+                        asked,
+                        stop
+                    );
+                    using var status = JsonDocument.Parse(await answer.Content.ReadAsStringAsync(stop));
+                    var id = status.RootElement.GetProperty("header").GetProperty("member_id").GetString();
+                    if (status.RootElement.GetProperty("leader").GetString() == id)
+                    {
+                        return via == Via.Leader ? node : _nodes.First(other => other != node);
+                    }
                 }
-            }
 
-            return null;
-        },
-        stop);
+                return null;
+            },
+            stop
+        );
 
     /// <inheritdoc/>
     public IReadOnlyList<IPEndPoint> Nodes => _nodes;
@@ -145,7 +180,8 @@ internal sealed class EtcdServers(string program, string folder, IDialect dialec
                     using var answer = await _http.GetAsync(new Uri($"http://{node}/health"), stop);
                     return answer.IsSuccessStatusCode ? "well" : null;
                 },
-                stop);
+                stop
+            );
         }
     }
 
@@ -158,7 +194,11 @@ internal sealed class EtcdServers(string program, string folder, IDialect dialec
         var leader = await NodeAsync(Via.Leader, stop);
         var heir = (await StatusAsync(_nodes[to], stop)).Member;
         using var body = new StringContent($"{{\"targetID\":\"{heir}\"}}");
-        using var answer = await _http.PostAsync(new Uri($"http://{leader}/v3/maintenance/transfer-leadership"), body, stop);
+        using var answer = await _http.PostAsync(
+            new Uri($"http://{leader}/v3/maintenance/transfer-leadership"),
+            body,
+            stop
+        );
         if (!answer.IsSuccessStatusCode)
         {
             throw new IOException($"e{to + 1} was not made the leader: {await answer.Content.ReadAsStringAsync(stop)}");
@@ -185,7 +225,11 @@ internal sealed class EtcdServers(string program, string folder, IDialect dialec
         using var status = JsonDocument.Parse(await answer.Content.ReadAsStringAsync(stop));
         return (
             status.RootElement.GetProperty("header").GetProperty("member_id").GetString()!,
-            long.Parse(status.RootElement.GetProperty("raftTerm").GetString()!, System.Globalization.CultureInfo.InvariantCulture));
+            long.Parse(
+                status.RootElement.GetProperty("raftTerm").GetString()!,
+                System.Globalization.CultureInfo.InvariantCulture
+            )
+        );
     }
 
     private async Task<JsonDocument> PostAsync(IPEndPoint node, string path, string body, CancellationToken stop)
@@ -193,7 +237,9 @@ internal sealed class EtcdServers(string program, string folder, IDialect dialec
         using var asked = new StringContent(body);
         using var answer = await _http.PostAsync(new Uri($"http://{node}{path}"), asked, stop);
         var text = await answer.Content.ReadAsStringAsync(stop);
-        return answer.IsSuccessStatusCode ? JsonDocument.Parse(text) : throw new IOException($"etcd refuses {path}: {text}");
+        return answer.IsSuccessStatusCode
+            ? JsonDocument.Parse(text)
+            : throw new IOException($"etcd refuses {path}: {text}");
     }
 
     private string[] Arguments(string name, int clients, int peers, string members, bool isNew)
@@ -201,19 +247,34 @@ internal sealed class EtcdServers(string program, string folder, IDialect dialec
         var (client, peer) = ($"http://127.0.0.1:{clients}", $"http://127.0.0.1:{peers}");
         return
         [
-            "--name", name, "--data-dir", Path.Combine(folder, name),
-            "--listen-client-urls", client, "--advertise-client-urls", client,
-            "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
-            "--initial-cluster", members, "--initial-cluster-state", isNew ? "new" : "existing",
-            "--logger", "zap", "--log-level", "error",
-
+            "--name",
+            name,
+            "--data-dir",
+            Path.Combine(folder, name),
+            "--listen-client-urls",
+            client,
+            "--advertise-client-urls",
+            client,
+            "--listen-peer-urls",
+            peer,
+            "--initial-advertise-peer-urls",
+            peer,
+            "--initial-cluster",
+            members,
+            "--initial-cluster-state",
+            isNew ? "new" : "existing",
+            "--logger",
+            "zap",
+            "--log-level",
+            "error",
             // A million rows and their history outgrow the default of 2 GiB.
-            "--quota-backend-bytes", "8589934592",
+            "--quota-backend-bytes",
+            "8589934592",
         ];
     }
 
-    private ServerProcess Launch(int number) => ServerProcess.Start(
-        program, _arguments[number], Path.Combine(folder, $"e{number + 1}.log"));
+    private ServerProcess Launch(int number) =>
+        ServerProcess.Start(program, _arguments[number], Path.Combine(folder, $"e{number + 1}.log"));
 
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()

@@ -2,7 +2,9 @@ using System.Net;
 
 namespace RaftCluster.Bench.Servers;
 
-/// <summary>Servers whose processes can be taken away, in every way there is, and brought back; and joined by new ones.</summary>
+/// <summary>
+/// Servers whose processes can be taken away, in every way there is, and brought back; and joined by new ones.
+/// </summary>
 internal interface IFailoverServers : IServers
 {
     /// <summary>Where each serves.</summary>
@@ -33,7 +35,9 @@ internal interface IFailoverServers : IServers
     /// <summary>Starts the processes, and waits for nothing.</summary>
     void Launch();
 
-    /// <summary>Starts a new process with an empty folder that is to be one more member; it need not serve yet.</summary>
+    /// <summary>
+    /// Starts a new process with an empty folder that is to be one more member; it need not serve yet.
+    /// </summary>
     /// <param name="name">A name that no member has had.</param>
     /// <param name="stop">Ends it.</param>
     Task<Newcomer> JoinAsync(string name, CancellationToken stop);

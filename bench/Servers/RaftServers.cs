@@ -49,8 +49,10 @@ internal sealed class RaftServers(string program, string folder, params string[]
     public void Launch()
     {
         var ports = ServerProcess.FreePorts(2 * Count);
-        var members = string.Join(',', Enumerable.Range(0, Count)
-            .Select(i => $"n{i + 1}=http://127.0.0.1:{ports[i]}/127.0.0.1:{ports[Count + i]}"));
+        var members = string.Join(
+            ',',
+            Enumerable.Range(0, Count).Select(i => $"n{i + 1}=http://127.0.0.1:{ports[i]}/127.0.0.1:{ports[Count + i]}")
+        );
         Directory.CreateDirectory(folder);
         for (var i = 0; i < Count; i++)
         {
@@ -70,7 +72,9 @@ internal sealed class RaftServers(string program, string folder, params string[]
         var ports = ServerProcess.FreePorts(2);
         var leader = await NodeAsync(Via.Leader, stop);
         var process = Start(
-            [.. Arguments(name, ports[0], ports[1]), "--join", $"http://{leader}", .. JoinOptions], name);
+            [.. Arguments(name, ports[0], ports[1]), "--join", $"http://{leader}", .. JoinOptions],
+            name
+        );
         return new Newcomer(new IPEndPoint(IPAddress.Loopback, ports[0]), process, name);
     }
 
@@ -83,10 +87,14 @@ internal sealed class RaftServers(string program, string folder, params string[]
             _processes,
             async () =>
             {
-                using var answer = await _http.DeleteAsync(new Uri($"http://{_nodes[0]}/v1/members/{newcomer.Member}"), stop);
+                using var answer = await _http.DeleteAsync(
+                    new Uri($"http://{_nodes[0]}/v1/members/{newcomer.Member}"),
+                    stop
+                );
                 return answer.IsSuccessStatusCode ? "removed" : null;
             },
-            stop);
+            stop
+        );
         await newcomer.Process.DisposeAsync();
     }
 
@@ -94,7 +102,9 @@ internal sealed class RaftServers(string program, string folder, params string[]
     public async Task<bool> HasAsync(IPEndPoint node, byte[] key, bool isLocal, CancellationToken stop)
     {
         using var asked = new HttpRequestMessage(
-            HttpMethod.Get, new Uri($"http://{node}/v1/kv/{System.Text.Encoding.ASCII.GetString(key)}"));
+            HttpMethod.Get,
+            new Uri($"http://{node}/v1/kv/{System.Text.Encoding.ASCII.GetString(key)}")
+        );
         asked.Headers.Add("Raft-Consistency", isLocal ? "local" : "linearizable");
         using var answer = await _http.SendAsync(asked, stop);
         return answer.IsSuccessStatusCode;
@@ -104,27 +114,35 @@ internal sealed class RaftServers(string program, string folder, params string[]
     /// Has a cluster of 0.2.0 use its newest formats: it keeps those of 0.1.0 until a request needs more. Version 0.1.0
     /// refuses the request as malformed.
     /// </summary>
-    public Task RaiseFormatsAsync(CancellationToken stop) => Until.AnsweredAsync(
-        "the state version is raised",
-        _processes,
-        async () =>
-        {
-            using var body = new StringContent("""{"then":[{"op":"append","key":"x","value":"x"},{"op":"delete","key":"x"}]}""", null, "application/json");
-            using var answer = await _http.PostAsync(new Uri($"http://{_nodes[0]}/v1/txn"), body, stop);
-            return answer.IsSuccessStatusCode || answer.StatusCode == HttpStatusCode.BadRequest ? "raised" : null;
-        },
-        stop);
+    public Task RaiseFormatsAsync(CancellationToken stop) =>
+        Until.AnsweredAsync(
+            "the state version is raised",
+            _processes,
+            async () =>
+            {
+                using var body = new StringContent(
+                    """{"then":[{"op":"append","key":"x","value":"x"},{"op":"delete","key":"x"}]}""",
+                    null,
+                    "application/json"
+                );
+                using var answer = await _http.PostAsync(new Uri($"http://{_nodes[0]}/v1/txn"), body, stop);
+                return answer.IsSuccessStatusCode || answer.StatusCode == HttpStatusCode.BadRequest ? "raised" : null;
+            },
+            stop
+        );
 
     /// <summary>Waits until a node answers a path with success.</summary>
-    public Task ServesAsync(IPEndPoint node, string path, CancellationToken stop) => Until.AnsweredAsync(
-        $"raftcluster's {node} is ready",
-        _processes,
-        async () =>
-        {
-            using var answer = await _http.GetAsync(new Uri($"http://{node}{path}"), stop);
-            return answer.IsSuccessStatusCode ? "ready" : null;
-        },
-        stop);
+    public Task ServesAsync(IPEndPoint node, string path, CancellationToken stop) =>
+        Until.AnsweredAsync(
+            $"raftcluster's {node} is ready",
+            _processes,
+            async () =>
+            {
+                using var answer = await _http.GetAsync(new Uri($"http://{node}{path}"), stop);
+                return answer.IsSuccessStatusCode ? "ready" : null;
+            },
+            stop
+        );
 
     /// <summary>The number of a node, from 0.</summary>
     public int NumberOf(IPEndPoint node) => _nodes.IndexOf(node);
@@ -157,24 +175,38 @@ internal sealed class RaftServers(string program, string folder, params string[]
 
     /// <inheritdoc/>
     public HttpRequestMessage Write(int asked, int key) =>
-        new(HttpMethod.Put, new Uri($"http://{_nodes[asked]}/v1/kv/probe/{key}")) { Content = new StringContent("probe") };
+        new(HttpMethod.Put, new Uri($"http://{_nodes[asked]}/v1/kv/probe/{key}"))
+        {
+            Content = new StringContent("probe"),
+        };
 
     /// <inheritdoc/>
     public async Task<long> TermAsync(CancellationToken stop)
     {
-        using var view = JsonDocument.Parse(await _http.GetStringAsync(new Uri($"http://{_nodes[0]}/v1/cluster"), stop));
+        using var view = JsonDocument.Parse(
+            await _http.GetStringAsync(new Uri($"http://{_nodes[0]}/v1/cluster"), stop)
+        );
         return view.RootElement.GetProperty("term").GetInt64();
     }
 
     /// <summary>The bytes that all nodes have allocated on their managed heaps.</summary>
     public async Task<double> AllocatedAsync(CancellationToken stop)
     {
-        var lines = await Task.WhenAll(_nodes.Select(node => Until.AnsweredAsync(
-            $"{node} reports its allocations",
-            _processes,
-            async () => (await _http.GetStringAsync(new Uri($"http://{node}/metrics"), stop))
-                .Split('\n').FirstOrDefault(line => line.StartsWith("raftcluster_runtime_allocated_bytes_total", StringComparison.Ordinal)),
-            stop)));
+        var lines = await Task.WhenAll(
+            _nodes.Select(node =>
+                Until.AnsweredAsync(
+                    $"{node} reports its allocations",
+                    _processes,
+                    async () =>
+                        (await _http.GetStringAsync(new Uri($"http://{node}/metrics"), stop))
+                            .Split('\n')
+                            .FirstOrDefault(line =>
+                                line.StartsWith("raftcluster_runtime_allocated_bytes_total", StringComparison.Ordinal)
+                            ),
+                    stop
+                )
+            )
+        );
         return lines.Sum(line => double.Parse(line.Split(' ')[^1], CultureInfo.InvariantCulture));
     }
 
@@ -185,23 +217,27 @@ internal sealed class RaftServers(string program, string folder, params string[]
     public void Start(int number) => _processes[number] = Launch(number);
 
     /// <inheritdoc/>
-    public Task<IPEndPoint> NodeAsync(Via via, CancellationToken stop) => Until.AnsweredAsync(
-        "raftcluster has a leader",
-        _processes,
-        async () =>
-        {
-            foreach (var node in _nodes)
+    public Task<IPEndPoint> NodeAsync(Via via, CancellationToken stop) =>
+        Until.AnsweredAsync(
+            "raftcluster has a leader",
+            _processes,
+            async () =>
             {
-                using var view = JsonDocument.Parse(await _http.GetStringAsync(new Uri($"http://{node}/v1/cluster"), stop));
-                if (view.RootElement.GetProperty("role").GetString() == "leader")
+                foreach (var node in _nodes)
                 {
-                    return via == Via.Leader ? node : _nodes.First(other => other != node);
+                    using var view = JsonDocument.Parse(
+                        await _http.GetStringAsync(new Uri($"http://{node}/v1/cluster"), stop)
+                    );
+                    if (view.RootElement.GetProperty("role").GetString() == "leader")
+                    {
+                        return via == Via.Leader ? node : _nodes.First(other => other != node);
+                    }
                 }
-            }
 
-            return null;
-        },
-        stop);
+                return null;
+            },
+            stop
+        );
 
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
@@ -214,10 +250,19 @@ internal sealed class RaftServers(string program, string folder, params string[]
     }
 
     private string[] Arguments(string name, int clients, int peers) =>
-    [
-        "--node", name, "--data", Path.Combine(folder, name),
-        "--http", $"http://127.0.0.1:{clients}", "--peer", $"127.0.0.1:{peers}", "--cluster", "bench", .. options,
-    ];
+        [
+            "--node",
+            name,
+            "--data",
+            Path.Combine(folder, name),
+            "--http",
+            $"http://127.0.0.1:{clients}",
+            "--peer",
+            $"127.0.0.1:{peers}",
+            "--cluster",
+            "bench",
+            .. options,
+        ];
 
     private ServerProcess Launch(int number) => Start(_arguments[number], $"n{number + 1}");
 

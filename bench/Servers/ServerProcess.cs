@@ -36,7 +36,11 @@ internal sealed partial class ServerProcess : IAsyncDisposable
         var log = new StreamWriter(logPath, append: true) { AutoFlush = true };
         var process = new Process
         {
-            StartInfo = new ProcessStartInfo(file, arguments) { RedirectStandardOutput = true, RedirectStandardError = true },
+            StartInfo = new ProcessStartInfo(file, arguments)
+            {
+                RedirectStandardOutput = true,
+                RedirectStandardError = true,
+            },
         };
 
         // A node refuses variables of this form that are not its own.
@@ -61,15 +65,20 @@ internal sealed partial class ServerProcess : IAsyncDisposable
     }
 
     /// <summary>
-    /// Free loopback ports, all different, below those that Linux gives to connections by itself: none of these takes the port
-    /// of a node that is started again. <c>RAFT_TEST_PORTS</c> states another range, as 20000-20999, where several people share a machine.
+    /// Free loopback ports, all different, below those that Linux gives to connections by itself: none of these takes
+    /// the port of a node that is started again. <c>RAFT_TEST_PORTS</c> states another range, as 20000-20999, where
+    /// several people share a machine.
     /// </summary>
     public static int[] FreePorts(int count)
     {
         var (first, last) = Environment.GetEnvironmentVariable("RAFT_TEST_PORTS")?.Split('-') is [var from, var to]
             ? (int.Parse(from, CultureInfo.InvariantCulture), int.Parse(to, CultureInfo.InvariantCulture))
             : (10_000, 31_999);
-        var taken = IPGlobalProperties.GetIPGlobalProperties().GetActiveTcpListeners().Select(listener => listener.Port).ToHashSet();
+        var taken = IPGlobalProperties
+            .GetIPGlobalProperties()
+            .GetActiveTcpListeners()
+            .Select(listener => listener.Port)
+            .ToHashSet();
         var free = Enumerable.Range(first, last - first + 1).Where(port => !taken.Contains(port)).ToArray();
         Random.Shared.Shuffle(free);
         return free[..count];
@@ -82,8 +91,12 @@ internal sealed partial class ServerProcess : IAsyncDisposable
         if (!_disposed && _process.HasExited)
         {
             var last = string.Join('\n', File.ReadLines(_logPath).TakeLast(10));
-            throw new IOException(string.Create(
-                CultureInfo.InvariantCulture, $"a server ended with exit code {_process.ExitCode}:\n{last}"));
+            throw new IOException(
+                string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"a server ended with exit code {_process.ExitCode}:\n{last}"
+                )
+            );
         }
     }
 

@@ -2,7 +2,9 @@ using RaftCluster.Bench.Report;
 
 namespace RaftCluster.Bench.Servers;
 
-/// <summary>Lets servers finish what a load left them to do, so that it counts for them and does not slow the next round.</summary>
+/// <summary>
+/// Lets servers finish what a load left them to do, so that it counts for them and does not slow the next round.
+/// </summary>
 internal static class Settling
 {
     private const int MostLooks = 100;

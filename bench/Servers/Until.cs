@@ -10,7 +10,9 @@ internal static class Until
     private static readonly TimeSpan _soon = TimeSpan.FromMilliseconds(5);
     private static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>Asks again and again, so often that the time it took is known to a few milliseconds, until the answer is yes.</summary>
+    /// <summary>
+    /// Asks again and again, so often that the time it took is known to a few milliseconds, until the answer is yes.
+    /// </summary>
     /// <param name="what">What is waited for, for the complaint.</param>
     /// <param name="processes">Whose end ends the wait.</param>
     /// <param name="ask">Asks; a refused connection and no answer in time mean no.</param>
@@ -18,9 +20,14 @@ internal static class Until
     /// <param name="stop">Ends the wait.</param>
     /// <exception cref="IOException">It took too long, or a process ended.</exception>
     public static async Task SoonAsync(
-        string what, IReadOnlyList<ServerProcess> processes, Func<Task<bool>> ask, TimeSpan timeLimit, CancellationToken stop)
+        string what,
+        IReadOnlyList<ServerProcess> processes,
+        Func<Task<bool>> ask,
+        TimeSpan timeLimit,
+        CancellationToken stop
+    )
     {
-        for (var begun = Stopwatch.GetTimestamp(); ;)
+        for (var begun = Stopwatch.GetTimestamp(); ; )
         {
             foreach (var process in processes)
             {
@@ -34,7 +41,10 @@ internal static class Until
                     return;
                 }
             }
-            catch (Exception early) when (early is HttpRequestException || (early is OperationCanceledException && !stop.IsCancellationRequested))
+            catch (Exception early)
+                when (early is HttpRequestException
+                    || (early is OperationCanceledException && !stop.IsCancellationRequested)
+                )
             {
                 // Not up yet: asked again below.
             }
@@ -55,7 +65,11 @@ internal static class Until
     /// <param name="stop">Ends the wait.</param>
     /// <exception cref="IOException">It took too long, or a process ended.</exception>
     public static async Task<T> AnsweredAsync<T>(
-        string what, IReadOnlyList<ServerProcess> processes, Func<Task<T?>> ask, CancellationToken stop)
+        string what,
+        IReadOnlyList<ServerProcess> processes,
+        Func<Task<T?>> ask,
+        CancellationToken stop
+    )
         where T : class
     {
         using var expiry = new CancellationTokenSource(TimeLimit);
@@ -74,8 +88,10 @@ internal static class Until
                     return answer;
                 }
             }
-            catch (Exception early) when (early is HttpRequestException or JsonException or KeyNotFoundException
-                || (early is OperationCanceledException && !stop.IsCancellationRequested))
+            catch (Exception early)
+                when (early is HttpRequestException or JsonException or KeyNotFoundException
+                    || (early is OperationCanceledException && !stop.IsCancellationRequested)
+                )
             {
                 // Not up yet: asked again below.
             }

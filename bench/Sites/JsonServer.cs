@@ -21,7 +21,10 @@ internal sealed class JsonServer(IPEndPoint address)
     /// <exception cref="IOException">It was refused.</exception>
     public async Task<JsonElement?> SendAsync(string method, string path, string? body, CancellationToken stop)
     {
-        using var request = new HttpRequestMessage(new HttpMethod(method), Url + path) { Content = body is null ? null : new StringContent(body, null, "application/json") };
+        using var request = new HttpRequestMessage(new HttpMethod(method), Url + path)
+        {
+            Content = body is null ? null : new StringContent(body, null, "application/json"),
+        };
         using var answer = await _http.SendAsync(request, stop);
         var text = await answer.Content.ReadAsStringAsync(stop);
         return answer.IsSuccessStatusCode ? JsonElement.Parse(text)
@@ -30,12 +33,22 @@ internal sealed class JsonServer(IPEndPoint address)
     }
 
     /// <summary>Posts a thousand rows a request, two requests at a time.</summary>
-    public Task ImportAsync(string path, string member, int rows, Func<string, string> item, CancellationToken stop) => Parallel.ForEachAsync(
-        Enumerable.Range(0, rows).Chunk(1000),
-        new ParallelOptions { MaxDegreeOfParallelism = 2, CancellationToken = stop },
-        async (keys, token) => await SendAsync("POST", path, $$"""{"{{member}}":[{{string.Join(',', keys.Select(key => item($"imported-{key:d9}")))}}]}""", token));
+    public Task ImportAsync(string path, string member, int rows, Func<string, string> item, CancellationToken stop) =>
+        Parallel.ForEachAsync(
+            Enumerable.Range(0, rows).Chunk(1000),
+            new ParallelOptions { MaxDegreeOfParallelism = 2, CancellationToken = stop },
+            async (keys, token) =>
+                await SendAsync(
+                    "POST",
+                    path,
+                    $$"""{"{{member}}":[{{string.Join(',', keys.Select(key => item($"imported-{key:d9}")))}}]}""",
+                    token
+                )
+        );
 
-    /// <summary>Puts rows under a path over bare sockets, since the generator shares the processors with the servers.</summary>
+    /// <summary>
+    /// Puts rows under a path over bare sockets, since the generator shares the processors with the servers.
+    /// </summary>
     /// <returns>How many were made.</returns>
     public async Task<long> LoadAsync(string path, int clients, TimeSpan duration, CancellationToken stop)
     {
@@ -49,12 +62,15 @@ internal sealed class JsonServer(IPEndPoint address)
             var (answer, made) = (new byte[8192], 0L);
             for (; Stopwatch.GetElapsedTime(begun) < duration; made++)
             {
-                var request = $"PUT {path}{Random.Shared.NextInt64()} HTTP/1.1\r\nHost: {address}\r\nContent-Type: application/json\r\nContent-Length: {Row.Length}\r\n\r\n{Row}";
+                var request =
+                    $"PUT {path}{Random.Shared.NextInt64()} HTTP/1.1\r\nHost: {address}\r\nContent-Type: application/json\r\nContent-Length: {Row.Length}\r\n\r\n{Row}";
                 _ = await socket.SendAsync(Encoding.ASCII.GetBytes(request), stop);
                 var length = 0;
                 while (!answer.AsSpan(0, length).Contains((byte)'}'))
                 {
-                    length += await socket.ReceiveAsync(answer.AsMemory(length), stop) is > 0 and var read ? read : throw new IOException($"{address} closed a connection");
+                    length += await socket.ReceiveAsync(answer.AsMemory(length), stop) is > 0 and var read
+                        ? read
+                        : throw new IOException($"{address} closed a connection");
                 }
 
                 if (!answer.AsSpan().StartsWith("HTTP/1.1 201"u8))

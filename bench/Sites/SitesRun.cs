@@ -5,11 +5,14 @@ using RaftCluster.Bench.Servers;
 
 namespace RaftCluster.Bench.Sites;
 
-/// <summary>Measures one pair of sites: the import, the first copy, and writes until they are at the other site.</summary>
+/// <summary>
+/// Measures one pair of sites: the import, the first copy, and writes until they are at the other site.
+/// </summary>
 internal sealed class SitesRun(ISitePair pair, int clients, CancellationToken stop)
 {
     /// <summary>The head of the table, in Markdown.</summary>
-    public const string Head = "| Sites | Import, rows/s | First copy, rows/s | Writes/s at the other site | Lag p50, ms | Lag p99, ms | Lag samples |\n|---|--:|--:|--:|--:|--:|--:|";
+    public const string Head =
+        "| Sites | Import, rows/s | First copy, rows/s | Writes/s at the other site | Lag p50, ms | Lag p99, ms | Lag samples |\n|---|--:|--:|--:|--:|--:|--:|";
 
     private static readonly TimeSpan _timeLimit = TimeSpan.FromMinutes(10);
     private static readonly TimeSpan _countEach = TimeSpan.FromMilliseconds(25);
@@ -32,10 +35,14 @@ internal sealed class SitesRun(ISitePair pair, int clients, CancellationToken st
         _ = await LoadAsync(warmUp);
         var (writes, lags) = await LoadAsync(duration);
         return string.Create(
-            CultureInfo.InvariantCulture, $"| {pair.Name} | {import:N0} | {copy:N0} | {writes:N0} | {lags.Percentile(0.5) / 1e6:N0} | {lags.Percentile(0.99) / 1e6:N0} | {lags.Count} |");
+            CultureInfo.InvariantCulture,
+            $"| {pair.Name} | {import:N0} | {copy:N0} | {writes:N0} | {lags.Percentile(0.5) / 1e6:N0} | {lags.Percentile(0.99) / 1e6:N0} | {lags.Count} |"
+        );
     }
 
-    /// <summary>The time runs until the last write is at the other site, so a backlog counts against the rate.</summary>
+    /// <summary>
+    /// The time runs until the last write is at the other site, so a backlog counts against the rate.
+    /// </summary>
     private async Task<(double Rate, Histogram Lags)> LoadAsync(TimeSpan duration)
     {
         var (watch, before, lags) = (Stopwatch.StartNew(), _rows, new Histogram());
@@ -69,7 +76,11 @@ internal sealed class SitesRun(ISitePair pair, int clients, CancellationToken st
 
     private async Task AllArriveAsync()
     {
-        for (var watch = Stopwatch.StartNew(); await pair.CountArrivedAsync(stop) is var count && count < _rows; await Task.Delay(_countEach, stop))
+        for (
+            var watch = Stopwatch.StartNew();
+            await pair.CountArrivedAsync(stop) is var count && count < _rows;
+            await Task.Delay(_countEach, stop)
+        )
         {
             if (watch.Elapsed > _timeLimit)
             {

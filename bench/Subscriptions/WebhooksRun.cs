@@ -10,8 +10,11 @@ namespace RaftCluster.Bench.Subscriptions;
 
 /// <summary>Measures the pushes of one cluster to a receiver in this process, and prints a table.</summary>
 internal sealed class WebhooksRun(
-    IServers servers, IPEndPoint leader, CountingReceiver receiver, CancellationToken stop)
-    : IDisposable
+    IServers servers,
+    IPEndPoint leader,
+    CountingReceiver receiver,
+    CancellationToken stop
+) : IDisposable
 {
     private const int KeySize = 12;
     private const int ValueSize = 100;
@@ -137,10 +140,12 @@ internal sealed class WebhooksRun(
         }
     }
 
-    private Task SubscribeAsync(string prefix, int most) => SendAsync(
-        HttpMethod.Put,
-        "/v1/subscriptions/bench",
-        Text($$$"""{"prefix":"{{{prefix}}}","push":{"url":"{{{receiver.Url}}}","most":{{{most}}}}}"""));
+    private Task SubscribeAsync(string prefix, int most) =>
+        SendAsync(
+            HttpMethod.Put,
+            "/v1/subscriptions/bench",
+            Text($$$"""{"prefix":"{{{prefix}}}","push":{"url":"{{{receiver.Url}}}","most":{{{most}}}}}""")
+        );
 
     private Task UnsubscribeAsync() => SendAsync(HttpMethod.Delete, "/v1/subscriptions/bench");
 

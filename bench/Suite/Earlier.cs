@@ -11,13 +11,14 @@ internal sealed record Change(string Name, double Before, double Now, bool IsRat
 {
     private const double LeastLoss = 0.1;
 
-    /// <summary>Compares the rows that both runs have. Ratios are compared where there are any: they hold on another machine too.</summary>
+    /// <summary>
+    /// Compares the rows that both runs have. Ratios are compared where there are any: they hold on another machine
+    /// too.
+    /// </summary>
     /// <param name="earlier">The run before.</param>
     /// <param name="now">The run now.</param>
     public static IReadOnlyList<Change> Between(SuiteReport earlier, SuiteReport now) =>
-    [
-        .. now.Rows.Join(earlier.Rows, row => row.Name, row => row.Name, Of).OfType<Change>(),
-    ];
+        [.. now.Rows.Join(earlier.Rows, row => row.Name, row => row.Name, Of).OfType<Change>()];
 
     private static Change? Of(RowReport now, RowReport before)
     {

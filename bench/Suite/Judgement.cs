@@ -32,7 +32,9 @@ internal sealed record Condition(string What, double Ratio, double Bound, bool I
     /// <summary>Whether it holds.</summary>
     public bool Holds => Of(Ratio);
 
-    /// <summary>Whether every repeat says the same: then noise, which meets both products, has not decided it.</summary>
+    /// <summary>
+    /// Whether every repeat says the same: then noise, which meets both products, has not decided it.
+    /// </summary>
     public bool IsSure => Repeats.Count >= EnoughRepeats && Repeats.All(ratio => Of(ratio) == Holds);
 
     private bool Of(double ratio) => IsLeast ? ratio >= Bound : ratio <= Bound;
@@ -42,41 +44,67 @@ internal sealed record Condition(string What, double Ratio, double Bound, bool I
 /// <param name="Row">The row.</param>
 /// <param name="Ours">This product's samples.</param>
 /// <param name="Etcd">etcd's.</param>
-/// <param name="Conditions">What is wanted, the row's own figure first; none when one of the products was not measured.</param>
+/// <param name="Conditions">
+/// What is wanted, the row's own figure first; none when one of the products was not measured.
+/// </param>
 /// <param name="Complaints">What was wrong with the machine.</param>
 internal sealed record Judgement(
     SuiteRow Row,
     IReadOnlyList<Sample> Ours,
     IReadOnlyList<Sample> Etcd,
     IReadOnlyList<Condition> Conditions,
-    IReadOnlyList<string> Complaints)
+    IReadOnlyList<string> Complaints
+)
 {
-    /// <summary>Repeats of one product further apart than this say more about the machine than about the product.</summary>
+    /// <summary>
+    /// Repeats of one product further apart than this say more about the machine than about the product.
+    /// </summary>
     public const double MostSpread = 0.25;
 
     /// <summary>The ratio of the row's own figure; null when one of the products was not measured.</summary>
     public double? Ratio => Conditions.Count > 0 ? Conditions[0].Ratio : null;
 
-    /// <summary>Whether the machine deserves distrust: by its probes, or since the repeats of a product lie far apart.</summary>
-    /// <remarks>The time that an election takes is a matter of chance: there a spread says nothing of the machine.</remarks>
-    public bool IsNoisy => Complaints.Count > 0 || (Row is not GapRow && Math.Max(Spread(Ours), Spread(Etcd)) > MostSpread);
+    /// <summary>
+    /// Whether the machine deserves distrust: by its probes, or since the repeats of a product lie far apart.
+    /// </summary>
+    /// <remarks>
+    /// The time that an election takes is a matter of chance: there a spread says nothing of the machine.
+    /// </remarks>
+    public bool IsNoisy =>
+        Complaints.Count > 0 || (Row is not GapRow && Math.Max(Spread(Ours), Spread(Etcd)) > MostSpread);
 
     /// <summary>What follows.</summary>
-    /// <remarks>On a noisy machine a condition that every repeat breaks is missed and one that every repeat keeps is kept all the same.</remarks>
-    public Verdict Verdict => Conditions switch
-    {
-        [] => Verdict.NotCompared,
-        _ when Conditions.Any(condition => !condition.Holds && (condition.IsSure || !IsNoisy)) => Verdict.Missed,
-        _ when IsNoisy && Conditions.Any(condition => !condition.IsSure) => Verdict.TooNoisy,
-        _ => Verdict.Reached,
-    };
+    /// <remarks>
+    /// On a noisy machine a condition that every repeat breaks is missed and one that every repeat keeps is kept all
+    /// the same.
+    /// </remarks>
+    public Verdict Verdict =>
+        Conditions switch
+        {
+            [] => Verdict.NotCompared,
+            _ when Conditions.Any(condition => !condition.Holds && (condition.IsSure || !IsNoisy)) => Verdict.Missed,
+            _ when IsNoisy && Conditions.Any(condition => !condition.IsSure) => Verdict.TooNoisy,
+            _ => Verdict.Reached,
+        };
 
     /// <summary>Judges a row.</summary>
     public static Judgement Of(SuiteRow row, IReadOnlyCollection<Sample> samples, IReadOnlyList<string> complaints)
     {
-        var ours = samples.Where(sample => sample.Row == row.Name && sample.Product == Sample.Ours).OrderBy(sample => sample.Repeat).ToList();
-        var etcd = samples.Where(sample => sample.Row == row.Name && sample.Product == Sample.Etcd).OrderBy(sample => sample.Repeat).ToList();
-        return new Judgement(row, ours, etcd, ours.Count > 0 && etcd.Count > 0 ? [.. ConditionsOf(row, ours, etcd)] : [], complaints);
+        var ours = samples
+            .Where(sample => sample.Row == row.Name && sample.Product == Sample.Ours)
+            .OrderBy(sample => sample.Repeat)
+            .ToList();
+        var etcd = samples
+            .Where(sample => sample.Row == row.Name && sample.Product == Sample.Etcd)
+            .OrderBy(sample => sample.Repeat)
+            .ToList();
+        return new Judgement(
+            row,
+            ours,
+            etcd,
+            ours.Count > 0 && etcd.Count > 0 ? [.. ConditionsOf(row, ours, etcd)] : [],
+            complaints
+        );
     }
 
     /// <summary>How far a product's repeats lie apart, as a share of their median.</summary>
@@ -93,7 +121,8 @@ internal sealed record Judgement(
                 Statistics.Median(ours.Select(sample => sample.Value)) / best,
                 row.Factor,
                 IsLeast: false,
-                [.. ours.Select(sample => sample.Value / best)]);
+                [.. ours.Select(sample => sample.Value / best)]
+            );
             yield break;
         }
 
@@ -112,16 +141,36 @@ internal sealed record Judgement(
             case GapRow { WithWorst: true }:
                 var worst = etcd.Max(sample => sample.Value);
                 yield return new Condition(
-                    "worst", ours.Max(sample => sample.Value) / worst, row.Factor, IsLeast: false, [.. ours.Select(sample => sample.Value / worst)]);
+                    "worst",
+                    ours.Max(sample => sample.Value) / worst,
+                    row.Factor,
+                    IsLeast: false,
+                    [.. ours.Select(sample => sample.Value / worst)]
+                );
                 break;
         }
     }
 
     private static Condition Pairs(
-        string what, double bound, bool isLeast, List<Sample> ours, List<Sample> etcd, Func<Sample, double> figure) => new(
-        what,
-        Statistics.Median(ours.Select(figure)) / Statistics.Median(etcd.Select(figure)),
-        bound,
-        isLeast,
-        [.. ours.Join(etcd, sample => sample.Repeat, sample => sample.Repeat, (one, other) => figure(one) / figure(other))]);
+        string what,
+        double bound,
+        bool isLeast,
+        List<Sample> ours,
+        List<Sample> etcd,
+        Func<Sample, double> figure
+    ) =>
+        new(
+            what,
+            Statistics.Median(ours.Select(figure)) / Statistics.Median(etcd.Select(figure)),
+            bound,
+            isLeast,
+            [
+                .. ours.Join(
+                    etcd,
+                    sample => sample.Repeat,
+                    sample => sample.Repeat,
+                    (one, other) => figure(one) / figure(other)
+                ),
+            ]
+        );
 }

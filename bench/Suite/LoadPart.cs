@@ -7,7 +7,9 @@ using RaftCluster.Bench.Wire;
 
 namespace RaftCluster.Bench.Suite;
 
-/// <summary>The rows under load: three nodes of each product up all the time, and the load on one of them after the other.</summary>
+/// <summary>
+/// The rows under load: three nodes of each product up all the time, and the load on one of them after the other.
+/// </summary>
 internal sealed class LoadPart(SuiteContext context, IReadOnlyList<RoundRow> wanted)
 {
     private const string Part = "load";
@@ -69,39 +71,66 @@ internal sealed class LoadPart(SuiteContext context, IReadOnlyList<RoundRow> wan
         }
     }
 
-    private static Sample SampleOf(RoundRow row, IFailoverServers product, int repeat, RoundResult round, Processor used) => new(
-        row.Name,
-        product.Name,
-        repeat,
+    private static Sample SampleOf(
+        RoundRow row,
+        IFailoverServers product,
+        int repeat,
+        RoundResult round,
+        Processor used
+    ) =>
+        new(
+            row.Name,
+            product.Name,
+            repeat,
+            row switch
+            {
+                LoadRow load => round.Operations * load.KeysOfRequest / round.Seconds,
+                _ => round.Latency.Percentile(0.99) / 1e6,
+            },
+            round.Latency.Percentile(0.5) / 1e6,
+            round.Latency.Percentile(0.99) / 1e6,
+            round.Errors,
+            round.LastError,
+            round.Operations == 0 ? null : used.Servers * 1e6 / round.Operations,
+            used.Others / round.Seconds
+        )
+        {
+            Rate = round.Operations / round.Seconds,
+        };
+
+    private RoundResult Run(
+        IFailoverServers product,
+        IPEndPoint node,
+        RoundRow row,
+        TimeSpan duration,
+        CancellationToken stop
+    ) =>
         row switch
         {
-            LoadRow load => round.Operations * load.KeysOfRequest / round.Seconds,
-            _ => round.Latency.Percentile(0.99) / 1e6,
-        },
-        round.Latency.Percentile(0.5) / 1e6,
-        round.Latency.Percentile(0.99) / 1e6,
-        round.Errors,
-        round.LastError,
-        round.Operations == 0 ? null : used.Servers * 1e6 / round.Operations,
-        used.Others / round.Seconds)
-    {
-        Rate = round.Operations / round.Seconds,
-    };
+            LoadRow load => new ClientLoad(
+                load.IsGateway && product.Name == Sample.Etcd ? Dialects.EtcdJson : product.Dialect,
+                _rows,
+                load.Connections
+            ).Run(node, load.Work, load.Clients, duration, stop),
+            _ => WatchRound.Run(node, _rows, duration, stop),
+        };
 
-    private RoundResult Run(IFailoverServers product, IPEndPoint node, RoundRow row, TimeSpan duration, CancellationToken stop) => row switch
-    {
-        LoadRow load => new ClientLoad(load.IsGateway && product.Name == Sample.Etcd ? Dialects.EtcdJson : product.Dialect, _rows, load.Connections)
-            .Run(node, load.Work, load.Clients, duration, stop),
-        _ => WatchRound.Run(node, _rows, duration, stop),
-    };
-
-    /// <summary>What the load generator does by itself, over both protocols and with as many clients as the rows have.</summary>
+    /// <summary>
+    /// What the load generator does by itself, over both protocols and with as many clients as the rows have.
+    /// </summary>
     private async Task CeilingsAsync(CancellationToken stop)
     {
-        foreach (var dialect in context.Options.EtcdProgram is null ? (IDialect[])[Dialects.Raft] : [Dialects.Raft, Dialects.EtcdGrpc])
+        foreach (
+            var dialect in context.Options.EtcdProgram is null
+                ? (IDialect[])[Dialects.Raft]
+                : [Dialects.Raft, Dialects.EtcdGrpc]
+        )
         {
             await using var servers = new CeilingServers(
-                Path.Combine(context.Options.Folder, "ceiling"), dialect, _rows.ValueSize);
+                Path.Combine(context.Options.Folder, "ceiling"),
+                dialect,
+                _rows.ValueSize
+            );
             await servers.StartAsync(stop);
             IPEndPoint node = await servers.NodeAsync(Via.Leader, stop);
             var load = new ClientLoad(dialect, _rows);
@@ -109,13 +138,18 @@ internal sealed class LoadPart(SuiteContext context, IReadOnlyList<RoundRow> wan
             foreach (var clients in wanted.OfType<LoadRow>().Select(row => row.Clients).Distinct().Order())
             {
                 var round = load.Run(node, Work.GetLocal, clients, context.Options.Duration, stop);
-                context.Ceilings.Add(new Ceiling(
-                    dialect.Name,
-                    clients,
-                    round.Operations / round.Seconds,
-                    round.Latency.Percentile(0.5) / 1e6,
-                    round.Latency.Percentile(0.99) / 1e6));
-                context.Say($"the load generator's own ceiling, {dialect.Name}, {clients} clients: {context.Ceilings[^1].Rate:N0} requests/s");
+                context.Ceilings.Add(
+                    new Ceiling(
+                        dialect.Name,
+                        clients,
+                        round.Operations / round.Seconds,
+                        round.Latency.Percentile(0.5) / 1e6,
+                        round.Latency.Percentile(0.99) / 1e6
+                    )
+                );
+                context.Say(
+                    $"the load generator's own ceiling, {dialect.Name}, {clients} clients: {context.Ceilings[^1].Rate:N0} requests/s"
+                );
             }
         }
     }

@@ -19,10 +19,27 @@ internal sealed class GapPart(SuiteContext context, IReadOnlyList<GapRow> wanted
             await run.StartAsync(stop);
             foreach (var row in wanted)
             {
-                await context.MeasureAsync([row], () => run.LoseAsync(
-                    row.Loss,
-                    gap => context.Add(row, new Sample(row.Name, gap.Product, gap.Round, gap.Milliseconds, Errors: gap.Refusals, LastError: gap.LastRefusal), context.Options.Gaps),
-                    stop));
+                await context.MeasureAsync(
+                    [row],
+                    () =>
+                        run.LoseAsync(
+                            row.Loss,
+                            gap =>
+                                context.Add(
+                                    row,
+                                    new Sample(
+                                        row.Name,
+                                        gap.Product,
+                                        gap.Round,
+                                        gap.Milliseconds,
+                                        Errors: gap.Refusals,
+                                        LastError: gap.LastRefusal
+                                    ),
+                                    context.Options.Gaps
+                                ),
+                            stop
+                        )
+                );
             }
         }
         finally
@@ -32,7 +49,9 @@ internal sealed class GapPart(SuiteContext context, IReadOnlyList<GapRow> wanted
     }
 }
 
-/// <summary>Starts with empty folders: from the start of the first process to the first write that is acknowledged.</summary>
+/// <summary>
+/// Starts with empty folders: from the start of the first process to the first write that is acknowledged.
+/// </summary>
 internal sealed class StartPart(SuiteContext context, IReadOnlyList<StartRow> wanted)
 {
     private static readonly TimeSpan _every = TimeSpan.FromMilliseconds(5);

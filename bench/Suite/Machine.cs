@@ -106,19 +106,28 @@ internal sealed record MachineBest(double Spin, double SyncMilliseconds)
         {
             if (probe.Spin < LeastSpin * Spin)
             {
-                complaints.Add(FormattableString.Invariant($"{probe.When}: the processors gave {probe.Spin / Spin:0%} of their best"));
+                complaints.Add(
+                    FormattableString.Invariant(
+                        $"{probe.When}: the processors gave {probe.Spin / Spin:0%} of their best"
+                    )
+                );
             }
 
             if (probe.SyncMilliseconds > MostSync * SyncMilliseconds)
             {
-                complaints.Add(FormattableString.Invariant(
-                    $"{probe.When}: a sync took {probe.SyncMilliseconds:0.00} ms, {probe.SyncMilliseconds / SyncMilliseconds:0.0} times its best"));
+                complaints.Add(
+                    FormattableString.Invariant(
+                        $"{probe.When}: a sync took {probe.SyncMilliseconds:0.00} ms, {probe.SyncMilliseconds / SyncMilliseconds:0.0} times its best"
+                    )
+                );
             }
         }
 
         if (samples.Max(sample => sample.OtherProcessors) is { } others and > MostOthers)
         {
-            complaints.Add(FormattableString.Invariant($"meanwhile: other programs used up to {others:0.00} processors"));
+            complaints.Add(
+                FormattableString.Invariant($"meanwhile: other programs used up to {others:0.00} processors")
+            );
         }
 
         return complaints;

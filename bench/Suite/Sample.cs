@@ -10,7 +10,9 @@ namespace RaftCluster.Bench.Suite;
 /// <param name="Errors">Wrong answers, and requests that got none.</param>
 /// <param name="LastError">What one of them was.</param>
 /// <param name="ServerMicroseconds">Under load: the servers' processor time for each request.</param>
-/// <param name="OtherProcessors">Under load: how many processors were kept busy by what is no part of the benchmark.</param>
+/// <param name="OtherProcessors">
+/// Under load: how many processors were kept busy by what is no part of the benchmark.
+/// </param>
 internal sealed record Sample(
     string Row,
     string Product,
@@ -21,7 +23,8 @@ internal sealed record Sample(
     long Errors = 0,
     string? LastError = null,
     double? ServerMicroseconds = null,
-    double? OtherProcessors = null)
+    double? OtherProcessors = null
+)
 {
     /// <summary>Under load: requests a second.</summary>
     public double? Rate { get; init; }

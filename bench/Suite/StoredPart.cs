@@ -7,7 +7,9 @@ using RaftCluster.Bench.Wire;
 
 namespace RaftCluster.Bench.Suite;
 
-/// <summary>Three nodes of each product with many rows: their memory, their restart, and a fourth node that joins.</summary>
+/// <summary>
+/// Three nodes of each product with many rows: their memory, their restart, and a fourth node that joins.
+/// </summary>
 internal sealed class StoredPart(SuiteContext context, IReadOnlyList<StoredRow> wanted)
 {
     private const string Part = "stored";
@@ -42,7 +44,10 @@ internal sealed class StoredPart(SuiteContext context, IReadOnlyList<StoredRow> 
     private List<StoredRow> Wanted(params string[] names) => [.. wanted.Where(row => names.Contains(row.Name))];
 
     private async Task InTurnAsync(
-        IReadOnlyList<IFailoverServers> products, Func<IFailoverServers, int, CancellationToken, Task> measure, CancellationToken stop)
+        IReadOnlyList<IFailoverServers> products,
+        Func<IFailoverServers, int, CancellationToken, Task> measure,
+        CancellationToken stop
+    )
     {
         for (var repeat = 1; repeat <= context.Options.Repeats; repeat++)
         {
@@ -91,8 +96,18 @@ internal sealed class StoredPart(SuiteContext context, IReadOnlyList<StoredRow> 
             product.Start(node);
         }
 
-        await Task.WhenAll(product.Nodes.Select((node, at) => Until.SoonAsync(
-            $"{product.Name}'s {node} serves", [product.Process(at)], () => product.HasAsync(node, marker, isLocal: false, stop), _timeLimit, stop)));
+        await Task.WhenAll(
+            product.Nodes.Select(
+                (node, at) =>
+                    Until.SoonAsync(
+                        $"{product.Name}'s {node} serves",
+                        [product.Process(at)],
+                        () => product.HasAsync(node, marker, isLocal: false, stop),
+                        _timeLimit,
+                        stop
+                    )
+            )
+        );
         Add("restart", product, repeat, Stopwatch.GetElapsedTime(begun).TotalSeconds);
         await RememberAsync(product, "memory-restarted", repeat, stop);
     }
@@ -109,7 +124,8 @@ internal sealed class StoredPart(SuiteContext context, IReadOnlyList<StoredRow> 
                 [newcomer.Process],
                 () => product.HasAsync(newcomer.Node, marker, isLocal: true, stop),
                 _timeLimit,
-                stop);
+                stop
+            );
             Add("catch-up", product, repeat, Stopwatch.GetElapsedTime(newcomer.Process.Started).TotalSeconds);
             await product.LeaveAsync(newcomer, stop);
         }
@@ -153,7 +169,11 @@ internal sealed class StoredPart(SuiteContext context, IReadOnlyList<StoredRow> 
     {
         if (wanted.FirstOrDefault(row => row.Name == name) is { } row)
         {
-            context.Add(row, new Sample(name, product.Name, repeat, value), name == "memory" ? product.Nodes.Count : context.Options.Repeats);
+            context.Add(
+                row,
+                new Sample(name, product.Name, repeat, value),
+                name == "memory" ? product.Nodes.Count : context.Options.Repeats
+            );
         }
     }
 }

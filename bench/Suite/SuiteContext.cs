@@ -36,8 +36,15 @@ internal sealed class SuiteContext(SuiteOptions options, Action<SuiteContext> ju
         var best = MachineBest.Of(Probes);
         return
         [
-            .. _rows.OrderBy(row => SuiteRow.All.ToList().IndexOf(row.Row)).Select(row => Judgement.Of(
-                row.Row, Samples, best.Complaints(row.Before, row.After, Samples.Where(sample => sample.Row == row.Row.Name)))),
+            .. _rows
+                .OrderBy(row => SuiteRow.All.ToList().IndexOf(row.Row))
+                .Select(row =>
+                    Judgement.Of(
+                        row.Row,
+                        Samples,
+                        best.Complaints(row.Before, row.After, Samples.Where(sample => sample.Row == row.Row.Name))
+                    )
+                ),
         ];
     }
 
@@ -54,8 +61,11 @@ internal sealed class SuiteContext(SuiteOptions options, Action<SuiteContext> ju
         judged(this);
     }
 
-    /// <summary>The products, in turn: the other way round each time, for what comes second may find a warmer or fuller machine.</summary>
-    public static IEnumerable<T> InTurn<T>(IEnumerable<T> products, int repeat) => repeat % 2 == 1 ? products : products.Reverse();
+    /// <summary>
+    /// The products, in turn: the other way round each time, for what comes second may find a warmer or fuller machine.
+    /// </summary>
+    public static IEnumerable<T> InTurn<T>(IEnumerable<T> products, int repeat) =>
+        repeat % 2 == 1 ? products : products.Reverse();
 
     /// <summary>Clusters of both products, or of this one where there is no etcd; not started.</summary>
     /// <param name="part">A name for their folders.</param>
@@ -89,7 +99,13 @@ internal sealed class SuiteContext(SuiteOptions options, Action<SuiteContext> ju
     {
         Samples.Add(sample);
         var errors = sample.Errors > 0 ? $", {sample.Errors:N0} errors: {sample.LastError}" : "";
-        Say(row, string.Create(CultureInfo.InvariantCulture, $"{sample.Repeat}/{repeats} {sample.Product}: {sample.Value:N2} {row.Unit}{errors}"));
+        Say(
+            row,
+            string.Create(
+                CultureInfo.InvariantCulture,
+                $"{sample.Repeat}/{repeats} {sample.Product}: {sample.Value:N2} {row.Unit}{errors}"
+            )
+        );
     }
 
     /// <summary>Says what is going on.</summary>

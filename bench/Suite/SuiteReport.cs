@@ -3,7 +3,9 @@ using System.Text.Json.Serialization;
 
 namespace RaftCluster.Bench.Suite;
 
-/// <summary>A run as programs read it: every sample, every probe, every verdict. The file is <c>suite.json</c>.</summary>
+/// <summary>
+/// A run as programs read it: every sample, every probe, every verdict. The file is <c>suite.json</c>.
+/// </summary>
 /// <param name="At">When the run began.</param>
 /// <param name="Processors">How many the machine has.</param>
 /// <param name="System">Its operating system.</param>
@@ -22,9 +24,13 @@ internal sealed record SuiteReport(
     IReadOnlyList<RowReport> Rows,
     IReadOnlyList<Sample> Samples,
     IReadOnlyList<Ceiling> Ceilings,
-    IReadOnlyList<MachineProbe> Probes)
+    IReadOnlyList<MachineProbe> Probes
+)
 {
-    /// <summary>Whether the node was a program of machine code alone, as packages have it, and not an assembly that the runtime runs.</summary>
+    /// <summary>
+    /// Whether the node was a program of machine code alone, as packages have it, and not an assembly that the runtime
+    /// runs.
+    /// </summary>
     public bool IsPackaged { get; init; }
 
     /// <summary>The version of etcd; null when there was none.</summary>
@@ -46,7 +52,8 @@ internal sealed record SuiteReport(
     }
 
     /// <summary>Writes it to a file.</summary>
-    public void Write(string path) => File.WriteAllText(path, JsonSerializer.Serialize(this, SuiteReportContext.Default.SuiteReport) + "\n");
+    public void Write(string path) =>
+        File.WriteAllText(path, JsonSerializer.Serialize(this, SuiteReportContext.Default.SuiteReport) + "\n");
 }
 
 /// <summary>What came out for a row.</summary>
@@ -70,26 +77,32 @@ internal sealed record RowReport(
     string Target,
     Verdict Verdict,
     double Spread,
-    IReadOnlyList<string> Complaints)
+    IReadOnlyList<string> Complaints
+)
 {
     /// <summary>Of a judgement.</summary>
-    public static RowReport Of(Judgement judgement) => new(
-        judgement.Row.Name,
-        judgement.Row.Unit,
-        judgement.Row.Better == Better.Higher,
-        Median(judgement.Ours),
-        Median(judgement.Etcd),
-        judgement.Ratio,
-        judgement.Row.Target,
-        judgement.Verdict,
-        Judgement.Spread(judgement.Ours),
-        judgement.Complaints);
+    public static RowReport Of(Judgement judgement) =>
+        new(
+            judgement.Row.Name,
+            judgement.Row.Unit,
+            judgement.Row.Better == Better.Higher,
+            Median(judgement.Ours),
+            Median(judgement.Etcd),
+            judgement.Ratio,
+            judgement.Row.Target,
+            judgement.Verdict,
+            Judgement.Spread(judgement.Ours),
+            judgement.Complaints
+        );
 
     private static double? Median(IReadOnlyList<Sample> samples) =>
         samples.Count == 0 ? null : Report.Statistics.Median(samples.Select(sample => sample.Value));
 }
 
 [JsonSourceGenerationOptions(
-    WriteIndented = true, PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, UseStringEnumConverter = true)]
+    WriteIndented = true,
+    PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
+    UseStringEnumConverter = true
+)]
 [JsonSerializable(typeof(SuiteReport))]
 internal sealed partial class SuiteReportContext : JsonSerializerContext;

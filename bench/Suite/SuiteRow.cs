@@ -17,7 +17,9 @@ internal enum Better
     LowerThanBest,
 }
 
-/// <summary>One line of the table: something measured of this product and of etcd, and what is wanted of the two.</summary>
+/// <summary>
+/// One line of the table: something measured of this product and of etcd, and what is wanted of the two.
+/// </summary>
 /// <param name="Name">How it is called on the command line.</param>
 /// <param name="Title">What is measured.</param>
 /// <param name="Beside">What of etcd stands beside it.</param>
@@ -36,12 +38,30 @@ internal abstract record SuiteRow(string Name, string Title, string Beside, stri
         new LoadRow("put-follower-64", "put through a follower, 64 clients", Work.Put, 64, 2.5) { Via = Via.Follower },
         new LoadRow("put-gathered-64", "put, 64 clients of one program", Work.PutGathered, 64, 2.5),
         new LoadRow("put-gathered-256", "put, 256 clients of one program", Work.PutGathered, 256, 2.5),
-        new LoadRow("put-gathered-follower-64", "put through a follower, 64 clients of one program", Work.PutGathered, 64, 2.5) { Via = Via.Follower },
+        new LoadRow(
+            "put-gathered-follower-64",
+            "put through a follower, 64 clients of one program",
+            Work.PutGathered,
+            64,
+            2.5
+        )
+        {
+            Via = Via.Follower,
+        },
         new LoadRow("put-gateway-64", "put, 64 clients", Work.Put, 64, 5) { IsGateway = true },
-        new LoadRow("put-gathered-gateway-64", "put, 64 clients of one program", Work.PutGathered, 64, 5) { IsGateway = true },
-        new LoadRow("txn-100", "transactions of 100, 64 clients", Work.Transaction, 64, 5) { KeysOfRequest = WorkNames.TransactionKeys },
+        new LoadRow("put-gathered-gateway-64", "put, 64 clients of one program", Work.PutGathered, 64, 5)
+        {
+            IsGateway = true,
+        },
+        new LoadRow("txn-100", "transactions of 100, 64 clients", Work.Transaction, 64, 5)
+        {
+            KeysOfRequest = WorkNames.TransactionKeys,
+        },
         new LoadRow("get-64", "linearizable get, 64 clients, leader", Work.GetLinearizable, 64, 1.5),
-        new LoadRow("get-follower-64", "linearizable get, 64 clients, follower", Work.GetLinearizable, 64, 1.5) { Via = Via.Follower },
+        new LoadRow("get-follower-64", "linearizable get, 64 clients, follower", Work.GetLinearizable, 64, 1.5)
+        {
+            Via = Via.Follower,
+        },
         new LoadRow("get-local-64", "local get, 64 clients", Work.GetLocal, 64, 2),
         new LoadRow("get-session-64", "session get, 64 clients", Work.GetSession, 64, 2),
         new LoadRow("mix-64", "9 linearizable gets to a put, 64 clients", Work.Mix, 64, 2),
@@ -58,24 +78,27 @@ internal abstract record SuiteRow(string Name, string Title, string Beside, stri
 
     /// <summary>Reads names.</summary>
     /// <exception cref="FormatException">There is no such row.</exception>
-    public static SuiteRow Parse(string name) => All.FirstOrDefault(row => row.Name == name)
+    public static SuiteRow Parse(string name) =>
+        All.FirstOrDefault(row => row.Name == name)
         ?? throw new FormatException($"no row is called '{name}': {string.Join(", ", All.Select(row => row.Name))}");
 
     /// <summary>Its name: what help shows of it.</summary>
     public sealed override string ToString() => Name;
 
     /// <summary>The target, in words.</summary>
-    public virtual string Target => Better switch
-    {
-        Better.Higher => FormattableString.Invariant($"{Factor:0.##} times"),
-        _ when Factor < 1 => FormattableString.Invariant($"{Factor:0.##} of it"),
-        Better.Lower => "not longer",
-        _ => "not longer than its best",
-    };
+    public virtual string Target =>
+        Better switch
+        {
+            Better.Higher => FormattableString.Invariant($"{Factor:0.##} times"),
+            _ when Factor < 1 => FormattableString.Invariant($"{Factor:0.##} of it"),
+            Better.Lower => "not longer",
+            _ => "not longer than its best",
+        };
 }
 
 /// <summary>A row that is measured in rounds, on clusters that stay up.</summary>
-internal abstract record RoundRow(string Name, string Title, string Unit, Better Better, double Factor) : SuiteRow(Name, Title, "gRPC", Unit, Better, Factor)
+internal abstract record RoundRow(string Name, string Title, string Unit, Better Better, double Factor)
+    : SuiteRow(Name, Title, "gRPC", Unit, Better, Factor)
 {
     /// <summary>The node that is asked.</summary>
     public Via Via { get; init; }
@@ -100,7 +123,10 @@ internal sealed record LoadRow(string Name, string Title, Work Work, int Clients
         init => (field, Beside) = (value, value ? "HTTP gateway" : "gRPC");
     }
 
-    /// <summary>The most connections that the clients share, where they share any: one, as those of a program do that has one client object.</summary>
+    /// <summary>
+    /// The most connections that the clients share, where they share any: one, as those of a program do that has one
+    /// client object.
+    /// </summary>
     public int Connections => Work == Work.PutGathered ? 1 : ClientLoad.UsualConnections;
 
     /// <summary>Whether the median time must be lower too.</summary>
@@ -111,9 +137,7 @@ internal sealed record LoadRow(string Name, string Title, Work Work, int Clients
     {
         get;
         init => (field, Unit) = (value, value == 1 ? "requests/s" : "keys/s");
-    }
-
-    = 1;
+    } = 1;
 
     /// <inheritdoc/>
     public override string Target => base.Target + (WithMedian ? ", p50 lower" : "") + ", p99 not worse";

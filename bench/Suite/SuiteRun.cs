@@ -3,7 +3,10 @@ using RaftCluster.Bench.Servers;
 
 namespace RaftCluster.Bench.Suite;
 
-/// <summary>The table: part after part, judged, and written down after each row, so that what was measured outlives what fails later.</summary>
+/// <summary>
+/// The table: part after part, judged, and written down after each row, so that what was measured outlives what fails
+/// later.
+/// </summary>
 /// <param name="options">What is measured.</param>
 internal sealed class SuiteRun(SuiteOptions options)
 {
@@ -12,7 +15,9 @@ internal sealed class SuiteRun(SuiteOptions options)
     private readonly SuiteReport? _earlier = options.Against is { } path ? SuiteReport.Read(path) : null;
 
     /// <summary>Measures and reports.</summary>
-    /// <returns>The process's exit code: 0; or 1 when there were errors, or a row is worse than in the earlier run.</returns>
+    /// <returns>
+    /// The process's exit code: 0; or 1 when there were errors, or a row is worse than in the earlier run.
+    /// </returns>
     public async Task<int> MeasureAsync(CancellationToken stop)
     {
         var context = new SuiteContext(options, Write);
@@ -33,7 +38,9 @@ internal sealed class SuiteRun(SuiteOptions options)
 
         var (report, changes) = Report(context);
         Console.WriteLine(SuiteMarkdown.Of(report, context.Judgements(), changes));
-        return context.Samples.Exists(sample => sample.Errors > 0) || changes?.Any(change => change.IsWorse) == true ? 1 : 0;
+        return context.Samples.Exists(sample => sample.Errors > 0) || changes?.Any(change => change.IsWorse) == true
+            ? 1
+            : 0;
     }
 
     private Task PartAsync<T>(Func<IReadOnlyList<T>, Task> run)
@@ -50,7 +57,8 @@ internal sealed class SuiteRun(SuiteOptions options)
             [.. context.Judgements().Select(RowReport.Of)],
             context.Samples,
             context.Ceilings,
-            context.Probes)
+            context.Probes
+        )
         {
             IsPackaged = !RaftServers.IsAssembly(options.Program),
             EtcdVersion = _etcdVersion,

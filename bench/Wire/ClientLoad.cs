@@ -7,12 +7,14 @@ namespace RaftCluster.Bench.Wire;
 /// <param name="Dialect">What is spoken.</param>
 /// <param name="Rows">The rows.</param>
 /// <param name="Connections">
-/// The most connections that clients share: over gRPC and HTTP/2, and of this product where they gather their puts. Over HTTP/1.1 otherwise each
-/// client has its own, which carries one request at a time.
+/// The most connections that clients share: over gRPC and HTTP/2, and of this product where they gather their puts.
+/// Over HTTP/1.1 otherwise each client has its own, which carries one request at a time.
 /// </param>
 internal sealed record ClientLoad(IDialect Dialect, Rows Rows, int Connections = ClientLoad.UsualConnections)
 {
-    /// <summary>As many as serve etcd best on a small machine; its own benchmark deals its clients to connections too.</summary>
+    /// <summary>
+    /// As many as serve etcd best on a small machine; its own benchmark deals its clients to connections too.
+    /// </summary>
     public const int UsualConnections = 8;
 
     /// <summary>Puts the load on a node for a while.</summary>
@@ -50,15 +52,19 @@ internal sealed record ClientLoad(IDialect Dialect, Rows Rows, int Connections =
     /// <summary>Writes all rows once: by transactions, where the values are short enough for them.</summary>
     public void Fill(IPEndPoint node)
     {
-        var (work, step) = Rows.ValueSize + Rows.KeySize <= WorkNames.LongestTransactionValue
-            ? (Work.Transaction, WorkNames.TransactionKeys)
-            : (Work.Put, 1);
+        var (work, step) =
+            Rows.ValueSize + Rows.KeySize <= WorkNames.LongestTransactionValue
+                ? (Work.Transaction, WorkNames.TransactionKeys)
+                : (Work.Put, 1);
         Write(node, work, 16, 0, Rows.Count, step);
     }
 
     private (int Connections, Func<int, IConnection> Connect) Deal(IPEndPoint node, Work work, int clients)
     {
-        var connections = Dialect is EtcdGrpc or RaftHttp2 || (Dialect == Dialects.Raft && work == Work.PutGathered) ? Math.Min(clients, Connections) : clients;
+        var connections =
+            Dialect is EtcdGrpc or RaftHttp2 || (Dialect == Dialects.Raft && work == Work.PutGathered)
+                ? Math.Min(clients, Connections)
+                : clients;
         int Slots(int connection) => (clients / connections) + (connection < clients % connections ? 1 : 0);
         return (connections, number => Dialect.Open(node, work, Rows, Slots(number)));
     }

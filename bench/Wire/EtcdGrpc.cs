@@ -23,14 +23,16 @@ internal sealed class EtcdGrpc : IDialect
     public const string PutPath = "/etcdserverpb.KV/Put";
 
     /// <inheritdoc/>
-    public IConnection Open(IPEndPoint node, Work work, Rows rows, int slots) => work switch
-    {
-        Work.Put or Work.PutGathered or Work.PutTable or Work.PutCopied or Work.PutCopiedOne => Put(rows).Open(node, rows, slots),
-        Work.GetLinearizable or Work.GetCopied => Get(rows).Open(node, rows, slots),
-        Work.GetLocal or Work.GetSession => Get(rows, Field7Varint, 1).Open(node, rows, slots),
-        Work.Mix => Get(rows).Open(node, rows, slots, tenth: Put(rows)),
-        _ => Transaction(rows).Open(node, rows, slots),
-    };
+    public IConnection Open(IPEndPoint node, Work work, Rows rows, int slots) =>
+        work switch
+        {
+            Work.Put or Work.PutGathered or Work.PutTable or Work.PutCopied or Work.PutCopiedOne => Put(rows)
+                .Open(node, rows, slots),
+            Work.GetLinearizable or Work.GetCopied => Get(rows).Open(node, rows, slots),
+            Work.GetLocal or Work.GetSession => Get(rows, Field7Varint, 1).Open(node, rows, slots),
+            Work.Mix => Get(rows).Open(node, rows, slots, tenth: Put(rows)),
+            _ => Transaction(rows).Open(node, rows, slots),
+        };
 
     /// <summary>Whether a message has a field, at its top level.</summary>
     public static bool HasField(ReadOnlySpan<byte> message, byte wanted)
@@ -65,13 +67,19 @@ internal sealed class EtcdGrpc : IDialect
         return (tag, number);
     }
 
-    private static GrpcRequest Put(Rows rows) => new(
-        Encoding.ASCII.GetBytes(PutPath), PutMessage(rows), static message => !message.IsEmpty && message[0] == Field1Bytes);
+    private static GrpcRequest Put(Rows rows) =>
+        new(
+            Encoding.ASCII.GetBytes(PutPath),
+            PutMessage(rows),
+            static message => !message.IsEmpty && message[0] == Field1Bytes
+        );
 
-    private static GrpcRequest Get(Rows rows, params ReadOnlySpan<byte> tail) => new(
-        "/etcdserverpb.KV/Range"u8.ToArray(),
-        KeyField(rows).Add(tail),
-        message => message.Length > rows.ValueSize && HasField(message, Field2Bytes));
+    private static GrpcRequest Get(Rows rows, params ReadOnlySpan<byte> tail) =>
+        new(
+            "/etcdserverpb.KV/Range"u8.ToArray(),
+            KeyField(rows).Add(tail),
+            message => message.Length > rows.ValueSize && HasField(message, Field2Bytes)
+        );
 
     private static GrpcRequest Transaction(Rows rows)
     {
@@ -84,13 +92,18 @@ internal sealed class EtcdGrpc : IDialect
             message.Add(before).Add(put);
         }
 
-        return new GrpcRequest("/etcdserverpb.KV/Txn"u8.ToArray(), message, static answer => HasField(answer, Field2Varint));
+        return new GrpcRequest(
+            "/etcdserverpb.KV/Txn"u8.ToArray(),
+            message,
+            static answer => HasField(answer, Field2Varint)
+        );
     }
 
     private static Template PutMessage(Rows rows) =>
         KeyField(rows).Add([Field2Bytes, .. Varint(rows.ValueSize)]).AddValue();
 
-    private static Template KeyField(Rows rows) => new Template(rows).Add([Field1Bytes, .. Varint(rows.KeySize)]).AddKey();
+    private static Template KeyField(Rows rows) =>
+        new Template(rows).Add([Field1Bytes, .. Varint(rows.KeySize)]).AddKey();
 
     /// <summary>A number as messages have it.</summary>
     public static byte[] Varint(int value)

@@ -216,7 +216,10 @@ internal sealed class Http1Connection : IConnection
             _start = 0;
         }
 
-        var count = _end < _buffer.Length ? _socket.Receive(_buffer.AsSpan(_end)) : throw new IOException("an answer's head is too long");
+        var count =
+            _end < _buffer.Length
+                ? _socket.Receive(_buffer.AsSpan(_end))
+                : throw new IOException("an answer's head is too long");
         _end += count > 0 ? count : throw new IOException("the server closed the connection");
     }
 }

@@ -4,14 +4,15 @@ using RaftCluster.Bench.Load;
 namespace RaftCluster.Bench.Wire;
 
 /// <summary>
-/// The least of HTTP/2 that a benchmark needs: requests of a kind or two, some at a time, on one connection. It judges an answer by its
-/// body, and does not decode the server's headers.
+/// The least of HTTP/2 that a benchmark needs: requests of a kind or two, some at a time, on one connection. It judges
+/// an answer by its body, and does not decode the server's headers.
 /// </summary>
 /// <param name="node">The server.</param>
 /// <param name="usual">The request.</param>
 /// <param name="slots">How many requests may be under way.</param>
 /// <param name="tenth">The request of each tenth time; null for the same.</param>
-internal sealed class Http2Connection(IPEndPoint node, Http2Request usual, int slots, Http2Request? tenth = null) : IConnection
+internal sealed class Http2Connection(IPEndPoint node, Http2Request usual, int slots, Http2Request? tenth = null)
+    : IConnection
 {
     private readonly Http2Frames _frames = new(Http1Connection.Connect(node));
     private readonly Dictionary<int, Call> _calls = [];
@@ -34,13 +35,24 @@ internal sealed class Http2Connection(IPEndPoint node, Http2Request usual, int s
         }
 
         var flags = (byte)(Http2Frames.EndHeaders | (body.IsEmpty ? Http2Frames.EndStream : 0));
-        var at = Http2Frames.Write(_output, Http2Frames.Headers, flags, _nextStream, (_nextStream == 1 ? request.FirstHeaders : request.Headers).For(row));
-        for (var rest = body; !rest.IsEmpty;)
+        var at = Http2Frames.Write(
+            _output,
+            Http2Frames.Headers,
+            flags,
+            _nextStream,
+            (_nextStream == 1 ? request.FirstHeaders : request.Headers).For(row)
+        );
+        for (var rest = body; !rest.IsEmpty; )
         {
             var piece = rest[..Math.Min(rest.Length, Http2Frames.LongestData)];
             rest = rest[piece.Length..];
             at += Http2Frames.Write(
-                _output.AsSpan(at), Http2Frames.Data, rest.IsEmpty ? Http2Frames.EndStream : (byte)0, _nextStream, piece);
+                _output.AsSpan(at),
+                Http2Frames.Data,
+                rest.IsEmpty ? Http2Frames.EndStream : (byte)0,
+                _nextStream,
+                piece
+            );
         }
 
         _frames.Send(_output.AsSpan(0, at), body.Length);
@@ -109,7 +121,9 @@ internal sealed class Http2Connection(IPEndPoint node, Http2Request usual, int s
 internal delegate bool AcceptsMessage(ReadOnlySpan<byte> message);
 
 /// <summary>A request.</summary>
-/// <param name="FirstHeaders">Its headers when it is the connection's first: they fill HPACK's dynamic table, as a real client's do.</param>
+/// <param name="FirstHeaders">
+/// Its headers when it is the connection's first: they fill HPACK's dynamic table, as a real client's do.
+/// </param>
 /// <param name="Headers">Its headers later.</param>
 /// <param name="Body">Its body; at most 60,000 bytes.</param>
 /// <param name="Accepts">Whether an answer's body is the right one.</param>

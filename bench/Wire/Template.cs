@@ -29,7 +29,9 @@ internal sealed class Template(Rows rows, bool base64 = false)
         return this;
     }
 
-    /// <summary>Adds a place for a key: the first one for the row that is asked for, the next for the one after it, and so on.</summary>
+    /// <summary>
+    /// Adds a place for a key: the first one for the row that is asked for, the next for the one after it, and so on.
+    /// </summary>
     public Template AddKey()
     {
         _places.Add(_bytes.Length);

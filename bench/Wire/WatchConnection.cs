@@ -5,7 +5,8 @@ using RaftCluster.Bench.Load;
 namespace RaftCluster.Bench.Wire;
 
 /// <summary>
-/// One stream of etcd's Watch service (WatchRequest: create 1, with key 1 and watch id 7; WatchResponse: watch id 2, events 11).
+/// One stream of etcd's Watch service (WatchRequest: create 1, with key 1 and watch id 7; WatchResponse: watch id 2,
+/// events 11).
 /// </summary>
 internal sealed class WatchConnection : IDisposable
 {
@@ -20,10 +21,21 @@ internal sealed class WatchConnection : IDisposable
     public WatchConnection(IPEndPoint node, Rows rows, IEnumerable<int> watched)
     {
         _frames = new Http2Frames(Http1Connection.Connect(node));
-        Send(Http2Frames.Headers, Http2Frames.EndHeaders, GrpcRequest.FirstHeaders(node, "/etcdserverpb.Watch/Watch"u8));
+        Send(
+            Http2Frames.Headers,
+            Http2Frames.EndHeaders,
+            GrpcRequest.FirstHeaders(node, "/etcdserverpb.Watch/Watch"u8)
+        );
         foreach (var row in watched)
         {
-            byte[] create = [0x0A, .. EtcdGrpc.Varint(rows.KeySize), .. rows.Key(row), 7 << 3, .. EtcdGrpc.Varint(row + 1)];
+            byte[] create =
+            [
+                0x0A,
+                .. EtcdGrpc.Varint(rows.KeySize),
+                .. rows.Key(row),
+                7 << 3,
+                .. EtcdGrpc.Varint(row + 1),
+            ];
             byte[] request = [0x0A, .. EtcdGrpc.Varint(create.Length), .. create];
             Send(Http2Frames.Data, 0, [.. GrpcRequest.Prefix(request.Length), .. request]);
             if (Receive() != (row, 0))
@@ -46,7 +58,11 @@ internal sealed class WatchConnection : IDisposable
         }
 
         var (row, events) = (-1, 0);
-        for (ReadOnlySpan<byte> message = _received.AsSpan(GrpcRequest.PrefixLength..End()); EtcdGrpc.NextField(ref message) is var (tag, number);)
+        for (
+            ReadOnlySpan<byte> message = _received.AsSpan(GrpcRequest.PrefixLength..End());
+            EtcdGrpc.NextField(ref message) is var (tag, number);
+
+        )
         {
             row = tag == WatchId ? (int)number - 1 : row;
             events += tag == Event ? 1 : 0;

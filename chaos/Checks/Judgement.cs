@@ -10,13 +10,22 @@ namespace RaftCluster.Chaos.Checks;
 /// <param name="Unjudged">What could not be judged; each makes the verdict unknown.</param>
 /// <param name="Checks">What was looked at, and how much of it there was.</param>
 internal sealed record Judgement(
-    IReadOnlyList<Violation> Violations, IReadOnlyList<string> Unjudged, IReadOnlyList<(string Name, int Looked, int Broken)> Checks)
+    IReadOnlyList<Violation> Violations,
+    IReadOnlyList<string> Unjudged,
+    IReadOnlyList<(string Name, int Looked, int Broken)> Checks
+)
 {
     /// <summary>ok, violated or unknown.</summary>
-    public string Verdict => Violations.Count > 0 ? "violated" : Unjudged.Count > 0 ? "unknown" : "ok";
+    public string Verdict =>
+        Violations.Count > 0 ? "violated"
+        : Unjudged.Count > 0 ? "unknown"
+        : "ok";
 
     /// <summary>As an exit code.</summary>
-    public int ExitCode => Violations.Count > 0 ? Verdicts.Violated : Unjudged.Count > 0 ? Verdicts.Unknown : Verdicts.Ok;
+    public int ExitCode =>
+        Violations.Count > 0 ? Verdicts.Violated
+        : Unjudged.Count > 0 ? Verdicts.Unknown
+        : Verdicts.Ok;
 
     /// <summary>Holds a history to every promise.</summary>
     public static Judgement Of(RunHistory history)
@@ -32,9 +41,14 @@ internal sealed record Judgement(
             unjudged.Add("there is not one operation");
         }
 
-        unjudged.AddRange(history.Operations.GroupBy(operation => operation.Workload)
-            .Where(workload => !workload.Any(operation => operation is { Outcome: Outcome.Ok, Consistency: null }))
-            .Select(workload => $"of workload '{workload.Key}', nothing that changes anything succeeded, so its check had nothing to look at"));
+        unjudged.AddRange(
+            history
+                .Operations.GroupBy(operation => operation.Workload)
+                .Where(workload => !workload.Any(operation => operation is { Outcome: Outcome.Ok, Consistency: null }))
+                .Select(workload =>
+                    $"of workload '{workload.Key}', nothing that changes anything succeeded, so its check had nothing to look at"
+                )
+        );
 
         var (violations, checks) = (new List<Violation>(), new List<(string, int, int)>());
         void Check(string name, int looked, IEnumerable<Violation> found)
@@ -53,10 +67,18 @@ internal sealed record Judgement(
         var all = history.Operations;
         var registers = all.Where(operation => operation.Workload is Workload.Register or Workload.Session).ToList();
         Check("linearizable, each key", registers.Count, RegisterCheck.Judge(registers, unjudged.Add));
-        Check("pictures at a revision", all.Count(operation => operation.Consistency is not null), PictureCheck.Judge(all));
+        Check(
+            "pictures at a revision",
+            all.Count(operation => operation.Consistency is not null),
+            PictureCheck.Judge(all)
+        );
         Check("sessions", all.Count(operation => operation.Session is not null), SessionCheck.Judge(all));
         Check("revisions are one history", all.Count(AcknowledgedWrites.MakesARevision), WriteOrderCheck.Judge(all));
-        Check("one leader a term, one state an index", history.Views.Count, ViewCheck.Judge(history.Views, history.Faults));
+        Check(
+            "one leader a term, one state an index",
+            history.Views.Count,
+            ViewCheck.Judge(history.Views, history.Faults)
+        );
         CheckOf(Workload.Ledger, "acknowledged writes are kept", LedgerCheck.Judge);
         CheckOf(Workload.Counter, "exactly once", ExactlyOnceCheck.Judge);
         CheckOf(Workload.Bank, "transactions, by the bank", BankCheck.Judge);
@@ -64,41 +86,83 @@ internal sealed record Judgement(
         CheckOf(Workload.Lock, "locks exclude, by a fenced counter", LockCheck.Judge);
         CheckOf(Workload.Lease, "leases", LeaseCheck.Judge);
         CheckOf(Workload.Table, "tables, each column", TableCheck.Judge);
-        CheckOf(Workload.Copied, "linearizable without a leader", operations => QuorumChecks.Linearizable(operations, unjudged.Add));
-        CheckOf(Workload.AllOne, "w=all, r=1 shows the last write", operations => QuorumChecks.Regular(operations, history.Faults));
+        CheckOf(
+            Workload.Copied,
+            "linearizable without a leader",
+            operations => QuorumChecks.Linearizable(operations, unjudged.Add)
+        );
+        CheckOf(
+            Workload.AllOne,
+            "w=all, r=1 shows the last write",
+            operations => QuorumChecks.Regular(operations, history.Faults)
+        );
         var losses = QuorumChecks.Losses(history);
         CheckOf(Workload.OneAll, "w=1, r=all shows the latest time", rows => QuorumChecks.Latest(rows, losses));
         CheckOf(Workload.OneOne, "w=1, r=1 ends with the latest time", rows => QuorumChecks.Latest(rows, losses));
-        CheckOf(Workload.Recorded, "recorded versions stay until replaced",
-            rows => QuorumChecks.Recorded(rows, losses));
-        CheckOf(Workload.Deleted, "deleted rows stay deleted", operations => RegisterCheck.Judge(operations, unjudged.Add));
-        CheckOf(Workload.Merged, "merged sums and sets are what was added",
-            operations => MergedCheck.Judge(operations, history.Faults));
+        CheckOf(
+            Workload.Recorded,
+            "recorded versions stay until replaced",
+            rows => QuorumChecks.Recorded(rows, losses)
+        );
+        CheckOf(
+            Workload.Deleted,
+            "deleted rows stay deleted",
+            operations => RegisterCheck.Judge(operations, unjudged.Add)
+        );
+        CheckOf(
+            Workload.Merged,
+            "merged sums and sets are what was added",
+            operations => MergedCheck.Judge(operations, history.Faults)
+        );
         CheckOf(Workload.Dialogue, "a seen answer has its question", DialogueChecks.QuestionsComeFirst);
         CheckOf(Workload.Dialogue, "lists without a leader are whole and in order", DialogueChecks.ListsAreWhole);
         var sides = QuorumChecks.InPartitions(history);
         Check("both sides go on with w=1", sides.Sum(side => side.Length), QuorumChecks.GoOn(sides));
-        Check("copies become equal", Workload.Leaderless.Count(table => history.Of(table).Any()), (history.End?.Violations ?? []).Where(IsOfCopies).Select(Ended));
+        Check(
+            "copies become equal",
+            Workload.Leaderless.Count(table => history.Of(table).Any()),
+            (history.End?.Violations ?? []).Where(IsOfCopies).Select(Ended)
+        );
         Check(
             "backups, restored",
-            all.Count(operation => operation is { Workload: Workload.Backup, Kind: OperationKind.Save, Outcome: Outcome.Ok }),
-            (history.End?.Violations ?? []).Where(IsOfBackups).Select(Ended));
+            all.Count(operation =>
+                operation is { Workload: Workload.Backup, Kind: OperationKind.Save, Outcome: Outcome.Ok }
+            ),
+            (history.End?.Violations ?? []).Where(IsOfBackups).Select(Ended)
+        );
         Check("the feed is the log", history.Feed.Count, FeedCheck.Judge(history.Feed, all));
         Check("subscriptions deliver all, in order", history.Deliveries.Count, DeliveryCheck.Judge(history));
         Check("recovery in time", history.Faults.Count, Gaps.Judge(history));
-        Check("answers say what became of a write", all.Count, all.Where(operation => operation.Outcome == Outcome.Dishonest).Select(Dishonest));
-        Check("disks and ends of nodes", history.Run?.Nodes.Count ?? 0, (history.End?.Violations ?? []).Where(violation => !IsOfBackups(violation) && !IsOfCopies(violation)).Select(Ended));
+        Check(
+            "answers say what became of a write",
+            all.Count,
+            all.Where(operation => operation.Outcome == Outcome.Dishonest).Select(Dishonest)
+        );
+        Check(
+            "disks and ends of nodes",
+            history.Run?.Nodes.Count ?? 0,
+            (history.End?.Violations ?? [])
+                .Where(violation => !IsOfBackups(violation) && !IsOfCopies(violation))
+                .Select(Ended)
+        );
         return new Judgement(violations, unjudged, checks);
     }
 
     private static Violation Dishonest(Operation operation) =>
-        new(Promise.AnswersAreHonest, operation.Key, $"an answer of {operation.Node} that says what became of it", operation.Error ?? "")
-        { Evidence = [operation] };
+        new(
+            Promise.AnswersAreHonest,
+            operation.Key,
+            $"an answer of {operation.Node} that says what became of it",
+            operation.Error ?? ""
+        )
+        {
+            Evidence = [operation],
+        };
 
     private static bool IsOfBackups(EndViolation violation) => violation.Promise == nameof(Promise.BackupsRestore);
 
     private static bool IsOfCopies(EndViolation violation) => violation.Promise == nameof(Promise.CopiesConverge);
 
-    private static Violation Ended(EndViolation violation) => new(
-        Enum.Parse<Promise>(violation.Promise), violation.Subject, violation.Expected, violation.Found);
+    private static Violation Ended(EndViolation violation) =>
+        new(Enum.Parse<Promise>(violation.Promise), violation.Subject, violation.Expected, violation.Found);
 }

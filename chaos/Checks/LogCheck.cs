@@ -21,7 +21,11 @@ internal static class LogCheck
             if (copy.Last < applied)
             {
                 yield return new Violation(
-                    Promise.NodesAreEqual, $"the log of {node}", $"all entries up to {applied}", $"its last is {copy.Last}");
+                    Promise.NodesAreEqual,
+                    $"the log of {node}",
+                    $"all entries up to {applied}",
+                    $"its last is {copy.Last}"
+                );
             }
         }
 
@@ -33,15 +37,18 @@ internal static class LogCheck
             {
                 foreach (var (index, entry) in before.Value.Entries)
                 {
-                    if (other.Value.Entries.TryGetValue(index, out var theirs)
+                    if (
+                        other.Value.Entries.TryGetValue(index, out var theirs)
                         && (index <= applied || entry.Term == theirs.Term)
-                        && (entry.Term, entry.Kind, entry.PayloadHash) != (theirs.Term, theirs.Kind, theirs.PayloadHash))
+                        && (entry.Term, entry.Kind, entry.PayloadHash) != (theirs.Term, theirs.Kind, theirs.PayloadHash)
+                    )
                     {
                         yield return new Violation(
                             Promise.NodesAreEqual,
                             $"index {index}",
                             $"as on {before.Key}: {Text(entry)}",
-                            $"on {other.Key}: {Text(theirs)}");
+                            $"on {other.Key}: {Text(theirs)}"
+                        );
                     }
                 }
             }
@@ -51,12 +58,15 @@ internal static class LogCheck
     }
 
     /// <summary>
-    /// What was acknowledged is on a majority of disks. A log that was cut is taken to have had what is before its first
-    /// entry: whether the rows have it is judged when they are read.
+    /// What was acknowledged is on a majority of disks. A log that was cut is taken to have had what is before its
+    /// first entry: whether the rows have it is judged when they are read.
     /// </summary>
     /// <param name="operations">The writes; only those whose key no other write has can be told apart here.</param>
     /// <param name="copies">The logs of all nodes, read while none runs.</param>
-    public static IEnumerable<Violation> OnAMajority(IEnumerable<WriteOperation> operations, IReadOnlyDictionary<string, LogCopy> copies)
+    public static IEnumerable<Violation> OnAMajority(
+        IEnumerable<WriteOperation> operations,
+        IReadOnlyDictionary<string, LogCopy> copies
+    )
     {
         var indexes = new Dictionary<string, long>();
         foreach (var (index, entry) in copies.Values.SelectMany(copy => copy.Entries))
@@ -68,7 +78,9 @@ internal static class LogCheck
         }
 
         var keys = copies.ToDictionary(
-            copy => copy.Key, copy => copy.Value.Entries.Values.SelectMany(entry => entry.Keys).ToHashSet());
+            copy => copy.Key,
+            copy => copy.Value.Entries.Values.SelectMany(entry => entry.Keys).ToHashSet()
+        );
         foreach (var write in operations.Where(write => write is { IsOnly: true, Outcome: WriteOutcome.Acknowledged }))
         {
             var index = indexes.GetValueOrDefault(write.Key, 1);
@@ -82,7 +94,8 @@ internal static class LogCheck
                     Promise.CommittedMeansOnAMajorityOfDisks,
                     write.Key,
                     $"on {(copies.Count / 2) + 1} of {copies.Count} disks",
-                    on.Count == 0 ? "on none" : $"on {string.Join(", ", on)} alone");
+                    on.Count == 0 ? "on none" : $"on {string.Join(", ", on)} alone"
+                );
             }
         }
     }

@@ -18,7 +18,10 @@ internal sealed class LogCopy
     /// <summary>The last index; 0 when there is none.</summary>
     public long Last { get; private set; }
 
-    /// <summary>The index before the first one: what is at and before it was cut, for the rows on the disk have it; 0 when nothing was.</summary>
+    /// <summary>
+    /// The index before the first one: what is at and before it was cut, for the rows on the disk have it; 0 when
+    /// nothing was.
+    /// </summary>
     public long Floor { get; private set; }
 
     /// <summary>What is wrong with it.</summary>

@@ -10,7 +10,8 @@ internal static class RevisionCheck
     /// <param name="view">All its rows, read after that.</param>
     public static IEnumerable<Violation> Judge(IReadOnlyCollection<WriteOperation> operations, Picture view)
     {
-        var done = operations.Where(write => write.Outcome is WriteOutcome.Acknowledged)
+        var done = operations
+            .Where(write => write.Outcome is WriteOutcome.Acknowledged)
             .Select(write => (Write: write, ((WriteOutcome.Acknowledged)write.Outcome).Revision))
             .ToList();
         return Twice(done, view).Concat(Backwards(done)).Concat(Count(operations, done.Count, view.Revision));
@@ -30,7 +31,8 @@ internal static class RevisionCheck
                     Promise.RevisionsAreOneHistory,
                     $"revision {revision}",
                     $"one write ({owners[revision].Key})",
-                    $"another one too ({key})");
+                    $"another one too ({key})"
+                );
             }
         }
     }
@@ -54,7 +56,8 @@ internal static class RevisionCheck
                     Promise.RevisionsAreOneHistory,
                     write.Key,
                     $"a revision above {newest}, which was answered before it began",
-                    $"revision {revision}");
+                    $"revision {revision}"
+                );
             }
         }
     }
@@ -66,7 +69,11 @@ internal static class RevisionCheck
         if (revision < done || revision > done + open)
         {
             yield return new Violation(
-                Promise.RevisionsAreOneHistory, "all writes", $"{done} revisions to {done + open} (with the unknown ones)", $"{revision}");
+                Promise.RevisionsAreOneHistory,
+                "all writes",
+                $"{done} revisions to {done + open} (with the unknown ones)",
+                $"{revision}"
+            );
         }
     }
 }

@@ -10,7 +10,9 @@ internal static class RowCheck
     /// <param name="view">All its rows, read after that.</param>
     public static IEnumerable<Violation> Judge(IEnumerable<WriteOperation> operations, Picture view)
     {
-        var byKey = operations.GroupBy(operation => operation.Key).ToDictionary(group => group.Key, group => group.ToList());
+        var byKey = operations
+            .GroupBy(operation => operation.Key)
+            .ToDictionary(group => group.Key, group => group.ToList());
         foreach (var (key, writes) in byKey)
         {
             if (Judge(key, writes, view.Items.GetValueOrDefault(key)) is { } violation)
@@ -23,14 +25,20 @@ internal static class RowCheck
         {
             if (!byKey.ContainsKey(key))
             {
-                yield return new Violation(Promise.NothingComesFromNowhere, key, "no row, for nobody wrote it", Text(row));
+                yield return new Violation(
+                    Promise.NothingComesFromNowhere,
+                    key,
+                    "no row, for nobody wrote it",
+                    Text(row)
+                );
             }
         }
     }
 
     private static Violation? Judge(string key, List<WriteOperation> writes, Row? row)
     {
-        var done = writes.Where(write => write.Outcome is WriteOutcome.Acknowledged)
+        var done = writes
+            .Where(write => write.Outcome is WriteOutcome.Acknowledged)
             .OrderBy(write => ((WriteOutcome.Acknowledged)write.Outcome).Revision)
             .ToList();
         var open = writes.Count(write => write.Outcome is WriteOutcome.Unknown or WriteOutcome.Fault);
@@ -51,7 +59,12 @@ internal static class RowCheck
             case null:
                 return new Violation(Promise.NothingComesFromNowhere, key, "a value that was written to it", Text(row));
             case WriteOutcome.Refused:
-                return new Violation(Promise.NothingComesFromNowhere, key, $"not the write that was refused ({Text(source)})", Text(row));
+                return new Violation(
+                    Promise.NothingComesFromNowhere,
+                    key,
+                    $"not the write that was refused ({Text(source)})",
+                    Text(row)
+                );
             case WriteOutcome.Acknowledged told when told.Revision != row.Revision:
                 return Lost(key, Text(source), row);
             case WriteOutcome.Unknown or WriteOutcome.Fault when last is not null && row.Revision == last.Revision:
@@ -65,7 +78,8 @@ internal static class RowCheck
                 Promise.NothingAcknowledgedIsLost,
                 key,
                 $"{done.Count} acknowledged changes and at most {open} unknown ones",
-                $"{row.Version} changes")
+                $"{row.Version} changes"
+            )
             : null;
     }
 
@@ -74,9 +88,10 @@ internal static class RowCheck
 
     private static string Text(Row row) => $"'{Short(row.Value)}' of revision {row.Revision}, version {row.Version}";
 
-    private static string Text(WriteOperation write) => write.Outcome is WriteOutcome.Acknowledged done
-        ? $"'{Short(write.Value)}' of revision {done.Revision}, version {done.Version}"
-        : $"'{Short(write.Value)}'";
+    private static string Text(WriteOperation write) =>
+        write.Outcome is WriteOutcome.Acknowledged done
+            ? $"'{Short(write.Value)}' of revision {done.Revision}, version {done.Version}"
+            : $"'{Short(write.Value)}'";
 
     private static string Short(string value) => value.Length <= 40 ? value : value[..40] + "…";
 }

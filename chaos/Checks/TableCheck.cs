@@ -6,8 +6,8 @@ using RaftCluster.Chaos.Workloads;
 namespace RaftCluster.Chaos.Checks;
 
 /// <summary>
-/// Rows with typed columns: at any revision, each column holds what its one writer was last told, or a value of unknown outcome;
-/// a filter shows the rows that hold to it, and all of them.
+/// Rows with typed columns: at any revision, each column holds what its one writer was last told, or a value of unknown
+/// outcome; a filter shows the rows that hold to it, and all of them.
 /// </summary>
 internal static class TableCheck
 {
@@ -16,16 +16,23 @@ internal static class TableCheck
     /// <summary>Judges all readings and lists of the table.</summary>
     public static IEnumerable<Violation> Judge(IReadOnlyCollection<Operation> operations)
     {
-        var rows = operations.Where(operation => operation.Kind is OperationKind.Insert or OperationKind.Patch && operation.Outcome != Outcome.Failed)
+        var rows = operations
+            .Where(operation =>
+                operation.Kind is OperationKind.Insert or OperationKind.Patch && operation.Outcome != Outcome.Failed
+            )
             .GroupBy(operation => operation.Key)
             .ToDictionary(row => row.Key, row => new Model([.. row]));
-        return operations.Where(operation => operation is { Outcome: Outcome.Ok, Revision: not null }).SelectMany(operation => operation.Kind switch
-        {
-            OperationKind.Patch => Typed(operation),
-            OperationKind.Read => Shown(rows, operation, operation.Key, operation.Result),
-            OperationKind.List => Listed(rows, operation),
-            _ => [],
-        });
+        return operations
+            .Where(operation => operation is { Outcome: Outcome.Ok, Revision: not null })
+            .SelectMany(operation =>
+                operation.Kind switch
+                {
+                    OperationKind.Patch => Typed(operation),
+                    OperationKind.Read => Shown(rows, operation, operation.Key, operation.Result),
+                    OperationKind.List => Listed(rows, operation),
+                    _ => [],
+                }
+            );
     }
 
     private static IEnumerable<Violation> Typed(Operation patch)
@@ -36,7 +43,12 @@ internal static class TableCheck
             : [Broken(patch, patch.Key, "a refusal: the column takes numbers", "done", [])];
     }
 
-    private static IEnumerable<Violation> Shown(Dictionary<string, Model> rows, Operation read, string key, string? shown)
+    private static IEnumerable<Violation> Shown(
+        Dictionary<string, Model> rows,
+        Operation read,
+        string key,
+        string? shown
+    )
     {
         var model = rows.GetValueOrDefault(key);
         var revision = read.Revision!.Value;
@@ -57,8 +69,13 @@ internal static class TableCheck
         }
 
         using var json = JsonDocument.Parse(shown);
-        if (!json.RootElement.TryGetProperty("place", out var place) || place.ValueKind != JsonValueKind.String || place.GetString() != key
-            || !json.RootElement.TryGetProperty("since", out var since) || since.ValueKind != JsonValueKind.String)
+        if (
+            !json.RootElement.TryGetProperty("place", out var place)
+            || place.ValueKind != JsonValueKind.String
+            || place.GetString() != key
+            || !json.RootElement.TryGetProperty("since", out var since)
+            || since.ValueKind != JsonValueKind.String
+        )
         {
             yield return Broken(read, key, "the columns 'place', as it was made, and 'since', filled in", shown, []);
         }
@@ -96,10 +113,20 @@ internal static class TableCheck
         foreach (var (key, model) in rows)
         {
             var (last, writer) = model.LastOf(column, list.Revision!.Value);
-            if (!shown.ContainsKey(key) && model.Made?.Revision <= list.Revision && Number(last) >= least
-                && model.Open(column).All(value => Number(value) >= least))
+            if (
+                !shown.ContainsKey(key)
+                && model.Made?.Revision <= list.Revision
+                && Number(last) >= least
+                && model.Open(column).All(value => Number(value) >= least)
+            )
             {
-                yield return Broken(list, key, $"the row, for {list.Filter} holds with {last}", "a list without it", writer is null ? [] : [writer]);
+                yield return Broken(
+                    list,
+                    key,
+                    $"the row, for {list.Filter} holds with {last}",
+                    "a list without it",
+                    writer is null ? [] : [writer]
+                );
             }
         }
     }
@@ -108,7 +135,9 @@ internal static class TableCheck
 
     private static Violation Broken(Operation read, string key, string expected, string found, Operation[] others) =>
         new(Promise.PicturesAreWhole, $"{key} of the table at revision {read.Revision} on {read.Node}", expected, found)
-        { Evidence = [.. others, read with { Rows = null }] };
+        {
+            Evidence = [.. others, read with { Rows = null }],
+        };
 
     /// <summary>What is known of one row.</summary>
     private sealed class Model
@@ -118,11 +147,21 @@ internal static class TableCheck
 
         public Model(List<Operation> operations)
         {
-            Made = operations.Where(operation => operation is { Kind: OperationKind.Insert, Outcome: Outcome.Ok }).MinBy(operation => operation.Revision);
-            foreach (var patch in operations.Where(operation => operation.Kind == OperationKind.Patch).OrderBy(patch => patch.Revision))
+            Made = operations
+                .Where(operation => operation is { Kind: OperationKind.Insert, Outcome: Outcome.Ok })
+                .MinBy(operation => operation.Revision);
+            foreach (
+                var patch in operations
+                    .Where(operation => operation.Kind == OperationKind.Patch)
+                    .OrderBy(patch => patch.Revision)
+            )
             {
                 using var json = JsonDocument.Parse(patch.Value!);
-                foreach (var column in json.RootElement.EnumerateObject().Where(column => column.Value.ValueKind == JsonValueKind.Number))
+                foreach (
+                    var column in json
+                        .RootElement.EnumerateObject()
+                        .Where(column => column.Value.ValueKind == JsonValueKind.Number)
+                )
                 {
                     if (patch.IsOpen)
                     {
@@ -141,7 +180,10 @@ internal static class TableCheck
 
         /// <summary>The last value that was acknowledged up to a revision, and its write.</summary>
         public (string Value, Operation? Writer) LastOf(string column, long revision) =>
-            _done.TryGetValue(column, out var done) && done.FindLast(each => each.Patch.Revision <= revision) is { Patch: not null } last ? last : (New, null);
+            _done.TryGetValue(column, out var done)
+            && done.FindLast(each => each.Patch.Revision <= revision) is { Patch: not null } last
+                ? last
+                : (New, null);
 
         /// <summary>The values whose outcome nobody knows.</summary>
         public List<string> Open(string column) => _open.TryGetValue(column, out var open) ? open : [];

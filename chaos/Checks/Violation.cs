@@ -26,7 +26,9 @@ internal enum Promise
     /// <summary>Every answer to a write says what became of it.</summary>
     AnswersAreHonest,
 
-    /// <summary>Every key behaves as if each operation happened at one moment between its question and its answer.</summary>
+    /// <summary>
+    /// Every key behaves as if each operation happened at one moment between its question and its answer.
+    /// </summary>
     Linearizable,
 
     /// <summary>A session reads its own writes and never goes back, on whatever node.</summary>

@@ -14,7 +14,11 @@ internal sealed record Agreement(bool IsReached, IReadOnlyList<NodeView?> Views)
     /// <param name="timeLimit">How long one may take to answer.</param>
     /// <param name="stop">Ends the waiting.</param>
     public static async Task<Agreement> AwaitAsync(
-        IReadOnlyList<NodeProcess> nodes, TimeSpan bound, TimeSpan timeLimit, CancellationToken stop)
+        IReadOnlyList<NodeProcess> nodes,
+        TimeSpan bound,
+        TimeSpan timeLimit,
+        CancellationToken stop
+    )
     {
         NodeView?[] views = [];
         var same = await Until.HasAsync(
@@ -22,11 +26,14 @@ internal sealed record Agreement(bool IsReached, IReadOnlyList<NodeView?> Views)
             async () =>
             {
                 views = await Task.WhenAll(nodes.Select(node => NodeView.OfAsync(node, timeLimit)));
-                return views.All(view => view is not null && (view.Applied, view.Revision) == (views[0]?.Applied, views[0]?.Revision))
+                return views.All(view =>
+                    view is not null && (view.Applied, view.Revision) == (views[0]?.Applied, views[0]?.Revision)
+                )
                     ? views
                     : null;
             },
-            stop);
+            stop
+        );
         return new Agreement(same is not null, views);
     }
 }

@@ -5,9 +5,9 @@ using System.Net.Sockets;
 namespace RaftCluster.Chaos.Cluster;
 
 /// <summary>
-/// Loopback ports for servers that start soon, and again later. All lie below those that Linux gives to connections by itself
-/// (<c>ip_local_port_range</c>, from 32768): a connection that begins meanwhile, or while a server is down, can't take them.
-/// <c>RAFT_TEST_PORTS</c> states another range, as 20000-20999, where several people share a machine.
+/// Loopback ports for servers that start soon, and again later. All lie below those that Linux gives to connections by
+/// itself (<c>ip_local_port_range</c>, from 32768): a connection that begins meanwhile, or while a server is down,
+/// can't take them. <c>RAFT_TEST_PORTS</c> states another range, as 20000-20999, where several people share a machine.
 /// </summary>
 internal static class FreePorts
 {
@@ -43,13 +43,15 @@ internal static class FreePorts
         }
     }
 
-    private static (int First, int End) Range(string? stated) => stated?.Split('-') is [var first, var last]
-        ? (int.Parse(first, CultureInfo.InvariantCulture), int.Parse(last, CultureInfo.InvariantCulture) + 1)
-        : (10_000, 32_000);
+    private static (int First, int End) Range(string? stated) =>
+        stated?.Split('-') is [var first, var last]
+            ? (int.Parse(first, CultureInfo.InvariantCulture), int.Parse(last, CultureInfo.InvariantCulture) + 1)
+            : (10_000, 32_000);
 
     private static bool IsFree(int port)
     {
-        // The probe does not listen: a process that another thread starts just now has a copy of it for a moment, which would keep the port.
+        // The probe does not listen: a process that another thread starts just now has a copy of it for a moment, which
+        // would keep the port.
         using var probe = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
         try
         {

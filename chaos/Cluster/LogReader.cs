@@ -4,7 +4,9 @@ using RaftCluster.Chaos.Checks;
 
 namespace RaftCluster.Chaos.Cluster;
 
-/// <summary>Reads a node's log from its disk, while no node uses it, by the node program's own <c>log dump</c>.</summary>
+/// <summary>
+/// Reads a node's log from its disk, while no node uses it, by the node program's own <c>log dump</c>.
+/// </summary>
 internal static class LogReader
 {
     private const int Sound = 0;
@@ -19,11 +21,25 @@ internal static class LogReader
     /// <returns>The logs by the nodes' names.</returns>
     /// <exception cref="HarnessException">The program can't read one, which a damaged log is no reason for.</exception>
     public static async Task<IReadOnlyDictionary<string, LogCopy>> ReadAllAsync(
-        NodeProgram program, NodeGroup group, IEnumerable<NodeProcess> nodes, string folder, string when)
+        NodeProgram program,
+        NodeGroup group,
+        IEnumerable<NodeProcess> nodes,
+        string folder,
+        string when
+    )
     {
-        var copies = await Task.WhenAll(nodes.Select(async node => (
-            node.Id,
-            Copy: await ReadAsync(program, group.DataOf(node), Path.Combine(folder, $"{node.Id}-{when}.log.jsonl")))));
+        var copies = await Task.WhenAll(
+            nodes.Select(async node =>
+                (
+                    node.Id,
+                    Copy: await ReadAsync(
+                        program,
+                        group.DataOf(node),
+                        Path.Combine(folder, $"{node.Id}-{when}.log.jsonl")
+                    )
+                )
+            )
+        );
         return copies.ToDictionary(each => each.Id, each => each.Copy);
     }
 
@@ -47,7 +63,9 @@ internal static class LogReader
         await process.WaitForExitAsync();
         return process.ExitCode is Sound or Damaged && (process.ExitCode == Damaged) == (copy.Damage.Count > 0)
             ? copy
-            : throw new HarnessException($"the log in {data} can't be read: exit code {process.ExitCode}, {(await error).Trim()}");
+            : throw new HarnessException(
+                $"the log in {data} can't be read: exit code {process.ExitCode}, {(await error).Trim()}"
+            );
     }
 
     private static void Take(LogCopy copy, string line)
@@ -63,7 +81,9 @@ internal static class LogReader
                         record.GetProperty("term").GetInt64(),
                         record.GetProperty("kind").GetString()!,
                         record.GetProperty("payloadHash").GetString()!,
-                        Keys(record)));
+                        Keys(record)
+                    )
+                );
                 if (record.TryGetProperty("malformed", out var malformed))
                 {
                     copy.Damage.Add(malformed.GetString()!);
@@ -74,16 +94,23 @@ internal static class LogReader
                 copy.Begin(record.GetProperty("baseIndex").GetInt64());
                 break;
             case "damage":
-                copy.Damage.Add($"{record.GetProperty("file")} at offset {record.GetProperty("offset")}: {record.GetProperty("what")}");
+                copy.Damage.Add(
+                    $"{record.GetProperty("file")} at offset {record.GetProperty("offset")}: {record.GetProperty("what")}"
+                );
                 break;
             default:
                 break;
         }
     }
 
-    private static List<string> Keys(JsonElement record) => record.TryGetProperty("transactions", out var transactions)
-        ? [.. transactions.EnumerateArray()
-            .Where(each => each.TryGetProperty("key", out _))
-            .Select(each => each.GetProperty("key").GetString()!)]
-        : [];
+    private static List<string> Keys(JsonElement record) =>
+        record.TryGetProperty("transactions", out var transactions)
+            ?
+            [
+                .. transactions
+                    .EnumerateArray()
+                    .Where(each => each.TryGetProperty("key", out _))
+                    .Select(each => each.GetProperty("key").GetString()!),
+            ]
+            : [];
 }

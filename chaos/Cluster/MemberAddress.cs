@@ -10,8 +10,16 @@ internal sealed record MemberAddress(string Id, Uri Url, string Peer)
     public static IReadOnlyList<MemberAddress> Make(int count)
     {
         var ports = FreePorts.Find(2 * count);
-        return [.. Enumerable.Range(0, count).Select(at =>
-            new MemberAddress($"n{at + 1}", new Uri($"http://127.0.0.1:{ports[at]}"), $"127.0.0.1:{ports[count + at]}"))];
+        return
+        [
+            .. Enumerable
+                .Range(0, count)
+                .Select(at => new MemberAddress(
+                    $"n{at + 1}",
+                    new Uri($"http://127.0.0.1:{ports[at]}"),
+                    $"127.0.0.1:{ports[count + at]}"
+                )),
+        ];
     }
 
     /// <summary>As a list of members has it.</summary>

@@ -28,7 +28,9 @@ internal sealed class NodeGroup : IAsyncDisposable
     /// <summary>Their disks, in the same order; none when they have folders alone.</summary>
     public IReadOnlyList<LoopVolume> Volumes { get; }
 
-    /// <summary>A node's data folder: made by the node itself, so that its making is a part of what must survive.</summary>
+    /// <summary>
+    /// A node's data folder: made by the node itself, so that its making is a part of what must survive.
+    /// </summary>
     public string DataOf(NodeProcess node) =>
         Volumes.Count == 0 ? Path.Combine(_folder, $"{node.Id}-data") : Path.Combine(VolumeOf(node).Folder, "data");
 
@@ -42,7 +44,11 @@ internal sealed class NodeGroup : IAsyncDisposable
     /// <param name="setup">How they are set up.</param>
     /// <exception cref="HarnessException">A disk can't be made.</exception>
     public static async Task<NodeGroup> CreateAsync(
-        NodeProgram program, string folder, IReadOnlyList<MemberAddress> members, NodeSetup setup)
+        NodeProgram program,
+        string folder,
+        IReadOnlyList<MemberAddress> members,
+        NodeSetup setup
+    )
     {
         var (volumes, nodes) = (new List<LoopVolume>(), new List<NodeProcess>());
         var founders = setup.HasSpare ? members.SkipLast(1).ToList() : members;
@@ -58,22 +64,37 @@ internal sealed class NodeGroup : IAsyncDisposable
 
                 string[] arguments =
                 [
-                    "--node", member.Id,
-                    "--data", Path.Combine(folder, setup.OwnDisks ? Path.Combine(member.Id, "data") : $"{member.Id}-data"),
-                    "--http", member.Url.GetLeftPart(UriPartial.Authority),
-                    "--peer", member.Peer,
-                    "--members", string.Join(',', founders),
+                    "--node",
+                    member.Id,
+                    "--data",
+                    Path.Combine(folder, setup.OwnDisks ? Path.Combine(member.Id, "data") : $"{member.Id}-data"),
+                    "--http",
+                    member.Url.GetLeftPart(UriPartial.Authority),
+                    "--peer",
+                    member.Peer,
+                    "--members",
+                    string.Join(',', founders),
                     // Nodes may reach each other by other addresses each, and are one cluster all the same.
-                    "--cluster-id", "00000000c4a05c4a",
+                    "--cluster-id",
+                    "00000000c4a05c4a",
                     // When this process is gone, however it went, the nodes go too.
                     "--exit-with-parent",
                     .. setup.Options,
                 ];
                 var environment = setup.EnvironmentOf?.Invoke(member.Id) ?? new Dictionary<string, string>();
-                nodes.Add(new NodeProcess(program, member.Id, member.Url, arguments, environment, Path.Combine(folder, $"{member.Id}.out"))
-                {
-                    Launcher = setup.LauncherOf?.Invoke(member.Id) ?? [],
-                });
+                nodes.Add(
+                    new NodeProcess(
+                        program,
+                        member.Id,
+                        member.Url,
+                        arguments,
+                        environment,
+                        Path.Combine(folder, $"{member.Id}.out")
+                    )
+                    {
+                        Launcher = setup.LauncherOf?.Invoke(member.Id) ?? [],
+                    }
+                );
             }
 
             return group;
@@ -103,7 +124,9 @@ internal sealed class NodeGroup : IAsyncDisposable
 
         if (failures.Count > 0)
         {
-            throw new HarnessException($"not everything could be cleaned up: {string.Join("; ", failures.Select(each => each.Message))}");
+            throw new HarnessException(
+                $"not everything could be cleaned up: {string.Join("; ", failures.Select(each => each.Message))}"
+            );
         }
     }
 }

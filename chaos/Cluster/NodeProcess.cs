@@ -11,8 +11,13 @@ namespace RaftCluster.Chaos.Cluster;
 /// <param name="environment">What it finds in its environment besides.</param>
 /// <param name="output">The file that keeps what it says, over all its lives.</param>
 internal sealed class NodeProcess(
-    NodeProgram program, string id, Uri http, IReadOnlyList<string> arguments,
-    IReadOnlyDictionary<string, string> environment, string output) : IAsyncDisposable
+    NodeProgram program,
+    string id,
+    Uri http,
+    IReadOnlyList<string> arguments,
+    IReadOnlyDictionary<string, string> environment,
+    string output
+) : IAsyncDisposable
 {
     private static readonly TimeSpan _stopBound = TimeSpan.FromSeconds(60);
 
@@ -34,10 +39,12 @@ internal sealed class NodeProcess(
     public bool IsUp => _process is { HasExited: false };
 
     /// <summary>How it ended, for a report.</summary>
-    public string End => _process is { HasExited: true } ended ? $"exit code {ended.ExitCode}, '{_lastWords}'" : "running";
+    public string End =>
+        _process is { HasExited: true } ended ? $"exit code {ended.ExitCode}, '{_lastWords}'" : "running";
 
     /// <summary>How each of these ended, for a report.</summary>
-    public static string Ends(IEnumerable<NodeProcess> nodes) => string.Join("; ", nodes.Select(node => $"{node.Id}: {node.End}"));
+    public static string Ends(IEnumerable<NodeProcess> nodes) =>
+        string.Join("; ", nodes.Select(node => $"{node.Id}: {node.End}"));
 
     /// <summary>Its process; 0 when there was none yet.</summary>
     public int ProcessId => _process?.Id ?? 0;
@@ -60,8 +67,15 @@ internal sealed class NodeProcess(
 
     /// <summary>Starts it on an empty folder, to join the cluster of a node.</summary>
     /// <param name="through">That node's API.</param>
-    public void StartJoining(Uri through) => StartWith(
-        [.. Without(Without(arguments, "--members"), "--cluster-id"), "--join", through.GetLeftPart(UriPartial.Authority)], []);
+    public void StartJoining(Uri through) =>
+        StartWith(
+            [
+                .. Without(Without(arguments, "--members"), "--cluster-id"),
+                "--join",
+                through.GetLeftPart(UriPartial.Authority),
+            ],
+            []
+        );
 
     private static IReadOnlyList<string> Without(IReadOnlyList<string> words, string option) =>
         words.ToList().IndexOf(option) is var at and >= 0 ? [.. words.Take(at), .. words.Skip(at + 2)] : words;
@@ -76,7 +90,11 @@ internal sealed class NodeProcess(
             RedirectStandardOutput = true,
             RedirectStandardError = true,
         };
-        foreach (var name in start.Environment.Keys.Where(name => name.StartsWith("RAFT_", StringComparison.Ordinal)).ToList())
+        foreach (
+            var name in start
+                .Environment.Keys.Where(name => name.StartsWith("RAFT_", StringComparison.Ordinal))
+                .ToList()
+        )
         {
             start.Environment.Remove(name);
         }

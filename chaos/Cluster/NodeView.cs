@@ -15,8 +15,17 @@ namespace RaftCluster.Chaos.Cluster;
 /// <param name="Received">How much of a snapshot it has, from 0 to 1; null when it receives none.</param>
 /// <param name="IsRebuilding">Whether it lost what it had and gets it from the others.</param>
 internal sealed record NodeView(
-    string Role, string? Leader, long Term, long Applied, long Revision, string StateHash, long First, long Last, double? Received,
-    bool IsRebuilding)
+    string Role,
+    string? Leader,
+    long Term,
+    long Applied,
+    long Revision,
+    string StateHash,
+    long First,
+    long Last,
+    double? Received,
+    bool IsRebuilding
+)
 {
     /// <summary>A patience for nodes that may be paused.</summary>
     public static readonly TimeSpan Short = TimeSpan.FromSeconds(1);
@@ -44,7 +53,9 @@ internal sealed record NodeView(
             var root = json.RootElement;
             return new NodeView(
                 root.GetProperty("role").GetString()!,
-                root.GetProperty("leader") is { ValueKind: JsonValueKind.Object } leader ? leader.GetProperty("id").GetString() : null,
+                root.GetProperty("leader") is { ValueKind: JsonValueKind.Object } leader
+                    ? leader.GetProperty("id").GetString()
+                    : null,
                 root.GetProperty("term").GetInt64(),
                 root.GetProperty("appliedIndex").GetInt64(),
                 root.GetProperty("revision").GetInt64(),
@@ -52,7 +63,8 @@ internal sealed record NodeView(
                 root.GetProperty("firstIndex").GetInt64(),
                 root.GetProperty("lastIndex").GetInt64(),
                 ReceivedBy(node.Id, root),
-                root.TryGetProperty("rebuilding", out _));
+                root.TryGetProperty("rebuilding", out _)
+            );
         }
         catch (Exception silent) when (silent is IOException or NotSentException or TimeoutException)
         {
@@ -60,17 +72,23 @@ internal sealed record NodeView(
         }
     }
 
-    /// <summary>How far a snapshot has come that a node receives: from 0 to 1; null when it receives none, or has just been removed.</summary>
+    /// <summary>
+    /// How far a snapshot has come that a node receives: from 0 to 1; null when it receives none, or has just been
+    /// removed.
+    /// </summary>
     /// <param name="node">The node's id.</param>
     /// <param name="root">What it answered.</param>
     internal static double? ReceivedBy(string node, JsonElement root)
     {
-        var itself = root.GetProperty("members").EnumerateArray().FirstOrDefault(member => member.GetProperty("id").GetString() == node);
+        var itself = root.GetProperty("members")
+            .EnumerateArray()
+            .FirstOrDefault(member => member.GetProperty("id").GetString() == node);
         return itself.ValueKind == JsonValueKind.Object && itself.TryGetProperty("snapshot", out var snapshot)
             ? snapshot.GetProperty("bytes").GetDouble() / snapshot.GetProperty("totalBytes").GetDouble()
             : null;
     }
 
     /// <inheritdoc/>
-    public override string ToString() => $"{Role} in term {Term}, applied {Applied}, revision {Revision}, state {StateHash}";
+    public override string ToString() =>
+        $"{Role} in term {Term}, applied {Applied}, revision {Revision}, state {StateHash}";
 }

@@ -19,7 +19,11 @@ internal static class DeviceChecks
                     ? "both rows, for it was applied"
                     : $"no row, for it is {write.Refusal}";
                 yield return new(
-                    Promise.UploadsCountOnce, $"write {write.Mark}", $"its mark in {told}", $"it in {found}");
+                    Promise.UploadsCountOnce,
+                    $"write {write.Mark}",
+                    $"its mark in {told}",
+                    $"it in {found}"
+                );
             }
         }
 
@@ -31,8 +35,8 @@ internal static class DeviceChecks
             }
 
             // Titles are unique, so those that were applied must form one chain from the first to the last.
-            var replaced = writes.Where(
-                write => write is { Refusal: null, SeenTitle: not null } && write.Keys[^1] == key)
+            var replaced = writes
+                .Where(write => write is { Refusal: null, SeenTitle: not null } && write.Keys[^1] == key)
                 .ToLookup(static write => write.SeenTitle!);
             var (title, steps) = ("first", 0);
             for (; replaced[title].FirstOrDefault() is { } next; steps++)
@@ -43,8 +47,11 @@ internal static class DeviceChecks
             if (title != row.Title || steps != replaced.Sum(static same => same.Count()))
             {
                 yield return new(
-                    Promise.UploadsOverwriteNothingUnseen, $"row {key}", $"one chain of titles up to {title}",
-                    row.Title);
+                    Promise.UploadsOverwriteNothingUnseen,
+                    $"row {key}",
+                    $"one chain of titles up to {title}",
+                    row.Title
+                );
             }
         }
     }

@@ -31,8 +31,7 @@ internal sealed class DeviceClient(Site cluster, string name, Random chance)
         {
             await UploadAsync();
             await Until.PassedAsync(_pace * 2 * chance.NextDouble(), stop);
-        }
-        while (!stop.IsCancellationRequested);
+        } while (!stop.IsCancellationRequested);
     }
 
     private async Task UploadAsync()
@@ -50,8 +49,11 @@ internal sealed class DeviceClient(Site cluster, string name, Random chance)
         {
             Note("out of step");
             var last = System.Text.Json.JsonElement.Parse(answer.Body).GetProperty("number").GetInt64();
-            Writes.Skip(_first).Where(write => write.Number > last).ToList().ForEach(
-                write => write.Refusal ??= "undone");
+            Writes
+                .Skip(_first)
+                .Where(write => write.Number > last)
+                .ToList()
+                .ForEach(write => write.Refusal ??= "undone");
             (_ids, _number, _first) = (_ids + 1, 0, Writes.Count);
             _sent.Clear();
             return;
@@ -76,7 +78,7 @@ internal sealed class DeviceClient(Site cluster, string name, Random chance)
     private async Task<(List<DeviceWrite> Writes, string Body)> MakeAsync(long number)
     {
         var writes = new List<DeviceWrite>();
-        for (var count = chance.Next(1, 4); writes.Count < count;)
+        for (var count = chance.Next(1, 4); writes.Count < count; )
         {
             var row = chance.Next(DeviceWrite.Rows);
             string[] keys = [DeviceWrite.KeyOf(row), DeviceWrite.KeyOf(row + 1)];
@@ -90,17 +92,25 @@ internal sealed class DeviceClient(Site cluster, string name, Random chance)
     }
 
     /// <summary>A title that the row has or had. A device that is offline knows only the first one.</summary>
-    private async Task<string> ReadTitleAsync(string key) => chance.Next(4) > 0
+    private async Task<string> ReadTitleAsync(string key) =>
+        chance.Next(4) > 0
         && await cluster.SendAsync("GET", $"/v1/tables/{DeviceWrite.Table}/rows/{key}") is { Fate: Fate.Done } read
             ? read.Json.GetProperty("title").GetString()!
             : "first";
 
     private static void Conclude(List<DeviceWrite> writes, HttpAnswer answer)
     {
-        var refused = answer.Status == 409
-            ? writes.ToDictionary(static write => write.Mark, static _ => "out-of-step")
-            : System.Text.Json.JsonElement.Parse(answer.Body).GetProperty("refused").EnumerateArray().ToDictionary(
-                static one => one.GetProperty("id").GetString()!, static one => one.GetProperty("code").GetString()!);
+        var refused =
+            answer.Status == 409
+                ? writes.ToDictionary(static write => write.Mark, static _ => "out-of-step")
+                : System
+                    .Text.Json.JsonElement.Parse(answer.Body)
+                    .GetProperty("refused")
+                    .EnumerateArray()
+                    .ToDictionary(
+                        static one => one.GetProperty("id").GetString()!,
+                        static one => one.GetProperty("code").GetString()!
+                    );
         writes.ForEach(write => write.Refusal = refused.GetValueOrDefault(write.Mark));
     }
 
@@ -110,10 +120,12 @@ internal sealed class DeviceClient(Site cluster, string name, Random chance)
         HttpAnswer? last = null;
         return await Until.IsAsync(
             _bound,
-            async () => (last = (await cluster.SendAsync("POST", "/v1/uploads", body)).Http)?.Status is 200 or 409)
+            async () => (last = (await cluster.SendAsync("POST", "/v1/uploads", body)).Http)?.Status is 200 or 409
+        )
             ? last!
             : throw new HarnessException(
-                $"an upload of {name} gets no answer: {last?.Text ?? NodeProcess.Ends(cluster.Nodes)}");
+                $"an upload of {name} gets no answer: {last?.Text ?? NodeProcess.Ends(cluster.Nodes)}"
+            );
     }
 
     private void Note(string what) => Events[what] = Events.GetValueOrDefault(what) + 1;

@@ -35,8 +35,10 @@ internal sealed class DevicesRun(IAnsiConsole console, RunOptions options, Cance
         var run = await ChaosRun.CreateAsync(options, record, faults, NodeProgram.Find(options.Program), stop);
         await using var cluster = new Site("the cluster", run, options) { IsAlone = true };
         await StartAsync(cluster);
-        var devices = Enumerable.Range(1, DeviceCount)
-            .Select(at => new DeviceClient(cluster, $"d{at}", new Random(_chance.Next()))).ToList();
+        var devices = Enumerable
+            .Range(1, DeviceCount)
+            .Select(at => new DeviceClient(cluster, $"d{at}", new Random(_chance.Next())))
+            .ToList();
 
         console.WriteLine("faults");
         await DuringAsync(devices, () => Task.WhenAll(DisturbAsync(run, faults), SaveAsync(cluster)));
@@ -89,9 +91,14 @@ internal sealed class DevicesRun(IAnsiConsole console, RunOptions options, Cance
         }
     }
 
-    private static string Tally(IEnumerable<(string Name, int Count)> counts) => string.Join(", ", counts
-        .GroupBy(static one => one.Name, static one => one.Count).Select(static same => $"{same.Key} {same.Sum()}")
-        .DefaultIfEmpty("none"));
+    private static string Tally(IEnumerable<(string Name, int Count)> counts) =>
+        string.Join(
+            ", ",
+            counts
+                .GroupBy(static one => one.Name, static one => one.Count)
+                .Select(static same => $"{same.Key} {same.Sum()}")
+                .DefaultIfEmpty("none")
+        );
 
     private async Task SaveAsync(Site cluster)
     {
@@ -109,7 +116,8 @@ internal sealed class DevicesRun(IAnsiConsole console, RunOptions options, Cance
         {
             await Task.WhenAll(
                 run.Injector.RunAsync(Schedule.Of(faults, options.Time, _chance), options.Time),
-                Task.Delay(options.Time, stop));
+                Task.Delay(options.Time, stop)
+            );
         }
         finally
         {
@@ -130,7 +138,8 @@ internal sealed class DevicesRun(IAnsiConsole console, RunOptions options, Cance
             rows[DeviceWrite.KeyOf(row)] = new DeviceRow(
                 json.GetProperty("title").GetString()!,
                 json.GetProperty("n").GetInt64(),
-                json.GetProperty("marks").EnumerateArray().Select(static mark => mark.GetString()!).ToHashSet());
+                json.GetProperty("marks").EnumerateArray().Select(static mark => mark.GetString()!).ToHashSet()
+            );
         }
 
         var writes = devices.SelectMany(static device => device.Writes).ToList();

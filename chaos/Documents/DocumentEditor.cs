@@ -35,9 +35,13 @@ internal sealed class DocumentEditor(long client, Random chance, Action<Violatio
     /// <summary>Types a letter, or removes one of anybody's.</summary>
     public Edit Type()
     {
-        var removal = _letters.Count > 0 && chance.Next(5) == 0
-            ? _letters[chance.Next(_letters.Count)] with { IsRemoval = true }
-            : default(Edit?);
+        var removal =
+            _letters.Count > 0 && chance.Next(5) == 0
+                ? _letters[chance.Next(_letters.Count)] with
+                {
+                    IsRemoval = true,
+                }
+                : default(Edit?);
         _own.Add(removal ?? new Edit(client, _clock++, IsRemoval: false));
         Learn([_own[^1]]);
         return _own[^1];
@@ -81,8 +85,9 @@ internal sealed class DocumentEditor(long client, Random chance, Action<Violatio
         }
         catch (InvalidDataException foreign)
         {
-            violate(new Violation(
-                Promise.NothingComesFromNowhere, $"editor {client}", "typed letters", foreign.Message));
+            violate(
+                new Violation(Promise.NothingComesFromNowhere, $"editor {client}", "typed letters", foreign.Message)
+            );
             return false;
         }
         catch (Exception gone)
@@ -90,9 +95,14 @@ internal sealed class DocumentEditor(long client, Random chance, Action<Violatio
         {
             if ((int?)socket.CloseStatus is { } code and not (1012 or 1013))
             {
-                violate(new Violation(
-                    Promise.AnswersAreHonest, $"editor {client}", "1012 or 1013",
-                    $"{code} {socket.CloseStatusDescription}"));
+                violate(
+                    new Violation(
+                        Promise.AnswersAreHonest,
+                        $"editor {client}",
+                        "1012 or 1013",
+                        $"{code} {socket.CloseStatusDescription}"
+                    )
+                );
             }
 
             return false;
@@ -137,11 +147,14 @@ internal sealed class DocumentEditor(long client, Random chance, Action<Violatio
         visit.IsSynced = true;
         if (visit.Promised.MissingIn(_state, visit.Begun) is [var first, ..] missing)
         {
-            violate(new Violation(
-                Promise.NothingAcknowledgedIsLost,
-                $"editor {client}",
-                "all that was saved or seen before it came",
-                $"{missing.Count} edits missing, as {first}"));
+            violate(
+                new Violation(
+                    Promise.NothingAcknowledgedIsLost,
+                    $"editor {client}",
+                    "all that was saved or seen before it came",
+                    $"{missing.Count} edits missing, as {first}"
+                )
+            );
         }
     }
 
@@ -154,7 +167,8 @@ internal sealed class DocumentEditor(long client, Random chance, Action<Violatio
 
         var leavesOut = IsFaulty && visit.HasAnswered;
         (visit.Asked, visit.HasAnswered) = (null, true);
-        var news = _state.Where(edit => edit.IsRemoval || edit.Clock >= known.GetValueOrDefault(edit.Client))
+        var news = _state
+            .Where(edit => edit.IsRemoval || edit.Clock >= known.GetValueOrDefault(edit.Client))
             .Where(edit => !leavesOut || edit.Client % 2 == 0);
         await visit.SendAsync([YjsWire.Sync, YjsWire.Step2], YjsWire.WriteUpdate([.. news]));
     }
@@ -163,7 +177,11 @@ internal sealed class DocumentEditor(long client, Random chance, Action<Violatio
 
     /// <summary>One connection.</summary>
     private sealed record Visit(
-        ClientWebSocket Socket, PromisedEdits Promised, long Begun, CancellationTokenSource Limit)
+        ClientWebSocket Socket,
+        PromisedEdits Promised,
+        long Begun,
+        CancellationTokenSource Limit
+    )
     {
         /// <summary>The vector of a sync step 1 that is not answered yet.</summary>
         public Dictionary<long, long>? Asked { get; set; }
@@ -186,8 +204,7 @@ internal sealed class DocumentEditor(long client, Random chance, Action<Violatio
             {
                 part = await Socket.ReceiveAsync(buffer, Limit.Token);
                 whole.Write(buffer, 0, part.Count);
-            }
-            while (!part.EndOfMessage);
+            } while (!part.EndOfMessage);
 
             Limit.CancelAfter(_silence);
             return part.CloseStatus is null ? whole.ToArray() : throw new IOException("the node closed the socket");

@@ -13,6 +13,6 @@ internal static class DocumentsCommand
         new JudgedCommand(
             "documents",
             _mutants,
-            static (run, stop) => new DocumentsRun(run.Console, run.Options, stop).RunAsync(run.Faults))
-        .Create("Has editors share a document under faults, then restores the cluster.");
+            static (run, stop) => new DocumentsRun(run.Console, run.Options, stop).RunAsync(run.Faults)
+        ).Create("Has editors share a document under faults, then restores the cluster.");
 }

@@ -126,14 +126,16 @@ internal sealed class DocumentsRun(IAnsiConsole console, RunOptions options, Can
         if (!await Until.IsAsync(_bound, () => editor.VisitAsync(AnyNode(_chance), _promised, keystrokes: 0, stop)))
         {
             stop.ThrowIfCancellationRequested();
-            _broken.Enqueue(new Violation(
-                Promise.RecoveryIsBounded, "an editor", $"a sync within {_bound.TotalSeconds} s", "none"));
+            _broken.Enqueue(
+                new Violation(Promise.RecoveryIsBounded, "an editor", $"a sync within {_bound.TotalSeconds} s", "none")
+            );
         }
     }
 
     private async Task ReportAsync(ChaosRun run)
     {
-        var faults = run.Journal.Records.OfType<FaultRecord>()
+        var faults = run
+            .Journal.Records.OfType<FaultRecord>()
             .Where(static fault => fault.Effect == Effect.Installed)
             .CountBy(static fault => fault.Fault)
             .Select(static one => $"{one.Key} {one.Value}");

@@ -20,60 +20,68 @@ internal static class YjsWire
     /// <summary>What says that an item's parent is the text <c>t</c>.</summary>
     private static ReadOnlySpan<byte> Parent => [1, 1, (byte)'t'];
 
-    public static byte[] Message(byte[] kind, byte[] body) => Write(writer =>
-    {
-        writer.Write(kind);
-        writer.Write7BitEncodedInt(body.Length);
-        writer.Write(body);
-    });
+    public static byte[] Message(byte[] kind, byte[] body) =>
+        Write(writer =>
+        {
+            writer.Write(kind);
+            writer.Write7BitEncodedInt(body.Length);
+            writer.Write(body);
+        });
 
     /// <summary>Reads the bytes of a message behind its kind and their length.</summary>
     public static BinaryReader Body(byte[] message, int kindLength)
     {
         var reader = new BinaryReader(
-            new MemoryStream(message, kindLength, message.Length - kindLength), Encoding.ASCII);
+            new MemoryStream(message, kindLength, message.Length - kindLength),
+            Encoding.ASCII
+        );
         _ = reader.Read7BitEncodedInt();
         return reader;
     }
 
-    public static byte[] WriteVector(IEnumerable<Edit> state) => Write(writer =>
-    {
-        var whole = Runs(state, ofRemovals: false).SelectMany(static client => client).ToList()
-            .FindAll(static run => run[0].Clock == 0);
-        Numbers(writer, whole.Count);
-        whole.ForEach(run => Numbers(writer, run[0].Client, run.Count));
-    });
-
-    public static Dictionary<long, long> ReadVector(BinaryReader reader) => Enumerable
-        .Range(0, reader.Read7BitEncodedInt())
-        .ToDictionary(_ => reader.Read7BitEncodedInt64(), _ => reader.Read7BitEncodedInt64());
-
-    public static byte[] WriteUpdate(IReadOnlyCollection<Edit> edits) => Write(writer =>
-    {
-        var items = Runs(edits, ofRemovals: false);
-        Numbers(writer, items.Count);
-        foreach (var runs in items)
+    public static byte[] WriteVector(IEnumerable<Edit> state) =>
+        Write(writer =>
         {
-            var clock = runs[0][0].Clock;
-            Numbers(writer, (2 * runs.Count) - 1, runs[0][0].Client, clock);
-            foreach (var run in runs)
+            var whole = Runs(state, ofRemovals: false)
+                .SelectMany(static client => client)
+                .ToList()
+                .FindAll(static run => run[0].Clock == 0);
+            Numbers(writer, whole.Count);
+            whole.ForEach(run => Numbers(writer, run[0].Client, run.Count));
+        });
+
+    public static Dictionary<long, long> ReadVector(BinaryReader reader) =>
+        Enumerable
+            .Range(0, reader.Read7BitEncodedInt())
+            .ToDictionary(_ => reader.Read7BitEncodedInt64(), _ => reader.Read7BitEncodedInt64());
+
+    public static byte[] WriteUpdate(IReadOnlyCollection<Edit> edits) =>
+        Write(writer =>
+        {
+            var items = Runs(edits, ofRemovals: false);
+            Numbers(writer, items.Count);
+            foreach (var runs in items)
             {
-                Numbers(writer, run[0].Clock > clock ? [Gap, run[0].Clock - clock, Letters] : [Letters]);
-                writer.Write(Parent);
-                Numbers(writer, run.Count);
-                run.ForEach(edit => writer.Write(edit.Letter));
-                clock = run[^1].Clock + 1;
+                var clock = runs[0][0].Clock;
+                Numbers(writer, (2 * runs.Count) - 1, runs[0][0].Client, clock);
+                foreach (var run in runs)
+                {
+                    Numbers(writer, run[0].Clock > clock ? [Gap, run[0].Clock - clock, Letters] : [Letters]);
+                    writer.Write(Parent);
+                    Numbers(writer, run.Count);
+                    run.ForEach(edit => writer.Write(edit.Letter));
+                    clock = run[^1].Clock + 1;
+                }
             }
-        }
 
-        var removals = Runs(edits, ofRemovals: true);
-        Numbers(writer, removals.Count);
-        foreach (var runs in removals)
-        {
-            Numbers(writer, runs[0][0].Client, runs.Count);
-            runs.ForEach(run => Numbers(writer, run[0].Clock, run.Count));
-        }
-    });
+            var removals = Runs(edits, ofRemovals: true);
+            Numbers(writer, removals.Count);
+            foreach (var runs in removals)
+            {
+                Numbers(writer, runs[0][0].Client, runs.Count);
+                runs.ForEach(run => Numbers(writer, run[0].Clock, run.Count));
+            }
+        });
 
     /// <exception cref="InvalidDataException">It has something that no editor typed.</exception>
     public static List<Edit> ReadUpdate(BinaryReader reader)
@@ -103,7 +111,8 @@ internal static class YjsWire
                 {
                     var edit = new Edit(client, clock++, IsRemoval: false);
                     edits.Add(
-                        edit.Letter == letter ? edit : throw new InvalidDataException($"another letter at {edit}"));
+                        edit.Letter == letter ? edit : throw new InvalidDataException($"another letter at {edit}")
+                    );
                 }
             }
         }
@@ -124,12 +133,19 @@ internal static class YjsWire
 
     /// <summary>For each client, its edits in runs without a gap.</summary>
     private static List<List<List<Edit>>> Runs(IEnumerable<Edit> edits, bool ofRemovals) =>
-    [
-        .. edits.Where(edit => edit.IsRemoval == ofRemovals).GroupBy(static edit => edit.Client).Select(
-            static client => client.OrderBy(static edit => edit.Clock).Index()
-                .GroupBy(static one => one.Item.Clock - one.Index, static one => one.Item)
-                .Select(static run => run.ToList()).ToList()),
-    ];
+        [
+            .. edits
+                .Where(edit => edit.IsRemoval == ofRemovals)
+                .GroupBy(static edit => edit.Client)
+                .Select(static client =>
+                    client
+                        .OrderBy(static edit => edit.Clock)
+                        .Index()
+                        .GroupBy(static one => one.Item.Clock - one.Index, static one => one.Item)
+                        .Select(static run => run.ToList())
+                        .ToList()
+                ),
+        ];
 
     private static void Numbers(BinaryWriter writer, params ReadOnlySpan<long> numbers)
     {

@@ -6,14 +6,18 @@ using RaftCluster.Chaos.Workloads;
 namespace RaftCluster.Chaos.Faults;
 
 /// <summary>
-/// A node ends right before a call by which it would have brought something to its disk, so that all that came before is there
-/// and nothing of what comes after: between a write and its sync, a file that is written and not named yet, one vote of two copies.
+/// A node ends right before a call by which it would have brought something to its disk, so that all that came before
+/// is there and nothing of what comes after: between a write and its sync, a file that is written and not named yet,
+/// one vote of two copies.
 /// </summary>
 internal sealed class CrashAtCallFault(string name, string what) : Fault(name, what)
 {
     private const int Killed = 128 + 9;
 
-    /// <summary>Which calls of which files, and before which of them it is at most: of a node that works, and of one that starts.</summary>
+    /// <summary>
+    /// Which calls of which files, and before which of them it is at most: of a node that works, and of one that
+    /// starts.
+    /// </summary>
     private static readonly (DiskCalls Calls, string Part, int Most, int MostOfAStart)[] _points =
     [
         (DiskCalls.PositionedWrite, "/log/", 100, 3),
@@ -65,7 +69,13 @@ internal sealed class CrashAtCallFault(string name, string what) : Fault(name, w
             {
                 // Nobody votes unless somebody asks for it. Who led asks again when it hears of a newer term.
                 var heir = node == leader ? context.Nodes.First(other => other != leader) : node;
-                await Order.GiveAsync(leader, new FaultReport(), "POST", "/v1/cluster/leader", $$"""{"to":"{{heir.Id}}"}""");
+                await Order.GiveAsync(
+                    leader,
+                    new FaultReport(),
+                    "POST",
+                    "/v1/cluster/leader",
+                    $$"""{"to":"{{heir.Id}}"}"""
+                );
             }
 
             await AwaitAsync(context, node);
@@ -76,8 +86,12 @@ internal sealed class CrashAtCallFault(string name, string what) : Fault(name, w
             var met = NodeShim.EndedBefore(context.Folder, node.Id);
             if (!isGone)
             {
-                report.Say(string.Create(
-                    CultureInfo.InvariantCulture, $"{node.Id} made fewer than {number} calls of {point.Calls} in {point.Part} within {_bound.TotalSeconds} s"));
+                report.Say(
+                    string.Create(
+                        CultureInfo.InvariantCulture,
+                        $"{node.Id} made fewer than {number} calls of {point.Calls} in {point.Part} within {_bound.TotalSeconds} s"
+                    )
+                );
                 return;
             }
 
@@ -88,11 +102,18 @@ internal sealed class CrashAtCallFault(string name, string what) : Fault(name, w
             }
             else if (met is null || node.ExitCode != Killed)
             {
-                context.Violate(new Violation(Promise.NodesRecover, node.Id, "a process that goes on until it is killed", node.End));
+                context.Violate(
+                    new Violation(Promise.NodesRecover, node.Id, "a process that goes on until it is killed", node.End)
+                );
             }
             else
             {
-                report.TookEffect(string.Create(CultureInfo.InvariantCulture, $"{node.Id} ended right before call {number} of its kind{(isStarting ? " since its start" : "")}: {met}"));
+                report.TookEffect(
+                    string.Create(
+                        CultureInfo.InvariantCulture,
+                        $"{node.Id} ended right before call {number} of its kind{(isStarting ? " since its start" : "")}: {met}"
+                    )
+                );
             }
 
             await context.HoldAsync(hold);
@@ -100,13 +121,20 @@ internal sealed class CrashAtCallFault(string name, string what) : Fault(name, w
         }
     }
 
-    /// <summary>Waits until it is gone, or for as long as it may take; long rows make the log grow, so that it has something to do.</summary>
+    /// <summary>
+    /// Waits until it is gone, or for as long as it may take; long rows make the log grow, so that it has something to
+    /// do.
+    /// </summary>
     private static async Task AwaitAsync(FaultContext context, NodeProcess node)
     {
         using var enough = CancellationTokenSource.CreateLinkedTokenSource(context.Stop);
         using var filler = new FillerClient(context.World, new Random(node.Id.GetHashCode(StringComparison.Ordinal)));
         var filling = filler.RunAsync(enough.Token);
-        await Until.HasAsync(_bound, () => Task.FromResult(node.IsUp && !context.Stop.IsCancellationRequested ? null : node), CancellationToken.None);
+        await Until.HasAsync(
+            _bound,
+            () => Task.FromResult(node.IsUp && !context.Stop.IsCancellationRequested ? null : node),
+            CancellationToken.None
+        );
         await enough.CancelAsync();
         await filling;
     }

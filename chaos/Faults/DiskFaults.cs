@@ -33,7 +33,11 @@ internal sealed class DiskFullFault(string name, string what) : Fault(name, what
             try
             {
                 Fill(filler);
-                var ended = await Until.HasAsync(_bound, () => Task.FromResult(node.IsUp ? null : node), CancellationToken.None);
+                var ended = await Until.HasAsync(
+                    _bound,
+                    () => Task.FromResult(node.IsUp ? null : node),
+                    CancellationToken.None
+                );
                 if (ended is null)
                 {
                     // It may have room of its own still, in a segment that was laid out before.
@@ -61,12 +65,20 @@ internal sealed class DiskFullFault(string name, string what) : Fault(name, what
     {
         Directory.CreateDirectory(folder);
         var number = 0;
-        for (var bytes = LargestFile; bytes >= SmallestFile;)
+        for (var bytes = LargestFile; bytes >= SmallestFile; )
         {
             var path = Path.Combine(folder, $"{++number}");
             try
             {
-                using var file = new FileStream(path, new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write, PreallocationSize = bytes });
+                using var file = new FileStream(
+                    path,
+                    new FileStreamOptions
+                    {
+                        Mode = FileMode.CreateNew,
+                        Access = FileAccess.Write,
+                        PreallocationSize = bytes,
+                    }
+                );
             }
             catch (IOException)
             {
@@ -104,23 +116,36 @@ internal sealed class DiskErrorFault(string name, string what) : Fault(name, wha
         {
             await NodeShim.FailSyncsAsync(context.Folder, node.Id);
             var begun = context.Journal.Now;
-            long? first = null, last = null;
-            await Until.IsAsync(_bound, async () =>
-            {
-                // What came just now may wait for a sync that has not failed yet.
-                if (context.Journal.Now - begun > Moment && await NodeView.OfAsync(node, NodeView.Short) is { } view)
+            long? first = null,
+                last = null;
+            await Until.IsAsync(
+                _bound,
+                async () =>
                 {
-                    (first, last) = (first ?? view.Last, view.Last);
-                }
+                    // What came just now may wait for a sync that has not failed yet.
+                    if (
+                        context.Journal.Now - begun > Moment
+                        && await NodeView.OfAsync(node, NodeView.Short) is { } view
+                    )
+                    {
+                        (first, last) = (first ?? view.Last, view.Last);
+                    }
 
-                return !node.IsUp || last - first > Enough;
-            });
+                    return !node.IsUp || last - first > Enough;
+                }
+            );
             if (node.IsUp)
             {
                 if (last - first > Enough)
                 {
-                    context.Violate(new Violation(
-                        Promise.NodesFailStop, node.Id, "a process that ends when its disk fails", $"one whose log goes on from {first} to {last}"));
+                    context.Violate(
+                        new Violation(
+                            Promise.NodesFailStop,
+                            node.Id,
+                            "a process that ends when its disk fails",
+                            $"one whose log goes on from {first} to {last}"
+                        )
+                    );
                 }
 
                 report.Say($"{node.Id} had little or nothing to sync within {_bound.TotalSeconds} s");
@@ -139,7 +164,9 @@ internal sealed class DiskErrorFault(string name, string what) : Fault(name, wha
     }
 }
 
-/// <summary>Bits of a stopped node's files turn: they must be noticed, never served, and the node be rebuilt from the others.</summary>
+/// <summary>
+/// Bits of a stopped node's files turn: they must be noticed, never served, and the node be rebuilt from the others.
+/// </summary>
 internal sealed class BitRotFault(string name, string what) : Fault(name, what)
 {
     private const int LeastFlips = 4;
@@ -167,8 +194,12 @@ internal sealed class BitRotFault(string name, string what) : Fault(name, what)
             context.Rotten = node;
             node.Kill();
             await node.GoneAsync();
-            var files = Directory.EnumerateFiles(context.Group.DataOf(node), "*", SearchOption.AllDirectories)
-                .Where(IsHistory).Select(path => new FileInfo(path)).Where(file => file.Length > 0).ToList();
+            var files = Directory
+                .EnumerateFiles(context.Group.DataOf(node), "*", SearchOption.AllDirectories)
+                .Where(IsHistory)
+                .Select(path => new FileInfo(path))
+                .Where(file => file.Length > 0)
+                .ToList();
             if (files.Count == 0)
             {
                 report.Skip("nothing is there that could rot");
@@ -176,7 +207,14 @@ internal sealed class BitRotFault(string name, string what) : Fault(name, what)
             else
             {
                 report.BitsTurned = chance.Next(LeastFlips, MostFlips + 1);
-                report.TookEffect(string.Join(", ", Enumerable.Range(0, report.BitsTurned).Select(_ => Flip(files[chance.Next(files.Count)], chance))));
+                report.TookEffect(
+                    string.Join(
+                        ", ",
+                        Enumerable
+                            .Range(0, report.BitsTurned)
+                            .Select(_ => Flip(files[chance.Next(files.Count)], chance))
+                    )
+                );
             }
 
             // What is set aside before it was looked at can't be told from what is set aside now.
@@ -190,13 +228,23 @@ internal sealed class BitRotFault(string name, string what) : Fault(name, what)
 
             var isNoticed = !SetAside(context, node).IsSubsetOf(before);
             report.BitsNoticed = isNoticed ? report.BitsTurned : 0;
-            report.Say(isNoticed ? "noticed, set aside, and had again from the others" : "not noticed so far, though every row was read");
+            report.Say(
+                isNoticed
+                    ? "noticed, set aside, and had again from the others"
+                    : "not noticed so far, though every row was read"
+            );
         }
     }
 
-    /// <summary>What a node has set aside. A folder's name may be that of an earlier one, which went: the time tells them apart.</summary>
+    /// <summary>
+    /// What a node has set aside. A folder's name may be that of an earlier one, which went: the time tells them apart.
+    /// </summary>
     private static HashSet<(string Name, DateTime Written)> SetAside(FaultContext context, NodeProcess node) =>
-        [.. new DirectoryInfo(context.Group.DataOf(node)).EnumerateDirectories("damaged.*").Select(folder => (folder.Name, folder.LastWriteTimeUtc))];
+        [
+            .. new DirectoryInfo(context.Group.DataOf(node))
+                .EnumerateDirectories("damaged.*")
+                .Select(folder => (folder.Name, folder.LastWriteTimeUtc)),
+        ];
 
     /// <summary>Reads every row from the node itself: what is damaged is found where it is read.</summary>
     /// <returns>False when the node ended meanwhile.</returns>
@@ -205,10 +253,15 @@ internal sealed class BitRotFault(string name, string what) : Fault(name, what)
         using var connection = new HttpConnection(node.Http, _bound);
         try
         {
-            for (string? next = ""; next is not null;)
+            for (string? next = ""; next is not null; )
             {
                 var after = next.Length == 0 ? "" : $"&after={Uri.EscapeDataString(next)}";
-                var answer = await connection.SendAsync("GET", $"/v1/kv?limit=1000{after}", body: null, ("Raft-Consistency", "local"));
+                var answer = await connection.SendAsync(
+                    "GET",
+                    $"/v1/kv?limit=1000{after}",
+                    body: null,
+                    ("Raft-Consistency", "local")
+                );
                 if (answer.Status != 200)
                 {
                     break;
@@ -237,8 +290,13 @@ internal sealed class BitRotFault(string name, string what) : Fault(name, what)
 
             var state = await Until.HasAsync(
                 _bound,
-                async () => !node.IsUp ? "ended" : await NodeView.OfAsync(node, NodeView.Short) is { IsRebuilding: false, Leader: not null } ? "serves" : null,
-                CancellationToken.None);
+                async () =>
+                    !node.IsUp ? "ended"
+                    : await NodeView.OfAsync(node, NodeView.Short) is { IsRebuilding: false, Leader: not null }
+                        ? "serves"
+                    : null,
+                CancellationToken.None
+            );
             if (state == "serves")
             {
                 return;
@@ -247,17 +305,22 @@ internal sealed class BitRotFault(string name, string what) : Fault(name, what)
             report.Say($"{node.Id}: {node.End}");
         }
 
-        context.Violate(new Violation(Promise.NodesRecover, node.Id, "a node that is rebuilt after bits of it turned", node.End));
+        context.Violate(
+            new Violation(Promise.NodesRecover, node.Id, "a node that is rebuilt after bits of it turned", node.End)
+        );
     }
 
     /// <summary>
-    /// Segments of the log and the rows' tables. A vote that is damaged is meant to keep a node down; what a spare segment holds
-    /// nobody reads.
+    /// Segments of the log and the rows' tables. A vote that is damaged is meant to keep a node down; what a spare
+    /// segment holds nobody reads.
     /// </summary>
     private static bool IsHistory(string path) =>
-        path.EndsWith(".sst", StringComparison.Ordinal) || Path.GetFileName(Path.GetDirectoryName(path)) == "log" && path.EndsWith(".log", StringComparison.Ordinal);
+        path.EndsWith(".sst", StringComparison.Ordinal)
+        || Path.GetFileName(Path.GetDirectoryName(path)) == "log" && path.EndsWith(".log", StringComparison.Ordinal);
 
-    /// <summary>The length without the zeros at the end: a segment of the log is laid out before it is written.</summary>
+    /// <summary>
+    /// The length without the zeros at the end: a segment of the log is laid out before it is written.
+    /// </summary>
     private static long WrittenLength(FileStream stream)
     {
         var block = new byte[1 << 16];
@@ -304,8 +367,14 @@ internal static class FailStops
         }
         else
         {
-            context.Violate(new Violation(
-                Promise.NodesFailStop, node.Id, $"exit code {expected} and a last line that says which file and why", node.End));
+            context.Violate(
+                new Violation(
+                    Promise.NodesFailStop,
+                    node.Id,
+                    $"exit code {expected} and a last line that says which file and why",
+                    node.End
+                )
+            );
         }
     }
 }

@@ -26,7 +26,8 @@ internal abstract class Fault(string name, string what)
     public virtual bool TakesLong => false;
 
     /// <summary>Why it can't be put in here; null when it can.</summary>
-    public virtual string? WhyNot(Machine machine) => (NeedsDisks ? machine.WhyNoPowerCut : null) ?? (NeedsShim ? machine.WhyNoShim : null);
+    public virtual string? WhyNot(Machine machine) =>
+        (NeedsDisks ? machine.WhyNoPowerCut : null) ?? (NeedsShim ? machine.WhyNoShim : null);
 
     /// <summary>Why it can't be put into a network of this kind; null when it can.</summary>
     public virtual string? WhyNotIn(NetworkKind network) => null;

@@ -37,7 +37,9 @@ internal sealed class FaultContext
     /// <summary>Ends the time of faults: what is in force is healed.</summary>
     public required CancellationToken Stop { get; init; }
 
-    /// <summary>The node whose bits turn; null while no one's did. It may find out at any time, and end for it.</summary>
+    /// <summary>
+    /// The node whose bits turn; null while no one's did. It may find out at any time, and end for it.
+    /// </summary>
     public NodeProcess? Rotten { get; set; }
 
     /// <summary>The nodes.</summary>
@@ -52,7 +54,11 @@ internal sealed class FaultContext
     /// <summary>The node that leads, as far as nodes say; null when none does.</summary>
     public async Task<NodeProcess?> LeaderAsync()
     {
-        var views = await Task.WhenAll(Nodes.Where(node => node.IsUp).Select(async node => (Node: node, View: await NodeView.OfAsync(node, NodeView.Short))));
+        var views = await Task.WhenAll(
+            Nodes
+                .Where(node => node.IsUp)
+                .Select(async node => (Node: node, View: await NodeView.OfAsync(node, NodeView.Short)))
+        );
         return views.Where(each => each.View?.Role == "leader").OrderBy(each => each.View!.Term).LastOrDefault().Node;
     }
 

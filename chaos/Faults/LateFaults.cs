@@ -4,8 +4,9 @@ using RaftCluster.Chaos.Network;
 namespace RaftCluster.Chaos.Faults;
 
 /// <summary>
-/// A node that was away is being sent the rows of the others when so many of these are killed that it would have to be counted
-/// for a majority; then the rest is killed, too. Nothing may have been acknowledged meanwhile that its disk does not hold.
+/// A node that was away is being sent the rows of the others when so many of these are killed that it would have to be
+/// counted for a majority; then the rest is killed, too. Nothing may have been acknowledged meanwhile that its disk
+/// does not hold.
 /// </summary>
 internal sealed class HalfSnapshotFault(string name, string what) : LoneCopyFault(name, what)
 {
@@ -18,10 +19,16 @@ internal sealed class HalfSnapshotFault(string name, string what) : LoneCopyFaul
     private const double Nearly = 0.8;
 
     /// <inheritdoc/>
-    public override string? WhyNotIn(NetworkKind network) => network == NetworkKind.Namespaces ? Weathers.OnlyProxies : null;
+    public override string? WhyNotIn(NetworkKind network) =>
+        network == NetworkKind.Namespaces ? Weathers.OnlyProxies : null;
 
     /// <inheritdoc/>
-    protected override async Task PlayAsync(FaultContext context, NodeProcess leader, List<NodeProcess> others, FaultReport report)
+    protected override async Task PlayAsync(
+        FaultContext context,
+        NodeProcess leader,
+        List<NodeProcess> others,
+        FaultReport report
+    )
     {
         var straggler = others[0];
         straggler.Kill();
@@ -32,13 +39,24 @@ internal sealed class HalfSnapshotFault(string name, string what) : LoneCopyFaul
         {
             await context.Network.AddAsync(ways, _slow);
             straggler.Start();
-            var isOnItsWay = isBehind && await Until.IsAsync(
-                _bound, async () => await NodeView.OfAsync(straggler, NodeView.Short) is { Received: > 0 and < 1 });
+            var isOnItsWay =
+                isBehind
+                && await Until.IsAsync(
+                    _bound,
+                    async () => await NodeView.OfAsync(straggler, NodeView.Short) is { Received: > 0 and < 1 }
+                );
             KillBeyondMajority(context, others);
 
             // While it lacks some of them.
-            await Until.IsAsync(_alone, async () => await NodeView.OfAsync(straggler, NodeView.Short) is { Received: null or > Nearly });
-            await KillAll.RunAsync(context, report, isOnItsWay ? $"all ended while {straggler.Id} was sent rows" : null);
+            await Until.IsAsync(
+                _alone,
+                async () => await NodeView.OfAsync(straggler, NodeView.Short) is { Received: null or > Nearly }
+            );
+            await KillAll.RunAsync(
+                context,
+                report,
+                isOnItsWay ? $"all ended while {straggler.Id} was sent rows" : null
+            );
         }
         finally
         {
@@ -48,9 +66,9 @@ internal sealed class HalfSnapshotFault(string name, string what) : LoneCopyFaul
 }
 
 /// <summary>
-/// What the leader says to a follower on its connections is held up until it has given these up and gone on by others. Then,
-/// when that follower's disk is one that counts, what was held up arrives, if it has not closed these, and all are killed: what was acknowledged meanwhile
-/// must be on the follower's disk still.
+/// What the leader says to a follower on its connections is held up until it has given these up and gone on by others.
+/// Then, when that follower's disk is one that counts, what was held up arrives, if it has not closed these, and all
+/// are killed: what was acknowledged meanwhile must be on the follower's disk still.
 /// </summary>
 internal sealed class LateRequestFault(string name, string what) : LoneCopyFault(name, what)
 {
@@ -60,10 +78,16 @@ internal sealed class LateRequestFault(string name, string what) : LoneCopyFault
     private static readonly TimeSpan _pace = TimeSpan.FromMilliseconds(300);
 
     /// <inheritdoc/>
-    public override string? WhyNotIn(NetworkKind network) => network == NetworkKind.Namespaces ? Weathers.OnlyProxies : null;
+    public override string? WhyNotIn(NetworkKind network) =>
+        network == NetworkKind.Namespaces ? Weathers.OnlyProxies : null;
 
     /// <inheritdoc/>
-    protected override async Task PlayAsync(FaultContext context, NodeProcess leader, List<NodeProcess> others, FaultReport report)
+    protected override async Task PlayAsync(
+        FaultContext context,
+        NodeProcess leader,
+        List<NodeProcess> others,
+        FaultReport report
+    )
     {
         var follower = others[0];
         var doors = (DoorNetwork)context.Network;
@@ -74,12 +98,19 @@ internal sealed class LateRequestFault(string name, string what) : LoneCopyFault
             var target = await NodeView.OfAsync(leader, NodeView.Short) is { } view ? view.Last : 0;
             await context.HoldAsync(_pace);
             var wentOn = await Until.IsAsync(
-                _bound, async () => context.Stop.IsCancellationRequested || await NodeView.OfAsync(follower, NodeView.Short) is { } its && its.Last > target + Acknowledged);
+                _bound,
+                async () =>
+                    context.Stop.IsCancellationRequested
+                    || await NodeView.OfAsync(follower, NodeView.Short) is { } its && its.Last > target + Acknowledged
+            );
             KillBeyondMajority(context, others);
 
             // From now on the follower is one of those that a majority needs.
             var before = context.Journal.Acknowledged;
-            await Until.IsAsync(_bound / 2, () => Task.FromResult(context.Journal.Acknowledged > before + Acknowledged));
+            await Until.IsAsync(
+                _bound / 2,
+                () => Task.FromResult(context.Journal.Acknowledged > before + Acknowledged)
+            );
             var recent = doors.Hold(leader.Id, follower.Id);
             Array.ForEach([.. old], passage => passage.LetGo());
             await context.HoldAsync(_pace);
@@ -89,13 +120,15 @@ internal sealed class LateRequestFault(string name, string what) : LoneCopyFault
                 report.Say($"{follower.Id} did not go on by other connections");
             }
 
-            // A node may close what it was superseded on, and then nothing of it arrives: that is its way not to be led astray.
+            // A node may close what it was superseded on, and then nothing of it arrives: that is its way not to be led
+            // astray.
             await KillAll.RunAsync(
                 context,
                 report,
                 wentOn && held > 0
                     ? $"{held} bytes of {leader.Id} to {follower.Id} were held up until it went on by other connections; {(late > 0 ? $"{late} of them arrived then" : "it had closed these")}; all ended"
-                    : null);
+                    : null
+            );
             Array.ForEach([.. recent], passage => passage.Reset());
         }
         finally

@@ -12,7 +12,9 @@ internal static partial class LinuxCalls
 
     public const int Stop = 19;
 
-    /// <summary><c>O_CLOEXEC</c>: processes that are started meanwhile don't inherit it, or they would keep it open.</summary>
+    /// <summary>
+    /// <c>O_CLOEXEC</c>: processes that are started meanwhile don't inherit it, or they would keep it open.
+    /// </summary>
     public const int CloseOnExec = 0x80000;
 
     [LibraryImport("libc", EntryPoint = "open", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]

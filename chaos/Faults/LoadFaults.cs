@@ -6,7 +6,9 @@ using RaftCluster.Chaos.Workloads;
 
 namespace RaftCluster.Chaos.Faults;
 
-/// <summary>Somebody opens connections to the leader and says nothing: clients that leak them do that. All others go on.</summary>
+/// <summary>
+/// Somebody opens connections to the leader and says nothing: clients that leak them do that. All others go on.
+/// </summary>
 internal sealed class SilentConnectionsFault(string name, string what) : Fault(name, what)
 {
     private const int Most = 2_000;
@@ -38,7 +40,9 @@ internal sealed class SilentConnectionsFault(string name, string what) : Fault(n
 
         try
         {
-            report.TookEffect(string.Create(CultureInfo.InvariantCulture, $"{open.Count} silent connections to {leader.Id}"));
+            report.TookEffect(
+                string.Create(CultureInfo.InvariantCulture, $"{open.Count} silent connections to {leader.Id}")
+            );
             await context.HoldAsync(hold);
         }
         finally
@@ -48,7 +52,10 @@ internal sealed class SilentConnectionsFault(string name, string what) : Fault(n
     }
 }
 
-/// <summary>Some clients have the leader go through all rows again and again, in lists and in transactions that only read. It goes on leading, and writes go on.</summary>
+/// <summary>
+/// Some clients have the leader go through all rows again and again, in lists and in transactions that only read. It
+/// goes on leading, and writes go on.
+/// </summary>
 internal sealed class HeavyReadersFault(string name, string what) : Fault(name, what)
 {
     private const int Readers = 12;
@@ -69,11 +76,25 @@ internal sealed class HeavyReadersFault(string name, string what) : Fault(name, 
         report.Meets(leader.Id);
         using var over = CancellationTokenSource.CreateLinkedTokenSource(context.Stop);
         over.CancelAfter(hold);
-        var answers = await Task.WhenAll(Enumerable.Range(0, Readers).Select(at => ReadAsync(context, leader, inTransactions: at % 2 == 0, over.Token)));
-        report.TookEffect(string.Create(CultureInfo.InvariantCulture, $"{Readers} clients read all rows of {leader.Id} {answers.Sum()} times"));
+        var answers = await Task.WhenAll(
+            Enumerable
+                .Range(0, Readers)
+                .Select(at => ReadAsync(context, leader, inTransactions: at % 2 == 0, over.Token))
+        );
+        report.TookEffect(
+            string.Create(
+                CultureInfo.InvariantCulture,
+                $"{Readers} clients read all rows of {leader.Id} {answers.Sum()} times"
+            )
+        );
     }
 
-    private static async Task<int> ReadAsync(FaultContext context, NodeProcess node, bool inTransactions, CancellationToken over)
+    private static async Task<int> ReadAsync(
+        FaultContext context,
+        NodeProcess node,
+        bool inTransactions,
+        CancellationToken over
+    )
     {
         using var connection = new HttpConnection(node.Http);
         var answers = 0;
@@ -81,9 +102,11 @@ internal sealed class HeavyReadersFault(string name, string what) : Fault(name, 
         {
             try
             {
-                _ = await (inTransactions
-                    ? connection.SendAsync("POST", "/v1/txn", _counts, ("Content-Type", "application/json"))
-                    : connection.SendAsync("GET", "/v1/kv", body: null));
+                _ = await (
+                    inTransactions
+                        ? connection.SendAsync("POST", "/v1/txn", _counts, ("Content-Type", "application/json"))
+                        : connection.SendAsync("GET", "/v1/kv", body: null)
+                );
                 answers++;
             }
             catch (Exception lost) when (lost is IOException or TimeoutException or NotSentException)

@@ -4,8 +4,8 @@ using Microsoft.Win32.SafeHandles;
 namespace RaftCluster.Chaos.Faults;
 
 /// <summary>
-/// A disk whose power can be cut: an ext4 file system of its own, in a file, with the mount options that are the default.
-/// What was not synced when the power goes is not there when the file system is mounted again.
+/// A disk whose power can be cut: an ext4 file system of its own, in a file, with the mount options that are the
+/// default. What was not synced when the power goes is not there when the file system is mounted again.
 /// </summary>
 internal sealed class LoopVolume : IAsyncDisposable
 {

@@ -39,8 +39,11 @@ internal sealed class BareMajorityFault(string name, string what, Weather weathe
         var views = await Task.WhenAll(nodes.Select(node => NodeView.OfAsync(node, NodeView.Short)));
 
         // A node whose bits turned may end, or be rebuilt, at any time.
-        var healed = nodes.Where(node => node != leader && node != context.Rotten)
-            .OrderBy(_ => chance.Next()).Take(context.Majority).ToList();
+        var healed = nodes
+            .Where(node => node != leader && node != context.Rotten)
+            .OrderBy(_ => chance.Next())
+            .Take(context.Majority)
+            .ToList();
         if (healed.Count < context.Majority || views.Any(view => view is not { IsRebuilding: false }))
         {
             report.Skip("too few nodes are sound");
@@ -63,8 +66,9 @@ internal sealed class BareMajorityFault(string name, string what, Weather weathe
             var (term, majority) = (views.Max(view => view!.Term), string.Join(' ', ids));
             async Task<bool> LeadsAsync(NodeProcess node) =>
                 await NodeView.OfAsync(node, NodeView.Short) is { Role: "leader" } view && view.Term > term;
-            if (!await Until.IsAsync(
-                _bound, async () => (await Task.WhenAll(healed.Select(LeadsAsync))).Contains(true)))
+            if (
+                !await Until.IsAsync(_bound, async () => (await Task.WhenAll(healed.Select(LeadsAsync))).Contains(true))
+            )
             {
                 var expected = $"a leader among a bare majority, within {_bound.TotalSeconds} s";
                 context.Violate(new Violation(Promise.NodesRecover, majority, expected, NodeProcess.Ends(healed)));
@@ -114,8 +118,10 @@ internal sealed class SecondMajorityFault(string name, string what, bool pauses)
         }
 
         // Always the node whose bits turn: two lost disks of three lose writes.
-        var others = nodes.Where(node => node != old).OrderBy(
-            node => node == context.Rotten ? -1 : chance.Next()).ToList();
+        var others = nodes
+            .Where(node => node != old)
+            .OrderBy(node => node == context.Rotten ? -1 : chance.Next())
+            .ToList();
         var (wiped, ahead) = (others[0], others[..context.Majority]);
         var away = nodes.Except(ahead).Select(node => node.Id).ToList();
         var ways = context.Network.Ways((from, to) => away.Contains(from) != away.Contains(to));

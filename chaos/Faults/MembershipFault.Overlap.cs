@@ -6,8 +6,8 @@ namespace RaftCluster.Chaos.Faults;
 internal sealed partial class MembershipFault
 {
     /// <summary>
-    /// A voter loses its disk. At once another one is asked to give up its vote, and perhaps a fresh node joins. As soon
-    /// as the vote is gone, the first one restarts: had it not been rebuilt by then, nobody would lead again.
+    /// A voter loses its disk. At once another one is asked to give up its vote, and perhaps a fresh node joins. As
+    /// soon as the vote is gone, the first one restarts: had it not been rebuilt by then, nobody would lead again.
     /// </summary>
     private static async Task OverlapAsync(FaultContext context, Random chance, NodeProcess spare, FaultReport report)
     {

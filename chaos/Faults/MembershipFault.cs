@@ -6,8 +6,9 @@ using RaftCluster.Chaos.Workloads;
 namespace RaftCluster.Chaos.Faults;
 
 /// <summary>
-/// Members change while everything else goes on: a fresh node joins as a learner and gets a vote, which it loses and gets again
-/// perhaps; a member is removed and joins anew with an empty disk; the fresh one is removed. Then the members are who they were.
+/// Members change while everything else goes on: a fresh node joins as a learner and gets a vote, which it loses and
+/// gets again perhaps; a member is removed and joins anew with an empty disk; the fresh one is removed. Then the
+/// members are who they were.
 /// </summary>
 /// <param name="name">Its name.</param>
 /// <param name="what">What it does.</param>
@@ -50,7 +51,11 @@ internal sealed partial class MembershipFault(string name, string what, bool ove
             if (await JoinAsync(context, spare, chance))
             {
                 report.TookEffect($"{spare.Id} joined and has a vote");
-                if (chance.Next(2) == 0 && await ChangeAsync(context, chance, spare, "learner") && await ChangeAsync(context, chance, spare, "voter"))
+                if (
+                    chance.Next(2) == 0
+                    && await ChangeAsync(context, chance, spare, "learner")
+                    && await ChangeAsync(context, chance, spare, "voter")
+                )
                 {
                     report.Say("it lost the vote and has it again");
                 }
@@ -92,23 +97,29 @@ internal sealed partial class MembershipFault(string name, string what, bool ove
         var others = context.Nodes.Where(other => other != node && other.IsUp).ToList();
         node.StartJoining((others.Count > 0 ? others[chance.Next(others.Count)] : context.Nodes[0]).Http);
         return await AwaitAsync(
-            context, node, "a vote for a node that joined", async () => !node.IsUp || await RoleAsync(context, chance, node) == "voter") && node.IsUp;
+                context,
+                node,
+                "a vote for a node that joined",
+                async () => !node.IsUp || await RoleAsync(context, chance, node) == "voter"
+            ) && node.IsUp;
     }
 
-    private static Task<bool> ChangeAsync(FaultContext context, Random chance, NodeProcess node, string role) => AwaitAsync(
-        context,
-        node,
-        $"the role of {role}",
-        async () =>
-        {
-            if (await RoleAsync(context, chance, node) == role)
+    private static Task<bool> ChangeAsync(FaultContext context, Random chance, NodeProcess node, string role) =>
+        AwaitAsync(
+            context,
+            node,
+            $"the role of {role}",
+            async () =>
             {
-                return true;
-            }
+                if (await RoleAsync(context, chance, node) == role)
+                {
+                    return true;
+                }
 
-            await AskAsync(context, chance, node, "PATCH", $"/v1/members/{node.Id}", $$"""{"role":"{{role}}"}""");
-            return false;
-        });
+                await AskAsync(context, chance, node, "PATCH", $"/v1/members/{node.Id}", $$"""{"role":"{{role}}"}""");
+                return false;
+            }
+        );
 
     /// <summary>Removes a member; its process ends by itself and says so by its exit code.</summary>
     private static async Task<bool> RemoveAsync(FaultContext context, Random chance, NodeProcess node)
@@ -126,11 +137,18 @@ internal sealed partial class MembershipFault(string name, string what, bool ove
 
                 await AskAsync(context, chance, node, "DELETE", $"/v1/members/{node.Id}", body: null);
                 return false;
-            });
+            }
+        );
         if (isOut && !(await Until.IsAsync(_bound, () => Task.FromResult(!node.IsUp)) && node.ExitCode == Removed))
         {
-            context.Violate(new Violation(
-                Promise.NodesRecover, node.Id, $"a removed node that ends with exit code {Removed} within {_bound.TotalSeconds} s", node.End));
+            context.Violate(
+                new Violation(
+                    Promise.NodesRecover,
+                    node.Id,
+                    $"a removed node that ends with exit code {Removed} within {_bound.TotalSeconds} s",
+                    node.End
+                )
+            );
         }
 
         if (node.IsUp)
@@ -142,17 +160,27 @@ internal sealed partial class MembershipFault(string name, string what, bool ove
         return isOut;
     }
 
-    private static async Task<bool> AwaitAsync(FaultContext context, NodeProcess node, string what, Func<Task<bool>> isSo)
+    private static async Task<bool> AwaitAsync(
+        FaultContext context,
+        NodeProcess node,
+        string what,
+        Func<Task<bool>> isSo
+    )
     {
-        var came = await Until.IsAsync(_bound, async () =>
-        {
-            var so = await isSo();
-            await Task.Delay(so ? TimeSpan.Zero : _pace, CancellationToken.None);
-            return so;
-        });
+        var came = await Until.IsAsync(
+            _bound,
+            async () =>
+            {
+                var so = await isSo();
+                await Task.Delay(so ? TimeSpan.Zero : _pace, CancellationToken.None);
+                return so;
+            }
+        );
         if (!came)
         {
-            context.Violate(new Violation(Promise.NodesRecover, node.Id, $"{what} within {_bound.TotalSeconds} s", node.End));
+            context.Violate(
+                new Violation(Promise.NodesRecover, node.Id, $"{what} within {_bound.TotalSeconds} s", node.End)
+            );
         }
 
         return came;
@@ -167,13 +195,22 @@ internal sealed partial class MembershipFault(string name, string what, bool ove
         }
 
         using var json = JsonDocument.Parse(answer.Body);
-        return json.RootElement.GetProperty("members").EnumerateArray()
+        return json
+            .RootElement.GetProperty("members")
+            .EnumerateArray()
             .Where(member => member.GetProperty("id").GetString() == node.Id)
             .Select(member => member.GetProperty("role").GetString())
             .FirstOrDefault("");
     }
 
-    private static async Task<HttpAnswer?> AskAsync(FaultContext context, Random chance, NodeProcess about, string method, string target, string? body)
+    private static async Task<HttpAnswer?> AskAsync(
+        FaultContext context,
+        Random chance,
+        NodeProcess about,
+        string method,
+        string target,
+        string? body
+    )
     {
         var others = context.Nodes.Where(other => other != about && other.IsUp).ToList();
         if (others.Count == 0)
@@ -184,7 +221,13 @@ internal sealed partial class MembershipFault(string name, string what, bool ove
         try
         {
             using var connection = new HttpConnection(others[chance.Next(others.Count)].Http, _timeLimit);
-            return await connection.SendAsync(method, target, body, ("Content-Type", "application/json"), ("Raft-Wait", "3s"));
+            return await connection.SendAsync(
+                method,
+                target,
+                body,
+                ("Content-Type", "application/json"),
+                ("Raft-Wait", "3s")
+            );
         }
         catch (Exception silent) when (silent is IOException or NotSentException or TimeoutException)
         {

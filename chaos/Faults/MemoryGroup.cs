@@ -20,10 +20,16 @@ internal sealed class MemoryGroup : IDisposable
     private MemoryGroup(string folder, long bytes) => (_folder, _bytes) = (folder, bytes);
 
     /// <summary>A command that puts itself into the group and then becomes the command that follows it.</summary>
-    public IReadOnlyList<string> Launcher => ["/bin/sh", "-c", "echo $$ > \"$0\" && exec \"$@\"", Path.Combine(_folder, "cgroup.procs")];
+    public IReadOnlyList<string> Launcher =>
+        ["/bin/sh", "-c", "echo $$ > \"$0\" && exec \"$@\"", Path.Combine(_folder, "cgroup.procs")];
 
-    /// <summary>Whether the bound was met, so that memory had to be taken back from its processes or refused to them.</summary>
-    public bool IsMet => _isSecond ? Number("memory.events", "max") > 0 : Number("memory.max_usage_in_bytes", null) >= _bytes - Environment.SystemPageSize;
+    /// <summary>
+    /// Whether the bound was met, so that memory had to be taken back from its processes or refused to them.
+    /// </summary>
+    public bool IsMet =>
+        _isSecond
+            ? Number("memory.events", "max") > 0
+            : Number("memory.max_usage_in_bytes", null) >= _bytes - Environment.SystemPageSize;
 
     /// <summary>How often the kernel ended a process of it.</summary>
     public long Ended => Number(_isSecond ? "memory.events" : "memory.oom_control", "oom_kill");
@@ -63,7 +69,10 @@ internal sealed class MemoryGroup : IDisposable
     /// <exception cref="HarnessException">It can't be made.</exception>
     public static MemoryGroup Create(string name, long bytes)
     {
-        var folder = Path.Combine(_hierarchy, string.Create(CultureInfo.InvariantCulture, $"{Prefix}{Environment.ProcessId}-{name}"));
+        var folder = Path.Combine(
+            _hierarchy,
+            string.Create(CultureInfo.InvariantCulture, $"{Prefix}{Environment.ProcessId}-{name}")
+        );
         var limit = bytes.ToString(CultureInfo.InvariantCulture);
         try
         {
@@ -100,7 +109,13 @@ internal sealed class MemoryGroup : IDisposable
     /// <summary>Files of the kernel's take one write, and exist from the beginning.</summary>
     private void Write(string file, string value)
     {
-        using var stream = new FileStream(Path.Combine(_folder, file), FileMode.Open, FileAccess.Write, FileShare.ReadWrite, bufferSize: 0);
+        using var stream = new FileStream(
+            Path.Combine(_folder, file),
+            FileMode.Open,
+            FileAccess.Write,
+            FileShare.ReadWrite,
+            bufferSize: 0
+        );
         stream.Write(System.Text.Encoding.ASCII.GetBytes(value));
     }
 
@@ -118,5 +133,6 @@ internal sealed class MemoryGroup : IDisposable
         return 0;
     }
 
-    private static bool IsLeft(string folder) => ProcessState.IsGone(Path.GetFileName(folder)[Prefix.Length..].Split('-')[0]);
+    private static bool IsLeft(string folder) =>
+        ProcessState.IsGone(Path.GetFileName(folder)[Prefix.Length..].Split('-')[0]);
 }

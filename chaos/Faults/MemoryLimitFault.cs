@@ -3,8 +3,9 @@ using System.Globalization;
 namespace RaftCluster.Chaos.Faults;
 
 /// <summary>
-/// A node that is started again with three quarters of the memory that it had of its own before, and that for the files it reads and writes as well: it has to
-/// make do with that, or the kernel ends it again and again; either way nothing that was promised may break, and it comes back well when it may have what it likes.
+/// A node that is started again with three quarters of the memory that it had of its own before, and that for the files
+/// it reads and writes as well: it has to make do with that, or the kernel ends it again and again; either way nothing
+/// that was promised may break, and it comes back well when it may have what it likes.
 /// </summary>
 internal sealed class MemoryLimitFault(string name, string what) : Fault(name, what)
 {
@@ -60,8 +61,12 @@ internal sealed class MemoryLimitFault(string name, string what) : Fault(name, w
             }
             else
             {
-                report.TookEffect(string.Create(
-                    CultureInfo.InvariantCulture, $"{node.Id} had {bytes >> 20} MiB and needed them; it ended {ends} times, {group.Ended} of them by the kernel"));
+                report.TookEffect(
+                    string.Create(
+                        CultureInfo.InvariantCulture,
+                        $"{node.Id} had {bytes >> 20} MiB and needed them; it ended {ends} times, {group.Ended} of them by the kernel"
+                    )
+                );
             }
 
             await Restart.RunAsync(context, [node], chance, report);

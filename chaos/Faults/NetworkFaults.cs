@@ -20,7 +20,9 @@ internal enum Shape
     /// <summary>Two parts that don't see each other, and one node that sees both.</summary>
     Bridge,
 
-    /// <summary>A ring, in which each node sees the one before and the one after it: a majority, and another one for each.</summary>
+    /// <summary>
+    /// A ring, in which each node sees the one before and the one after it: a majority, and another one for each.
+    /// </summary>
     Ring,
 }
 
@@ -31,7 +33,10 @@ internal abstract class NetworkFault(string name, string what) : Fault(name, wha
     public override bool NeedsShim => true;
 }
 
-/// <summary>Some ways between nodes are cut: connections stay, nothing arrives, and what was said meanwhile arrives late, or is sent again.</summary>
+/// <summary>
+/// Some ways between nodes are cut: connections stay, nothing arrives, and what was said meanwhile arrives late, or is
+/// sent again.
+/// </summary>
 internal sealed class PartitionFault(string name, string what, Shape shape) : NetworkFault(name, what)
 {
     /// <inheritdoc/>
@@ -46,18 +51,27 @@ internal sealed class PartitionFault(string name, string what, Shape shape) : Ne
             return;
         }
 
-        string[] ids = [leader.Id, .. context.Nodes.Where(node => node != leader).Select(node => node.Id).OrderBy(_ => chance.Next())];
+        string[] ids =
+        [
+            leader.Id,
+            .. context.Nodes.Where(node => node != leader).Select(node => node.Id).OrderBy(_ => chance.Next()),
+        ];
         var halves = ids.OrderBy(_ => chance.Next()).ToArray();
-        var cut = context.Network.Ways(shape switch
-        {
-            Shape.Leader => (from, to) => from == ids[0] || to == ids[0],
-            Shape.LeaderDeaf => (_, to) => to == ids[0],
-            Shape.LeaderMute => (from, _) => from == ids[0],
-            Shape.Halves => (from, to) => IsFirst(from, halves.Length) != IsFirst(to, halves.Length),
-            Shape.Bridge => (from, to) => from != halves[^1] && to != halves[^1] && IsFirst(from, halves.Length - 1) != IsFirst(to, halves.Length - 1),
-            Shape.Ring => (from, to) => Steps(from, to) is > 1,
-            _ => throw new System.Diagnostics.UnreachableException(),
-        });
+        var cut = context.Network.Ways(
+            shape switch
+            {
+                Shape.Leader => (from, to) => from == ids[0] || to == ids[0],
+                Shape.LeaderDeaf => (_, to) => to == ids[0],
+                Shape.LeaderMute => (from, _) => from == ids[0],
+                Shape.Halves => (from, to) => IsFirst(from, halves.Length) != IsFirst(to, halves.Length),
+                Shape.Bridge => (from, to) =>
+                    from != halves[^1]
+                    && to != halves[^1]
+                    && IsFirst(from, halves.Length - 1) != IsFirst(to, halves.Length - 1),
+                Shape.Ring => (from, to) => Steps(from, to) is > 1,
+                _ => throw new System.Diagnostics.UnreachableException(),
+            }
+        );
         report.Meets(shape is Shape.Leader or Shape.LeaderDeaf or Shape.LeaderMute ? [ids[0]] : halves);
         await Weathers.HoldAsync(context, cut, new Weather(Cut: true), hold, report);
 
@@ -72,10 +86,12 @@ internal sealed class PartitionFault(string name, string what, Shape shape) : Ne
 }
 
 /// <summary>Ways between nodes are slow, or lose what has to be sent again.</summary>
-internal sealed class WeatherFault(string name, string what, Weather weather, bool onlyLeader = false) : NetworkFault(name, what)
+internal sealed class WeatherFault(string name, string what, Weather weather, bool onlyLeader = false)
+    : NetworkFault(name, what)
 {
     /// <inheritdoc/>
-    public override string? WhyNotIn(NetworkKind network) => network == NetworkKind.Namespaces && weather.HoldsBack ? Weathers.OnlyProxies : null;
+    public override string? WhyNotIn(NetworkKind network) =>
+        network == NetworkKind.Namespaces && weather.HoldsBack ? Weathers.OnlyProxies : null;
 
     /// <inheritdoc/>
     public override async Task RunAsync(FaultContext context, Random chance, TimeSpan hold, FaultReport report)
@@ -125,7 +141,12 @@ internal static class Weathers
 
     /// <summary>Brings it, and takes it away; it took effect when something was held up.</summary>
     public static async Task HoldAsync(
-        FaultContext context, IReadOnlyList<Way> ways, Weather weather, TimeSpan hold, FaultReport report)
+        FaultContext context,
+        IReadOnlyList<Way> ways,
+        Weather weather,
+        TimeSpan hold,
+        FaultReport report
+    )
     {
         var before = await context.Network.AffectedAsync(ways);
         try

@@ -27,15 +27,18 @@ internal enum DiskCalls
 }
 
 /// <summary>
-/// A library in every node, which does nothing until it is told: then syncs fail, by a filter in the kernel, or the wall clock
-/// is another one, the process ends right before a call, or syncs take longer. It can lead a node's connections to the harness's doors, too.
+/// A library in every node, which does nothing until it is told: then syncs fail, by a filter in the kernel, or the
+/// wall clock is another one, the process ends right before a call, or syncs take longer. It can lead a node's
+/// connections to the harness's doors, too.
 /// </summary>
 internal static class NodeShim
 {
     /// <summary>In a node's environment: the file that says how far its wall clock is off.</summary>
     public const string ClockVariable = "CHAOS_CLOCK";
 
-    /// <summary>In a node's environment: ports of other nodes, each followed by the port that it is to connect to instead.</summary>
+    /// <summary>
+    /// In a node's environment: ports of other nodes, each followed by the port that it is to connect to instead.
+    /// </summary>
     public const string RoutesVariable = "CHAOS_ROUTES";
 
     // As call-shim.c lays it out.
@@ -54,7 +57,11 @@ internal static class NodeShim
     public static Task<string> BuildAsync(string folder) => Shim.BuildAsync(folder, "node-shim", "call-shim");
 
     /// <summary>Lays out what a node is told by, and the environment in which it looks for that.</summary>
-    public static async Task<IReadOnlyDictionary<string, string>> PrepareAsync(string folder, string library, string node)
+    public static async Task<IReadOnlyDictionary<string, string>> PrepareAsync(
+        string folder,
+        string library,
+        string node
+    )
     {
         await Tool.RunAsync("mkfifo", Pipe(folder, node));
         await File.WriteAllBytesAsync(Clock(folder, node), new byte[sizeof(long)]);

@@ -2,7 +2,9 @@ using RaftCluster.Chaos.Cluster;
 
 namespace RaftCluster.Chaos.Faults;
 
-/// <summary>A node's data folder is copied. The node serves on, and then it is started on the copy, without a word.</summary>
+/// <summary>
+/// A node's data folder is copied. The node serves on, and then it is started on the copy, without a word.
+/// </summary>
 /// <param name="name">Its name.</param>
 /// <param name="what">What it does.</param>
 internal sealed class OldFolderFault(string name, string what) : Fault(name, what)
@@ -42,7 +44,8 @@ internal sealed class OldFolderFault(string name, string what) : Fault(name, wha
         await context.HoldAsync(hold);
         await KillAsync(node);
 
-        // A write that is on this node and on a minority of the others is lost with a set-back disk, as with a lost one.
+        // A write that is on this node and on a minority of the others is lost with a set-back disk, as with a lost
+        // one.
         if (await CommitsWithoutAsync(context, node))
         {
             await SetBackAsync(data, copy);
@@ -71,7 +74,8 @@ internal sealed class OldFolderFault(string name, string what) : Fault(name, wha
         Task<NodeView?[]> LookAsync() => Task.WhenAll(others.Select(other => NodeView.OfAsync(other, NodeView.Short)));
 
         var before = await LookAsync();
-        return before.All(view => view is not null) && before.Max(view => view!.Last) is var last
+        return before.All(view => view is not null)
+            && before.Max(view => view!.Last) is var last
             && await Until.IsAsync(_bound, async () => (await LookAsync()).Any(view => view?.Applied > last));
     }
 

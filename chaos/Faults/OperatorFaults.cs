@@ -41,7 +41,13 @@ internal sealed class HandOverFault(string name, string what, bool drain) : Faul
         finally
         {
             // A node left drained by a request that got lost would be in every fault after this one.
-            if (!await Until.IsAsync(_bound, () => Order.GiveAsync(leader, report, "POST", "/v1/cluster/undrain", $$"""{"node":"{{leader.Id}}"}""")))
+            if (
+                !await Until.IsAsync(
+                    _bound,
+                    () =>
+                        Order.GiveAsync(leader, report, "POST", "/v1/cluster/undrain", $$"""{"node":"{{leader.Id}}"}""")
+                )
+            )
             {
                 report.Say($"{leader.Id} is drained still");
             }
@@ -58,7 +64,11 @@ internal sealed class CompactFault(string name, string what) : Fault(name, what)
     public override async Task RunAsync(FaultContext context, Random chance, TimeSpan hold, FaultReport report)
     {
         var free = context.Free();
-        if (free.Count == 0 || await NodeView.OfAsync(free[chance.Next(free.Count)], NodeView.Short) is not { } view || view.Revision <= Kept)
+        if (
+            free.Count == 0
+            || await NodeView.OfAsync(free[chance.Next(free.Count)], NodeView.Short) is not { } view
+            || view.Revision <= Kept
+        )
         {
             report.Skip("there is no old history yet");
             return;
@@ -66,7 +76,13 @@ internal sealed class CompactFault(string name, string what) : Fault(name, what)
 
         var node = free[chance.Next(free.Count)];
         report.Meets(node.Id);
-        await Order.GiveAsync(node, report, "POST", "/v1/compact", string.Create(CultureInfo.InvariantCulture, $$"""{"revision":{{view.Revision - Kept}}}"""));
+        await Order.GiveAsync(
+            node,
+            report,
+            "POST",
+            "/v1/compact",
+            string.Create(CultureInfo.InvariantCulture, $$"""{"revision":{{view.Revision - Kept}}}""")
+        );
     }
 }
 
@@ -86,7 +102,10 @@ internal sealed class RollingRestartFault(string name, string what) : Fault(name
         foreach (var node in context.Nodes)
         {
             var claim = await Until.HasAsync(
-                _timeLimit, () => Task.FromResult(context.Free().Contains(node) ? context.Claim(node) : null), CancellationToken.None);
+                _timeLimit,
+                () => Task.FromResult(context.Free().Contains(node) ? context.Claim(node) : null),
+                CancellationToken.None
+            );
             if (claim is null)
             {
                 report.Say($"{node.Id} left out");
@@ -98,7 +117,9 @@ internal sealed class RollingRestartFault(string name, string what) : Fault(name
                 var code = await node.StopAsync();
                 if (code != 0)
                 {
-                    context.Violate(new(Checks.Promise.NodesRecover, node.Id, "exit code 0 when it is asked to stop", node.End));
+                    context.Violate(
+                        new(Checks.Promise.NodesRecover, node.Id, "exit code 0 when it is asked to stop", node.End)
+                    );
                 }
 
                 await Restart.RunAsync(context, [node], chance, report);
@@ -144,7 +165,8 @@ internal sealed class FallBehindFault(string name, string what) : Fault(name, wh
     }
 
     /// <summary>
-    /// Waits until the leader's log begins behind everything that a node which is down can have; long rows make it grow.
+    /// Waits until the leader's log begins behind everything that a node which is down can have; long rows make it
+    /// grow.
     /// </summary>
     /// <returns>The last index that it can have; null when it did not come to that in time.</returns>
     public static async Task<long?> AwaitAsync(FaultContext context, NodeProcess node)
@@ -160,9 +182,14 @@ internal sealed class FallBehindFault(string name, string what) : Fault(name, wh
             {
                 var views = await Task.WhenAll(others.Select(other => NodeView.OfAsync(other, NodeView.Short)));
                 last = last == 0 ? views.Max(view => view?.Last ?? 0) : last;
-                return context.Stop.IsCancellationRequested || (last > 0 && views.Any(view => view is { Role: "leader" } && view.First > last)) ? views : null;
+                return
+                    context.Stop.IsCancellationRequested
+                    || (last > 0 && views.Any(view => view is { Role: "leader" } && view.First > last))
+                    ? views
+                    : null;
             },
-            CancellationToken.None);
+            CancellationToken.None
+        );
         await enough.CancelAsync();
         await filling;
         return cut is not null && !context.Stop.IsCancellationRequested ? last : null;
@@ -183,7 +210,10 @@ internal sealed class ClockFault(string name, string what, bool ofLeader = false
     public override async Task RunAsync(FaultContext context, Random chance, TimeSpan hold, FaultReport report)
     {
         var free = context.Free();
-        var node = ofLeader ? await context.AwaitLeaderAsync() : free.Count > 0 ? free[chance.Next(free.Count)] : null;
+        var node =
+            ofLeader ? await context.AwaitLeaderAsync()
+            : free.Count > 0 ? free[chance.Next(free.Count)]
+            : null;
         if (node is null)
         {
             report.Skip(ofLeader ? "nobody leads" : "no node is up");
@@ -199,7 +229,10 @@ internal sealed class ClockFault(string name, string what, bool ofLeader = false
         {
             await NodeShim.SetClockAsync(context.Folder, node.Id, off);
             await context.HoldAsync(hold);
-            if (await Order.DateOfAsync(node) is { } date && (date - DateTimeOffset.UtcNow - off).Duration() < TimeSpan.FromSeconds(3))
+            if (
+                await Order.DateOfAsync(node) is { } date
+                && (date - DateTimeOffset.UtcNow - off).Duration() < TimeSpan.FromSeconds(3)
+            )
             {
                 report.TookEffect($"its clock was {off.TotalSeconds} s off");
             }
@@ -218,7 +251,13 @@ internal static class Order
 
     /// <summary>Tells it; it took effect when the answer is 200.</summary>
     /// <returns>Whether it did.</returns>
-    public static async Task<bool> GiveAsync(NodeProcess node, FaultReport report, string method, string target, string? body)
+    public static async Task<bool> GiveAsync(
+        NodeProcess node,
+        FaultReport report,
+        string method,
+        string target,
+        string? body
+    )
     {
         try
         {
@@ -240,14 +279,18 @@ internal static class Order
         return false;
     }
 
-    /// <summary>The time by a node's wall clock, as its answers have it, to a second; null when it doesn't answer.</summary>
+    /// <summary>
+    /// The time by a node's wall clock, as its answers have it, to a second; null when it doesn't answer.
+    /// </summary>
     public static async Task<DateTimeOffset?> DateOfAsync(NodeProcess node)
     {
         try
         {
             using var connection = new HttpConnection(node.Http, NodeView.Short);
             var answer = await connection.SendAsync("GET", "/v1/cluster", body: null);
-            return answer.Headers.TryGetValue("Date", out var date) ? DateTimeOffset.Parse(date, CultureInfo.InvariantCulture) : null;
+            return answer.Headers.TryGetValue("Date", out var date)
+                ? DateTimeOffset.Parse(date, CultureInfo.InvariantCulture)
+                : null;
         }
         catch (Exception silent) when (silent is IOException or NotSentException or TimeoutException)
         {

@@ -12,16 +12,21 @@ internal static class PowerCut
     public static async Task AllAtOnceAsync(NodeGroup group, IReadOnlyList<NodeProcess> victims)
     {
         using var together = new Barrier(victims.Count);
-        await Task.WhenAll(victims.Select(victim => Task.Factory.StartNew(
-            () =>
-            {
-                together.SignalAndWait();
-                group.VolumeOf(victim).CutPower();
-                victim.Kill();
-            },
-            CancellationToken.None,
-            TaskCreationOptions.LongRunning,
-            TaskScheduler.Default)));
+        await Task.WhenAll(
+            victims.Select(victim =>
+                Task.Factory.StartNew(
+                    () =>
+                    {
+                        together.SignalAndWait();
+                        group.VolumeOf(victim).CutPower();
+                        victim.Kill();
+                    },
+                    CancellationToken.None,
+                    TaskCreationOptions.LongRunning,
+                    TaskScheduler.Default
+                )
+            )
+        );
         foreach (var victim in victims)
         {
             await victim.GoneAsync();

@@ -32,12 +32,13 @@ internal class PowerFault(string name, string what, Whom whom) : Fault(name, wha
     }
 
     /// <summary>Cuts the power.</summary>
-    protected virtual Task CutAsync(FaultContext context, IReadOnlyList<NodeProcess> nodes) => PowerCut.AllAtOnceAsync(context.Group, nodes);
+    protected virtual Task CutAsync(FaultContext context, IReadOnlyList<NodeProcess> nodes) =>
+        PowerCut.AllAtOnceAsync(context.Group, nodes);
 }
 
 /// <summary>
-/// All disks are slow, and then lose their power. A fast disk syncs in less time than an answer takes to a client, and so hides an
-/// answer that came before the sync.
+/// All disks are slow, and then lose their power. A fast disk syncs in less time than an answer takes to a client, and
+/// so hides an answer that came before the sync.
 /// </summary>
 internal sealed class PowerInSyncFault(string name, string what) : PowerFault(name, what, Whom.All)
 {

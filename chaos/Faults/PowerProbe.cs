@@ -2,7 +2,9 @@ using System.Text;
 
 namespace RaftCluster.Chaos.Faults;
 
-/// <summary>Shows, before anything is concluded from it, that a loss of power loses what was not synced and nothing else.</summary>
+/// <summary>
+/// Shows, before anything is concluded from it, that a loss of power loses what was not synced and nothing else.
+/// </summary>
 internal static class PowerProbe
 {
     private const long Bytes = 64L << 20;
@@ -28,7 +30,7 @@ internal static class PowerProbe
             await volume.UnmountAsync();
             await volume.MountAsync();
             return !File.Exists(kept) || await File.ReadAllTextAsync(kept) != kept
-                ? "a file that was synced is gone after the power was cut"
+                    ? "a file that was synced is gone after the power was cut"
                 : File.Exists(gone) ? "a file that was not synced is still there after the power was cut"
                 : null;
         }

@@ -23,13 +23,22 @@ internal static class ProcessState
     /// <summary>Whether there is none.</summary>
     public static bool IsGone(string process) => !Directory.Exists($"/proc/{process}");
 
-    /// <summary>How much memory it has of its own, without what it maps of files, in bytes: <c>RssAnon</c> in <c>/proc/N/status</c>; 0 when there is none.</summary>
+    /// <summary>
+    /// How much memory it has of its own, without what it maps of files, in bytes: <c>RssAnon</c> in
+    /// <c>/proc/N/status</c>; 0 when there is none.
+    /// </summary>
     public static long OwnBytes(int process)
     {
         try
         {
-            var line = File.ReadLines($"/proc/{process}/status").FirstOrDefault(line => line.StartsWith("RssAnon:", StringComparison.Ordinal));
-            return line is null ? 0 : long.Parse(line.Split(' ', StringSplitOptions.RemoveEmptyEntries)[^2].Trim(), CultureInfo.InvariantCulture) << 10;
+            var line = File.ReadLines($"/proc/{process}/status")
+                .FirstOrDefault(line => line.StartsWith("RssAnon:", StringComparison.Ordinal));
+            return line is null
+                ? 0
+                : long.Parse(
+                    line.Split(' ', StringSplitOptions.RemoveEmptyEntries)[^2].Trim(),
+                    CultureInfo.InvariantCulture
+                ) << 10;
         }
         catch (IOException)
         {

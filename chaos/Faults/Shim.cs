@@ -10,7 +10,10 @@ internal static class Shim
     /// <exception cref="HarnessException">There is no C compiler, or this is no Linux.</exception>
     public static async Task<string> BuildAsync(string folder, params string[] names)
     {
-        var (sources, library) = (names.Select(name => Path.Combine(folder, $"{name}.c")).ToList(), Path.Combine(folder, $"{names[0]}.so"));
+        var (sources, library) = (
+            names.Select(name => Path.Combine(folder, $"{name}.c")).ToList(),
+            Path.Combine(folder, $"{names[0]}.so")
+        );
         foreach (var source in sources)
         {
             await using var text = typeof(Shim).Assembly.GetManifestResourceStream(Path.GetFileName(source))!;

@@ -1,6 +1,8 @@
 namespace RaftCluster.Chaos.Faults;
 
-/// <summary>A node's disk takes long to bring anything to rest: what it acknowledges comes later, and nothing else may change.</summary>
+/// <summary>
+/// A node's disk takes long to bring anything to rest: what it acknowledges comes later, and nothing else may change.
+/// </summary>
 internal sealed class SlowDiskFault(string name, string what) : Fault(name, what)
 {
     private static readonly TimeSpan _least = TimeSpan.FromMilliseconds(200);
@@ -33,7 +35,9 @@ internal sealed class SlowDiskFault(string name, string what) : Fault(name, what
             var slowed = NodeShim.SlowedSyncs(context.Folder, node.Id) - before;
             if (slowed > 0)
             {
-                report.TookEffect($"{slowed} syncs took {_least.TotalMilliseconds} to {_most.TotalMilliseconds} ms longer");
+                report.TookEffect(
+                    $"{slowed} syncs took {_least.TotalMilliseconds} to {_most.TotalMilliseconds} ms longer"
+                );
             }
         }
     }

@@ -26,7 +26,11 @@ internal static class Whoms
     /// <summary>Chooses and takes them.</summary>
     /// <returns>Null when there are none to be had now, which the report says.</returns>
     public static async Task<(IReadOnlyList<NodeProcess> Nodes, IDisposable Claim)?> TakeAsync(
-        this FaultContext context, Whom whom, Random chance, FaultReport report)
+        this FaultContext context,
+        Whom whom,
+        Random chance,
+        FaultReport report
+    )
     {
         NodeProcess? leader = null;
         var taken = await Until.HasAsync(
@@ -34,12 +38,17 @@ internal static class Whoms
             async () =>
             {
                 leader = await context.LeaderAsync();
-                return Choose(context, whom, leader, chance) is { } nodes && context.Claim(nodes) is { } claim ? new Taken(nodes, claim) : null;
+                return Choose(context, whom, leader, chance) is { } nodes && context.Claim(nodes) is { } claim
+                    ? new Taken(nodes, claim)
+                    : null;
             },
-            CancellationToken.None);
+            CancellationToken.None
+        );
         if (taken is null)
         {
-            report.Skip(leader is null ? "nobody leads" : "the nodes it would meet are down or in another fault's hands");
+            report.Skip(
+                leader is null ? "nobody leads" : "the nodes it would meet are down or in another fault's hands"
+            );
             return null;
         }
 
@@ -49,20 +58,35 @@ internal static class Whoms
 
     /// <summary>Takes one node: the leader half of the time, a follower otherwise.</summary>
     /// <returns>The node, and what gives it back; null when it can't be had, and the report says why.</returns>
-    public static async Task<(NodeProcess Node, IDisposable Claim)?> TakeOneAsync(this FaultContext context, Random chance, FaultReport report) =>
-        await context.TakeAsync(chance.Next(2) == 0 ? Whom.Leader : Whom.Follower, chance, report) is ({ } nodes, { } claim)
+    public static async Task<(NodeProcess Node, IDisposable Claim)?> TakeOneAsync(
+        this FaultContext context,
+        Random chance,
+        FaultReport report
+    ) =>
+        await context.TakeAsync(chance.Next(2) == 0 ? Whom.Leader : Whom.Follower, chance, report)
+            is ({ } nodes, { } claim)
             ? (nodes[0], claim)
             : null;
 
-    private static IReadOnlyList<NodeProcess>? Choose(FaultContext context, Whom whom, NodeProcess? leader, Random chance)
+    private static IReadOnlyList<NodeProcess>? Choose(
+        FaultContext context,
+        Whom whom,
+        NodeProcess? leader,
+        Random chance
+    )
     {
         var free = context.Free();
         return whom switch
         {
             Whom.All => free.Count == context.Nodes.Count ? free : null,
             Whom.Leader => leader is not null && free.Contains(leader) ? [leader] : null,
-            Whom.Follower => leader is not null && Others() is { Count: > 0 } others ? [others[chance.Next(others.Count)]] : null,
-            Whom.Majority => leader is not null && free.Contains(leader) && Others() is var others && others.Count >= context.Majority - 1
+            Whom.Follower => leader is not null && Others() is { Count: > 0 } others
+                ? [others[chance.Next(others.Count)]]
+                : null,
+            Whom.Majority => leader is not null
+            && free.Contains(leader)
+            && Others() is var others
+            && others.Count >= context.Majority - 1
                 ? [leader, .. others.OrderBy(_ => chance.Next()).Take(context.Majority - 1)]
                 : null,
             _ => throw new System.Diagnostics.UnreachableException(),

@@ -8,7 +8,8 @@ internal static class Tool
 {
     /// <summary>Runs one to its end.</summary>
     /// <returns>What it said on standard error when it failed; null when it succeeded.</returns>
-    public static async Task<string?> TryAsync(string program, params string[] arguments) => (await EndAsync(program, arguments)).Failure;
+    public static async Task<string?> TryAsync(string program, params string[] arguments) =>
+        (await EndAsync(program, arguments)).Failure;
 
     /// <summary>Runs one that must succeed.</summary>
     /// <exception cref="HarnessException">It failed.</exception>
@@ -27,11 +28,9 @@ internal static class Tool
     {
         try
         {
-            using var process = Process.Start(new ProcessStartInfo(program, arguments)
-            {
-                RedirectStandardOutput = true,
-                RedirectStandardError = true,
-            })!;
+            using var process = Process.Start(
+                new ProcessStartInfo(program, arguments) { RedirectStandardOutput = true, RedirectStandardError = true }
+            )!;
             var output = process.StandardOutput.ReadToEndAsync();
             var error = await process.StandardError.ReadToEndAsync();
             var said = await output;

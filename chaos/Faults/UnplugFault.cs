@@ -3,7 +3,9 @@ using RaftCluster.Chaos.Network;
 
 namespace RaftCluster.Chaos.Faults;
 
-/// <summary>A node's link goes down: nobody reaches it and it reaches nobody, clients neither, and no connection is told of it.</summary>
+/// <summary>
+/// A node's link goes down: nobody reaches it and it reaches nobody, clients neither, and no connection is told of it.
+/// </summary>
 internal sealed class UnplugFault(string name, string what) : Fault(name, what)
 {
     /// <inheritdoc/>
@@ -27,7 +29,9 @@ internal sealed class UnplugFault(string name, string what) : Fault(name, what)
                 await context.HoldAsync(hold);
                 if (network.IsDown(node.Id) && await NodeView.OfAsync(node, NodeView.Short) is null && node.IsUp)
                 {
-                    report.TookEffect($"the link was down for {hold.TotalSeconds:0.0} s, and {node.Id} ran and did not answer");
+                    report.TookEffect(
+                        $"the link was down for {hold.TotalSeconds:0.0} s, and {node.Id} ran and did not answer"
+                    );
                 }
             }
             finally

@@ -17,7 +17,12 @@ internal sealed partial class FloodClient
 
     /// <summary>Sends an HTTP/2 request, and reads its response to the end unless told not to.</summary>
     public async Task SendAsync(
-        Attempt attempt, string verb, string target, HttpContent? body = null, bool reads = true)
+        Attempt attempt,
+        string verb,
+        string target,
+        HttpContent? body = null,
+        bool reads = true
+    )
     {
         using var request = NewRequest(attempt, verb, target, body);
         using var response = await _http.SendAsync(request, End);
@@ -42,7 +47,8 @@ internal sealed partial class FloodClient
     {
         using var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
         await socket.ConnectAsync(IPAddress.Loopback, attempt.Node.Port, End);
-        var head = $"POST {target} HTTP/1.1\r\nHost: {attempt.Node.Authority}\r\nAuthorization: Bearer {token}\r\n"
+        var head =
+            $"POST {target} HTTP/1.1\r\nHost: {attempt.Node.Authority}\r\nAuthorization: Bearer {token}\r\n"
             + "Content-Type: application/json\r\nContent-Length: 8000\r\n\r\n";
         var status = new byte["HTTP/1.1 503".Length];
         try
@@ -76,7 +82,12 @@ internal sealed partial class FloodClient
 
     /// <summary>Makes a gRPC call.</summary>
     public async Task CallAsync(
-        Attempt attempt, string method, HttpContent messages, bool reads = true, string? encoding = null)
+        Attempt attempt,
+        string method,
+        HttpContent messages,
+        bool reads = true,
+        string? encoding = null
+    )
     {
         messages.Headers.ContentType = new("application/grpc");
         using var request = NewRequest(attempt, "POST", method, messages);

@@ -13,7 +13,8 @@ internal sealed partial class FloodClient(FloodCluster cluster, FloodCase flood,
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(50);
 
     private readonly HttpMessageInvoker _http = new(
-        new SocketsHttpHandler { UseProxy = false, EnableMultipleHttp2Connections = true });
+        new SocketsHttpHandler { UseProxy = false, EnableMultipleHttp2Connections = true }
+    );
 
     private readonly CancellationTokenSource _end = new();
     private readonly List<Task> _attempts = [];
@@ -79,8 +80,12 @@ internal sealed partial class FloodClient(FloodCluster cluster, FloodCase flood,
     }
 
     /// <inheritdoc/>
-    public override string ToString() => $"{Name}: " + string.Join(
-        ", ", _outcomes.OrderByDescending(static one => one.Value).Select(static one => $"{one.Value} {one.Key}"));
+    public override string ToString() =>
+        $"{Name}: "
+        + string.Join(
+            ", ",
+            _outcomes.OrderByDescending(static one => one.Value).Select(static one => $"{one.Value} {one.Key}")
+        );
 
     private async Task AttemptAsync(Attempt attempt)
     {
@@ -93,8 +98,15 @@ internal sealed partial class FloodClient(FloodCluster cluster, FloodCase flood,
                 await flood.RunAsync(this, attempt);
             }
         }
-        catch (Exception failed) when (failed is HttpRequestException or IOException or SocketException
-            or WebSocketException or OperationCanceledException or ObjectDisposedException)
+        catch (Exception failed)
+            when (failed
+                    is HttpRequestException
+                        or IOException
+                        or SocketException
+                        or WebSocketException
+                        or OperationCanceledException
+                        or ObjectDisposedException
+            )
         {
             if (_end.IsCancellationRequested)
             {

@@ -50,12 +50,17 @@ internal sealed class FloodCluster(FloodOptions options, CancellationToken stop)
             _groups[member.Id] = MemoryGroup.Create($"flood-{member.Id}", Memory);
         }
 
-        _nodes = await NodeGroup.CreateAsync(program, options.Folder, members, new NodeSetup
-        {
-            OwnDisks = false,
-            Options = ["--admin-token-file", tokens, "--webhook-allow", "127.0.0.1", .. options.NodeOptions],
-            LauncherOf = id => [.. _groups[id].Launcher, .. _limits],
-        });
+        _nodes = await NodeGroup.CreateAsync(
+            program,
+            options.Folder,
+            members,
+            new NodeSetup
+            {
+                OwnDisks = false,
+                Options = ["--admin-token-file", tokens, "--webhook-allow", "127.0.0.1", .. options.NodeOptions],
+                LauncherOf = id => [.. _groups[id].Launcher, .. _limits],
+            }
+        );
         foreach (var node in Nodes)
         {
             node.Start();
@@ -86,7 +91,8 @@ internal sealed class FloodCluster(FloodOptions options, CancellationToken stop)
     public async Task<JsonElement> AskAsync(string verb, string target, string? body = null, Uri? node = null)
     {
         var last = "";
-        var response = await Until.HasAsync(_bound, TryAsync, stop)
+        var response =
+            await Until.HasAsync(_bound, TryAsync, stop)
             ?? throw new HarnessException($"{verb} {target} did not succeed: {last}; {NodeProcess.Ends(Nodes)}");
         return JsonSerializer.Deserialize<JsonElement>(response);
 
@@ -122,13 +128,21 @@ internal sealed class FloodCluster(FloodOptions options, CancellationToken stop)
 
     /// <summary>What a node's pools use.</summary>
     public async Task<Dictionary<string, long>> ReadBudgetsAsync(NodeProcess node) =>
-        (await AskAsync("GET", "/v1/node", null, node.Http)).GetProperty("budgets").EnumerateArray().ToDictionary(
-            static pool => pool.GetProperty("name").GetString()!, static pool => pool.GetProperty("used").GetInt64());
+        (await AskAsync("GET", "/v1/node", null, node.Http))
+            .GetProperty("budgets")
+            .EnumerateArray()
+            .ToDictionary(
+                static pool => pool.GetProperty("name").GetString()!,
+                static pool => pool.GetProperty("used").GetInt64()
+            );
 
     /// <summary>Whether a node has logged that an allocation failed, or that it had no file left.</summary>
-    public bool RanOut(NodeProcess node) => File.ReadLines(Path.Combine(options.Folder, $"{node.Id}.out")).Any(
-        static line => line.Contains("OutOfMemory", StringComparison.Ordinal)
-            || line.Contains("Too many open files", StringComparison.Ordinal));
+    public bool RanOut(NodeProcess node) =>
+        File.ReadLines(Path.Combine(options.Folder, $"{node.Id}.out"))
+            .Any(static line =>
+                line.Contains("OutOfMemory", StringComparison.Ordinal)
+                || line.Contains("Too many open files", StringComparison.Ordinal)
+            );
 
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()

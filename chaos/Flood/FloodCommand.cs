@@ -27,21 +27,30 @@ internal static class FloodCommand
         };
         var command = new Command("flood", "Floods three nodes of 512 MiB with all that a client can multiply.")
         {
-            cases, isShort, timeout, wait, folder, program,
+            cases,
+            isShort,
+            timeout,
+            wait,
+            folder,
+            program,
         };
-        command.SetAction((parsed, stop) =>
-        {
-            var names = parsed.GetValue(cases) ?? [];
-            var root = Path.GetFullPath(parsed.GetValue(folder) ?? Path.GetTempPath());
-            return RunAsync(
-                new FloodOptions(
-                    [.. FloodCases.All.Where(one => names.Length == 0 || names.Contains(one.Name))],
-                    parsed.GetValue(isShort),
-                    [.. PassOn(parsed, timeout), .. PassOn(parsed, wait)],
-                    Path.Combine(root, $"raftcluster-chaos-flood-{Environment.ProcessId}"),
-                    parsed.GetValue(program)),
-                stop);
-        });
+        command.SetAction(
+            (parsed, stop) =>
+            {
+                var names = parsed.GetValue(cases) ?? [];
+                var root = Path.GetFullPath(parsed.GetValue(folder) ?? Path.GetTempPath());
+                return RunAsync(
+                    new FloodOptions(
+                        [.. FloodCases.All.Where(one => names.Length == 0 || names.Contains(one.Name))],
+                        parsed.GetValue(isShort),
+                        [.. PassOn(parsed, timeout), .. PassOn(parsed, wait)],
+                        Path.Combine(root, $"raftcluster-chaos-flood-{Environment.ProcessId}"),
+                        parsed.GetValue(program)
+                    ),
+                    stop
+                );
+            }
+        );
         return command;
     }
 
@@ -108,4 +117,9 @@ internal static class FloodCommand
 /// <param name="Folder">Where the nodes' data and output go.</param>
 /// <param name="Program">The node's program; null for this working copy's.</param>
 internal sealed record FloodOptions(
-    IReadOnlyList<FloodCase> Cases, bool IsShort, string[] NodeOptions, string Folder, string? Program);
+    IReadOnlyList<FloodCase> Cases,
+    bool IsShort,
+    string[] NodeOptions,
+    string Folder,
+    string? Program
+);

@@ -15,7 +15,14 @@ internal sealed class FloodRun(IAnsiConsole console, FloodCluster cluster, Cance
     private const long Remainder = 1 << 20;
 
     private static readonly string[] _drained =
-        ["requests", "streams", "watches", "bodies", "responses", "feed-events"];
+    [
+        "requests",
+        "streams",
+        "watches",
+        "bodies",
+        "responses",
+        "feed-events",
+    ];
     private static readonly TimeSpan _hold = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan _bound = TimeSpan.FromSeconds(60);
 
@@ -89,16 +96,19 @@ internal sealed class FloodRun(IAnsiConsole console, FloodCluster cluster, Cance
         await writing;
 
         console.WriteLine(
-            $"{phase}: {Stopwatch.GetElapsedTime(begun).TotalSeconds:F0} s; the nodes have {memory} MiB; {bystander}");
+            $"{phase}: {Stopwatch.GetElapsedTime(begun).TotalSeconds:F0} s; the nodes have {memory} MiB; {bystander}"
+        );
         foreach (var client in clients)
         {
             console.WriteLine($"    {client}");
             Violations.AddRange(
-                client.Unclear.Select(what => $"{phase}: {client.Name} got no clear rejection: {what}"));
+                client.Unclear.Select(what => $"{phase}: {client.Name} got no clear rejection: {what}")
+            );
         }
 
         Violations.AddRange(
-            bystander.Failures.Distinct().Select(what => $"{phase}: a bystander's write failed: {what}"));
+            bystander.Failures.Distinct().Select(what => $"{phase}: a bystander's write failed: {what}")
+        );
         Violations.AddRange(cluster.Nodes.Where(cluster.RanOut).Select(node => $"{phase}: {node.Id} ran out"));
         if (!AllAreUp)
         {
@@ -136,22 +146,25 @@ internal sealed class FloodRun(IAnsiConsole console, FloodCluster cluster, Cance
     private async Task<string?> DrainAsync()
     {
         string? held = null;
-        _ = await Until.IsAsync(_bound, async () =>
-        {
-            held = null;
-            foreach (var node in cluster.Nodes.Where(static node => node.IsUp))
+        _ = await Until.IsAsync(
+            _bound,
+            async () =>
             {
-                var used = await cluster.ReadBudgetsAsync(node);
-                if (Array.Find(_drained, name => used[name] > Remainder) is { } pool)
+                held = null;
+                foreach (var node in cluster.Nodes.Where(static node => node.IsUp))
                 {
-                    held = $"{node.Id} still has {used[pool]} bytes of {pool}";
-                    await Task.Delay(TimeSpan.FromMilliseconds(250), stop);
-                    break;
+                    var used = await cluster.ReadBudgetsAsync(node);
+                    if (Array.Find(_drained, name => used[name] > Remainder) is { } pool)
+                    {
+                        held = $"{node.Id} still has {used[pool]} bytes of {pool}";
+                        await Task.Delay(TimeSpan.FromMilliseconds(250), stop);
+                        break;
+                    }
                 }
-            }
 
-            return held is null;
-        });
+                return held is null;
+            }
+        );
         return held;
     }
 }

@@ -32,10 +32,23 @@ internal static class FloodWire
     public static HttpContent Json(string json) => new StringContent(json, null, "application/json");
 
     /// <summary>An update that appends letters to a text.</summary>
-    public static byte[] Letters(long client, long clock, int count) => YjsWire.Message(
-        [YjsWire.Sync, YjsWire.Update],
-        [1, 1, .. Number(client), .. Number(clock), 4, 1, 1, (byte)'t', .. Number(count),
-            .. Enumerable.Repeat((byte)'a', count), 0]);
+    public static byte[] Letters(long client, long clock, int count) =>
+        YjsWire.Message(
+            [YjsWire.Sync, YjsWire.Update],
+            [
+                1,
+                1,
+                .. Number(client),
+                .. Number(clock),
+                4,
+                1,
+                1,
+                (byte)'t',
+                .. Number(count),
+                .. Enumerable.Repeat((byte)'a', count),
+                0,
+            ]
+        );
 
     /// <summary>
     /// An update that removes 60 scattered letters of each client. A room holds far more than its length.
@@ -68,7 +81,10 @@ internal static class FloodWire
             SerializeToStreamAsync(stream, context, CancellationToken.None);
 
         protected override async Task SerializeToStreamAsync(
-            Stream stream, TransportContext? context, CancellationToken cancellationToken)
+            Stream stream,
+            TransportContext? context,
+            CancellationToken cancellationToken
+        )
         {
             await stream.WriteAsync(start, cancellationToken);
             await stream.FlushAsync(cancellationToken);

@@ -86,7 +86,9 @@ internal sealed record FaultRecord : HistoryRecord
     /// <summary>How many bits were turned on a disk.</summary>
     public int? BitsTurned { get; init; }
 
-    /// <summary>How many of them were noticed: the node named the damage, and had everything again from the others.</summary>
+    /// <summary>
+    /// How many of them were noticed: the node named the damage, and had everything again from the others.
+    /// </summary>
     public int? BitsNoticed { get; init; }
 
     /// <summary>Whether another one that took effect was in force at some time of this one.</summary>
@@ -160,7 +162,9 @@ internal sealed record EndRecord : HistoryRecord
     /// <summary>When, in microseconds since the run began.</summary>
     public required long At { get; init; }
 
-    /// <summary>What was broken and can be seen only while there is a cluster: in logs on disks, in how nodes ended.</summary>
+    /// <summary>
+    /// What was broken and can be seen only while there is a cluster: in logs on disks, in how nodes ended.
+    /// </summary>
     public IReadOnlyList<EndViolation> Violations { get; init; } = [];
 
     /// <summary>What could not be judged; empty when everything could.</summary>

@@ -16,7 +16,8 @@ internal sealed class Journal : IDisposable
 
     /// <summary>Begins one.</summary>
     /// <param name="path">The file.</param>
-    public Journal(string path) => _file = new FileStream(path, FileMode.CreateNew, FileAccess.Write, FileShare.Read, 1 << 16);
+    public Journal(string path) =>
+        _file = new FileStream(path, FileMode.CreateNew, FileAccess.Write, FileShare.Read, 1 << 16);
 
     /// <summary>The microseconds since the run began.</summary>
     public long Now => (long)Stopwatch.GetElapsedTime(_begun).TotalMicroseconds;
@@ -104,6 +105,7 @@ internal sealed class Journal : IDisposable
     PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
     DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull,
     RespectNullableAnnotations = true,
-    AllowOutOfOrderMetadataProperties = true)]
+    AllowOutOfOrderMetadataProperties = true
+)]
 [JsonSerializable(typeof(HistoryRecord))]
 internal sealed partial class HistoryJson : JsonSerializerContext;

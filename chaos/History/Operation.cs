@@ -12,7 +12,9 @@ internal sealed record Operation : HistoryRecord
     /// <summary>The workload it belongs to.</summary>
     public required string Workload { get; init; }
 
-    /// <summary>Who did it. A process whose operation is unknown does nothing more: its client goes on as another process.</summary>
+    /// <summary>
+    /// Who did it. A process whose operation is unknown does nothing more: its client goes on as another process.
+    /// </summary>
     public required int Process { get; init; }
 
     /// <summary>The session whose token went with it; null for none.</summary>
@@ -30,7 +32,10 @@ internal sealed record Operation : HistoryRecord
     /// <summary>What was to be written; null for nothing, or for a deletion.</summary>
     public string? Value { get; init; }
 
-    /// <summary>Of a compare-and-set: what was to be there before; null for no row. Of a write with a context: the versions that it replaces.</summary>
+    /// <summary>
+    /// Of a compare-and-set: what was to be there before; null for no row. Of a write with a context: the versions that
+    /// it replaces.
+    /// </summary>
     public string? Expected { get; init; }
 
     /// <summary>Of a list of a table's rows: which of them.</summary>
@@ -97,32 +102,39 @@ internal sealed record Operation : HistoryRecord
     public bool IsOpen => Outcome is Outcome.Unknown or Outcome.Dishonest;
 
     /// <inheritdoc/>
-    public override string ToString() => string.Create(
-        CultureInfo.InvariantCulture,
-        $"#{Id} process {Process} at {Node}, {Begin / 1e6:0.000000} to {(IsOpen ? "?" : (End / 1e6).ToString("0.000000", CultureInfo.InvariantCulture))} s: {Act()} → {Came()}");
+    public override string ToString() =>
+        string.Create(
+            CultureInfo.InvariantCulture,
+            $"#{Id} process {Process} at {Node}, {Begin / 1e6:0.000000} to {(IsOpen ? "?" : (End / 1e6).ToString("0.000000", CultureInfo.InvariantCulture))} s: {Act()} → {Came()}"
+        );
 
-    private string Act() => Kind switch
-    {
-        OperationKind.Read => $"{Consistency} read of {Key}",
-        OperationKind.List => $"{Consistency} list of {Key}",
-        OperationKind.Write => Value is null ? $"delete {Key}" : $"write {Key} = {Short(Value)}",
-        OperationKind.CompareAndSet => $"compare-and-set {Key}: {Short(Expected)} → {Short(Value)}",
-        _ => $"{Kind} {Key} {Short(Value)}",
-    };
+    private string Act() =>
+        Kind switch
+        {
+            OperationKind.Read => $"{Consistency} read of {Key}",
+            OperationKind.List => $"{Consistency} list of {Key}",
+            OperationKind.Write => Value is null ? $"delete {Key}" : $"write {Key} = {Short(Value)}",
+            OperationKind.CompareAndSet => $"compare-and-set {Key}: {Short(Expected)} → {Short(Value)}",
+            _ => $"{Kind} {Key} {Short(Value)}",
+        };
 
-    private string Came() => Outcome switch
-    {
-        Outcome.Ok => $"{(Kind is OperationKind.Read or OperationKind.Add ? Short(Result) : "done")} at revision {Revision}"
-            + (RowRevision is { } row ? $", row of {row}" : "") + (Fence is { } fence ? $", fence {fence}" : ""),
-        _ => $"{Outcome}{(Error is null ? "" : $" ({Short(Error)})")}",
-    };
+    private string Came() =>
+        Outcome switch
+        {
+            Outcome.Ok =>
+                $"{(Kind is OperationKind.Read or OperationKind.Add ? Short(Result) : "done")} at revision {Revision}"
+                    + (RowRevision is { } row ? $", row of {row}" : "")
+                    + (Fence is { } fence ? $", fence {fence}" : ""),
+            _ => $"{Outcome}{(Error is null ? "" : $" ({Short(Error)})")}",
+        };
 
-    private static string Short(string? text) => text switch
-    {
-        null => "nothing",
-        { Length: > 60 } => text[..60] + "…",
-        _ => text,
-    };
+    private static string Short(string? text) =>
+        text switch
+        {
+            null => "nothing",
+            { Length: > 60 } => text[..60] + "…",
+            _ => text,
+        };
 }
 
 /// <summary>A row of a list.</summary>

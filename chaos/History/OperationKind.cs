@@ -65,7 +65,10 @@ internal enum Outcome
     /// <summary>Nobody knows: it may have been done, may be done later, or never.</summary>
     Unknown,
 
-    /// <summary>An answer that must not be given: one that doesn't say what became of a write. For the checks it is unknown, too.</summary>
+    /// <summary>
+    /// An answer that must not be given: one that doesn't say what became of a write. For the checks it is unknown,
+    /// too.
+    /// </summary>
     Dishonest,
 }
 

@@ -54,7 +54,8 @@ internal sealed class Recorder
                     revision,
                     why,
                 },
-                JsonSerializerOptions.Web);
+                JsonSerializerOptions.Web
+            );
             file.WriteByte((byte)'\n');
         }
     }

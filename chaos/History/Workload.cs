@@ -64,5 +64,14 @@ internal static class Workload
 
     /// <summary>The workloads that need no leader. Each has a table of its name.</summary>
     public static readonly IReadOnlyList<string> Leaderless =
-        [Copied, AllOne, OneAll, OneOne, Recorded, Deleted, Merged, Dialogue];
+    [
+        Copied,
+        AllOne,
+        OneAll,
+        OneOne,
+        Recorded,
+        Deleted,
+        Merged,
+        Dialogue,
+    ];
 }

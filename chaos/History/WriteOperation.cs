@@ -8,4 +8,12 @@ namespace RaftCluster.Chaos.History;
 /// <param name="Begun">When it was sent, in ticks of a clock that never goes back.</param>
 /// <param name="Ended">When its outcome was known.</param>
 /// <param name="Outcome">What came of it.</param>
-internal sealed record WriteOperation(string Key, string Value, bool IsOnly, string Node, long Begun, long Ended, WriteOutcome Outcome);
+internal sealed record WriteOperation(
+    string Key,
+    string Value,
+    bool IsOnly,
+    string Node,
+    long Begun,
+    long Ended,
+    WriteOutcome Outcome
+);

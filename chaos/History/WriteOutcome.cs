@@ -3,9 +3,7 @@ namespace RaftCluster.Chaos.History;
 /// <summary>What a client knows of its write.</summary>
 internal abstract record WriteOutcome
 {
-    private WriteOutcome()
-    {
-    }
+    private WriteOutcome() { }
 
     /// <summary>The node said it is done.</summary>
     /// <param name="Revision">The revision it was given.</param>

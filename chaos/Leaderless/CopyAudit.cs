@@ -5,22 +5,36 @@ using RaftCluster.Chaos.History;
 
 namespace RaftCluster.Chaos.Leaderless;
 
-/// <summary>After the healing: waits until the copies of a table have become equal by themselves, and then reads each row from all of them.</summary>
-internal sealed class CopyAudit(FaultContext context, string table, IReadOnlyList<string> rows) : CopyClient(context.World, new Random(1), table)
+/// <summary>
+/// After the healing: waits until the copies of a table have become equal by themselves, and then reads each row from
+/// all of them.
+/// </summary>
+internal sealed class CopyAudit(FaultContext context, string table, IReadOnlyList<string> rows)
+    : CopyClient(context.World, new Random(1), table)
 {
     private static readonly TimeSpan _bound = TimeSpan.FromSeconds(60);
 
     /// <summary>Goes through all tables without a leader that were used.</summary>
     /// <exception cref="HarnessException">A row can't be read.</exception>
-    public static Task RunAllAsync(FaultContext context) => Task.WhenAll(Used(context).Select(async table =>
-    {
-        using var audit = new CopyAudit(context, table.Key, [.. table.Select(operation => operation.Key).Distinct()]);
-        await audit.StepAsync(CancellationToken.None);
-    }));
+    public static Task RunAllAsync(FaultContext context) =>
+        Task.WhenAll(
+            Used(context)
+                .Select(async table =>
+                {
+                    using var audit = new CopyAudit(
+                        context,
+                        table.Key,
+                        [.. table.Select(operation => operation.Key).Distinct()]
+                    );
+                    await audit.StepAsync(CancellationToken.None);
+                })
+        );
 
     /// <summary>Whether a node's own copies of all these tables are complete.</summary>
     public static async Task<bool> IsCompleteAsync(NodeProcess node) =>
-        (await Task.WhenAll(Workload.Leaderless.Select(table => CopiesAsync(node, table)))).All(copies => copies.Any(copy => copy.Node == node.Id && copy.Hash is not null));
+        (await Task.WhenAll(Workload.Leaderless.Select(table => CopiesAsync(node, table)))).All(copies =>
+            copies.Any(copy => copy.Node == node.Id && copy.Hash is not null)
+        );
 
     /// <inheritdoc/>
     protected override async Task StepAsync(CancellationToken stop)
@@ -28,11 +42,14 @@ internal sealed class CopyAudit(FaultContext context, string table, IReadOnlyLis
         string? flaw = null;
         if (!await Until.IsAsync(_bound, async () => (flaw = await FindFlawAsync()) is null))
         {
-            context.Violate(new Violation(
-                Promise.CopiesConverge,
-                WorkloadName,
-                $"complete and equal copies within {_bound.TotalSeconds} s of the last healing",
-                flaw!));
+            context.Violate(
+                new Violation(
+                    Promise.CopiesConverge,
+                    WorkloadName,
+                    $"complete and equal copies within {_bound.TotalSeconds} s of the last healing",
+                    flaw!
+                )
+            );
             return;
         }
 
@@ -40,14 +57,19 @@ internal sealed class CopyAudit(FaultContext context, string table, IReadOnlyLis
         {
             if (!await Until.IsAsync(_bound, async () => (await GetAsync(row, FromAll)).Done.Outcome == Outcome.Ok))
             {
-                throw new HarnessException($"the row {row} of {WorkloadName} can't be read from all copies, though all is healed");
+                throw new HarnessException(
+                    $"the row {row} of {WorkloadName} can't be read from all copies, though all is healed"
+                );
             }
         }
     }
 
     private static IEnumerable<IGrouping<string, Operation>> Used(FaultContext context) =>
-        context.Journal.Records.OfType<Operation>().Where(operation => operation.IsLeaderless)
-            .Where(operation => operation.Kind != OperationKind.List).GroupBy(operation => operation.Workload);
+        context
+            .Journal.Records.OfType<Operation>()
+            .Where(operation => operation.IsLeaderless)
+            .Where(operation => operation.Kind != OperationKind.List)
+            .GroupBy(operation => operation.Workload);
 
     /// <summary>
     /// The hash of each copy, null for one that is silent or incomplete; no copies when the node does not answer.
@@ -55,11 +77,20 @@ internal sealed class CopyAudit(FaultContext context, string table, IReadOnlyLis
     private static async Task<(string Node, string? Hash)[]> CopiesAsync(NodeProcess node, string table) =>
         await PlacementCalls.GetAsync(node, table, "copies") is not { } found
             ? []
-            : [.. found.GetProperty("copies").EnumerateArray().Select(copy => (
-                copy.GetProperty("node").GetString()!,
-                copy.TryGetProperty("complete", out var complete) && complete.GetBoolean()
-                    ? copy.GetProperty("hash").GetString()
-                    : null))];
+            :
+            [
+                .. found
+                    .GetProperty("copies")
+                    .EnumerateArray()
+                    .Select(copy =>
+                        (
+                            copy.GetProperty("node").GetString()!,
+                            copy.TryGetProperty("complete", out var complete) && complete.GetBoolean()
+                                ? copy.GetProperty("hash").GetString()
+                                : null
+                        )
+                    ),
+            ];
 
     private async Task<string?> FindFlawAsync()
     {

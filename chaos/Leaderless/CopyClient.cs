@@ -6,8 +6,8 @@ using RaftCluster.Chaos.Workloads;
 namespace RaftCluster.Chaos.Leaderless;
 
 /// <summary>
-/// A client of a table without a leader, which has the name of its workload. Answers name no revision of the cluster's history, so only the
-/// row's stamp is written down.
+/// A client of a table without a leader, which has the name of its workload. Answers name no revision of the cluster's
+/// history, so only the row's stamp is written down.
 /// </summary>
 internal abstract class CopyClient(ClientWorld world, Random chance, string workload) : Client(world, chance, workload)
 {
@@ -35,7 +35,10 @@ internal abstract class CopyClient(ClientWorld world, Random chance, string work
             };
             definition = world.IsPlaced
                 ? definition.Replace(
-                    "\"leaderless\":{}", "\"leaderless\":{\"n\":3,\"partitions\":8}", StringComparison.Ordinal)
+                    "\"leaderless\":{}",
+                    "\"leaderless\":{\"n\":3,\"partitions\":8}",
+                    StringComparison.Ordinal
+                )
                 : definition;
             if (!await TableClient.DefineAsync(world, $"/v1/tables/{table}", definition))
             {
@@ -51,19 +54,43 @@ internal abstract class CopyClient(ClientWorld world, Random chance, string work
     {
         string? context = null;
         var (done, _) = await DoAsync(
-            Ask(OperationKind.Read, row) with { Consistency = quorum == "r=1" ? Consistency.Local : Consistency.Linearizable, Quorum = quorum },
+            Ask(OperationKind.Read, row) with
+            {
+                Consistency = quorum == "r=1" ? Consistency.Local : Consistency.Linearizable,
+                Quorum = quorum,
+            },
             "GET",
             TargetOf(row, quorum) + (WorkloadName == Workload.Recorded ? "&conflicts=true" : ""),
             body: null,
-            (answer, asked) => IsAbsent(answer) ? asked with { Outcome = Outcome.Ok }
+            (answer, asked) =>
+                IsAbsent(answer) ? asked with { Outcome = Outcome.Ok }
                 : answer.Status != 200 ? null
-                : asked with { Outcome = Outcome.Ok, RowRevision = RowRevisionOf(answer), Result = WorkloadName == Workload.Recorded ? VersionsOf(answer, out context) : answer.Text });
+                : asked with
+                {
+                    Outcome = Outcome.Ok,
+                    RowRevision = RowRevisionOf(answer),
+                    Result = WorkloadName == Workload.Recorded ? VersionsOf(answer, out context) : answer.Text,
+                }
+        );
         return (done, context);
     }
 
     /// <summary>Writes a new value, which replaces the versions that a read showed.</summary>
-    protected Task<Operation> PutAsync(string row, string quorum = "w=majority", string? shown = null, string? context = null) =>
-        SendAsync(Ask(OperationKind.Write, row) with { Value = $$"""{"v":"{{NewValue()}}"}""", Quorum = quorum, Expected = shown }, context);
+    protected Task<Operation> PutAsync(
+        string row,
+        string quorum = "w=majority",
+        string? shown = null,
+        string? context = null
+    ) =>
+        SendAsync(
+            Ask(OperationKind.Write, row) with
+            {
+                Value = $$"""{"v":"{{NewValue()}}"}""",
+                Quorum = quorum,
+                Expected = shown,
+            },
+            context
+        );
 
     /// <summary>Deletes a row.</summary>
     protected Task<Operation> DeleteAsync(string row, string? shown = null, string? context = null) =>
@@ -78,33 +105,52 @@ internal abstract class CopyClient(ClientWorld world, Random chance, string work
             "PATCH",
             TargetOf(row, quorum) + (ttlMs is null ? "" : $"&ttl={ttlMs}ms"),
             $$"""[{"op":"add","column":"n","by":1},{"op":"addElement","column":"tags","value":"{{add.Value}}"}]""",
-            context: null);
+            context: null
+        );
     }
 
-    private static bool IsAbsent(HttpAnswer answer) => answer.Status == 404 && !answer.Text.Contains("table-absent", StringComparison.Ordinal);
+    private static bool IsAbsent(HttpAnswer answer) =>
+        answer.Status == 404 && !answer.Text.Contains("table-absent", StringComparison.Ordinal);
 
     private static string VersionsOf(HttpAnswer answer, out string? context)
     {
         using var json = JsonDocument.Parse(answer.Body);
         context = json.RootElement.GetProperty("context").GetString();
-        return string.Join(' ', json.RootElement.GetProperty("versions").EnumerateArray().Select(version => version.GetProperty("value").GetRawText()));
+        return string.Join(
+            ' ',
+            json.RootElement.GetProperty("versions")
+                .EnumerateArray()
+                .Select(version => version.GetProperty("value").GetRawText())
+        );
     }
 
-    private string TargetOf(string row, string? quorum) => $"/v1/tables/{WorkloadName}/rows/{row}{(quorum is null ? "" : "?")}{quorum}";
+    private string TargetOf(string row, string? quorum) =>
+        $"/v1/tables/{WorkloadName}/rows/{row}{(quorum is null ? "" : "?")}{quorum}";
 
     private Task<Operation> SendAsync(Operation write, string? context) =>
         SendAsync(
-            write, write.Value is null ? "DELETE" : "PUT", TargetOf(write.Key, write.Quorum), write.Value, context);
+            write,
+            write.Value is null ? "DELETE" : "PUT",
+            TargetOf(write.Key, write.Quorum),
+            write.Value,
+            context
+        );
 
     private async Task<Operation> SendAsync(
-        Operation write, string method, string target, string? body, string? context)
+        Operation write,
+        string method,
+        string target,
+        string? body,
+        string? context
+    )
     {
         var (done, _) = await DoAsync(
             write,
             method,
             target,
             body,
-            static (answer, asked) => asked.Value is null && IsAbsent(answer) ? asked with { Outcome = Outcome.Ok }
+            static (answer, asked) =>
+                asked.Value is null && IsAbsent(answer) ? asked with { Outcome = Outcome.Ok }
                 : answer.Status is not (200 or 201 or 202) ? null
                 : asked with
                 {
@@ -112,7 +158,8 @@ internal abstract class CopyClient(ClientWorld world, Random chance, string work
                     RowRevision = NumberOf(answer, "revision"),
                     Copies = int.Parse(answer.Headers["Raft-Copies"].Split('/')[0], CultureInfo.InvariantCulture),
                 },
-            [("Content-Type", "application/json"), .. context is null ? [] : new[] { ("Raft-Resolve", context) }]);
+            [("Content-Type", "application/json"), .. context is null ? [] : new[] { ("Raft-Resolve", context) }]
+        );
         return done;
     }
 }

@@ -5,7 +5,8 @@ using RaftCluster.Chaos.Workloads;
 namespace RaftCluster.Chaos.Leaderless;
 
 /// <summary>Reads, writes and deletes a row that a few clients share, with majorities.</summary>
-internal sealed class CopiedRowClient(ClientWorld world, Random chance, Generation rows) : CopyClient(world, chance, Workload.Copied)
+internal sealed class CopiedRowClient(ClientWorld world, Random chance, Generation rows)
+    : CopyClient(world, chance, Workload.Copied)
 {
     /// <inheritdoc/>
     protected override async Task StepAsync(CancellationToken stop)
@@ -22,9 +23,17 @@ internal sealed class CopiedRowClient(ClientWorld world, Random chance, Generati
     }
 }
 
-/// <summary>Reads and writes a row with other quorums than majorities: one for reads, and any of some for writes.</summary>
-internal sealed class QuorumClient(ClientWorld world, Random chance, string workload, Generation rows, string read, params string[] writes)
-    : CopyClient(world, chance, workload)
+/// <summary>
+/// Reads and writes a row with other quorums than majorities: one for reads, and any of some for writes.
+/// </summary>
+internal sealed class QuorumClient(
+    ClientWorld world,
+    Random chance,
+    string workload,
+    Generation rows,
+    string read,
+    params string[] writes
+) : CopyClient(world, chance, workload)
 {
     /// <inheritdoc/>
     protected override int MostRest => 100;
@@ -34,12 +43,17 @@ internal sealed class QuorumClient(ClientWorld world, Random chance, string work
     {
         var generation = rows.Key;
         var row = generation.Replace('/', '-');
-        var done = Chance.Next(2) == 0 ? (await GetAsync(row, read)).Done : await PutAsync(row, writes[Chance.Next(writes.Length)]);
+        var done =
+            Chance.Next(2) == 0
+                ? (await GetAsync(row, read)).Done
+                : await PutAsync(row, writes[Chance.Next(writes.Length)]);
         rows.Count(generation, done.IsOpen);
     }
 }
 
-/// <summary>Adds versions to rows whose conflicts are recorded, and replaces or deletes those that it has read.</summary>
+/// <summary>
+/// Adds versions to rows whose conflicts are recorded, and replaces or deletes those that it has read.
+/// </summary>
 internal sealed class VersionsClient(ClientWorld world, Random chance) : CopyClient(world, chance, Workload.Recorded)
 {
     /// <summary>So many rows that a version stays unread for the time of a fault.</summary>
@@ -55,13 +69,18 @@ internal sealed class VersionsClient(ClientWorld world, Random chance) : CopyCli
         }
         else if (await GetAsync(row, Chance.Next(2) == 0 ? "r=1" : "r=majority&sloppy=true") is (var read, { } context))
         {
-            await (Chance.Next(8) == 0 ? DeleteAsync(row, read.Result, context) : PutAsync(row, quorum, read.Result, context));
+            await (
+                Chance.Next(8) == 0
+                    ? DeleteAsync(row, read.Result, context)
+                    : PutAsync(row, quorum, read.Result, context)
+            );
         }
     }
 }
 
 /// <summary>Writes each row once, deletes it within seconds, and looks later whether it has come back.</summary>
-internal sealed class DeletingClient(ClientWorld world, Random chance, int number) : CopyClient(world, chance, Workload.Deleted)
+internal sealed class DeletingClient(ClientWorld world, Random chance, int number)
+    : CopyClient(world, chance, Workload.Deleted)
 {
     private const int LongestLife = 3_000_000;
 
@@ -86,12 +105,15 @@ internal sealed class DeletingClient(ClientWorld world, Random chance, int numbe
     }
 }
 
-/// <summary>A fault's own client, which asks one node at the moment that matters. The others may all be waiting then.</summary>
+/// <summary>
+/// A fault's own client, which asks one node at the moment that matters. The others may all be waiting then.
+/// </summary>
 internal sealed class Witness : CopyClient
 {
     /// <summary>Makes one with a row of its own.</summary>
     public Witness(ClientWorld world, string workload, NodeProcess node)
-        : base(world, new Random(1), workload) => (Only, Row) = (world.Nodes.ToList().IndexOf(node), $"{workload}-witness-{Process}");
+        : base(world, new Random(1), workload) =>
+        (Only, Row) = (world.Nodes.ToList().IndexOf(node), $"{workload}-witness-{Process}");
 
     /// <summary>Its row.</summary>
     public string Row { get; init; }

@@ -6,7 +6,10 @@ using RaftCluster.Chaos.Network;
 
 namespace RaftCluster.Chaos.Leaderless;
 
-/// <summary>A node loses its whole data folder, or its copy of the tables without a leader, and is cut off at first when it comes back.</summary>
+/// <summary>
+/// A node loses its whole data folder, or its copy of the tables without a leader, and is cut off at first when it
+/// comes back.
+/// </summary>
 internal sealed class LostDiskFault(string name, string what, bool isWhole) : NetworkFault(name, what)
 {
     private static readonly TimeSpan _bound = TimeSpan.FromSeconds(90);
@@ -59,11 +62,23 @@ internal sealed class LostDiskFault(string name, string what, bool isWhole) : Ne
     {
         if (!await Until.IsAsync(_bound, () => IsBackAsync(context, node, chance, report)))
         {
-            context.Violate(new Violation(Promise.CopiesConverge, node.Id, $"a copy that is filled within {_bound.TotalSeconds} s", node.End));
+            context.Violate(
+                new Violation(
+                    Promise.CopiesConverge,
+                    node.Id,
+                    $"a copy that is filled within {_bound.TotalSeconds} s",
+                    node.End
+                )
+            );
         }
     }
 
-    private static async Task<bool> IsBackAsync(FaultContext context, NodeProcess node, Random chance, FaultReport report)
+    private static async Task<bool> IsBackAsync(
+        FaultContext context,
+        NodeProcess node,
+        Random chance,
+        FaultReport report
+    )
     {
         if (node == context.Rotten && node.ExitCode == FailStops.Corrupt)
         {
@@ -74,7 +89,10 @@ internal sealed class LostDiskFault(string name, string what, bool isWhole) : Ne
     }
 }
 
-/// <summary>The frames that are under way between all nodes arrive only when the rows in them are deleted, and their tombstones forgotten.</summary>
+/// <summary>
+/// The frames that are under way between all nodes arrive only when the rows in them are deleted, and their tombstones
+/// forgotten.
+/// </summary>
 internal sealed class LateCopyFault(string name, string what) : NetworkFault(name, what)
 {
     /// <summary>Some sweeps.</summary>
@@ -87,7 +105,8 @@ internal sealed class LateCopyFault(string name, string what) : NetworkFault(nam
     public override int LeastNodes => 2;
 
     /// <inheritdoc/>
-    public override string? WhyNotIn(NetworkKind network) => network == NetworkKind.Namespaces ? Weathers.OnlyProxies : null;
+    public override string? WhyNotIn(NetworkKind network) =>
+        network == NetworkKind.Namespaces ? Weathers.OnlyProxies : null;
 
     /// <inheritdoc/>
     public override async Task RunAsync(FaultContext context, Random chance, TimeSpan hold, FaultReport report)
@@ -99,11 +118,17 @@ internal sealed class LateCopyFault(string name, string what) : NetworkFault(nam
         }
 
         // They write without a rest, so that the frames which are held have their rows.
-        var writers = context.Nodes.Concat(context.Nodes).Select(node => new Witness(context.World, Workload.Deleted, node)).ToList();
+        var writers = context
+            .Nodes.Concat(context.Nodes)
+            .Select(node => new Witness(context.World, Workload.Deleted, node))
+            .ToList();
         using var end = new CancellationTokenSource(TimeSpan.FromSeconds(1));
         var writing = Task.WhenAll(writers.Select(writer => writer.RunAsync(end.Token)));
         await context.HoldAsync(TimeSpan.FromSeconds(0.5));
-        var held = context.Network.Ways((_, _) => true).SelectMany(way => ((DoorNetwork)context.Network).Hold(way.From, way.To)).ToList();
+        var held = context
+            .Network.Ways((_, _) => true)
+            .SelectMany(way => ((DoorNetwork)context.Network).Hold(way.From, way.To))
+            .ToList();
         await writing;
         await Task.WhenAll(writers.Select(writer => Until.IsAsync(_forgotten, writer.DeleteAsync)));
         writers.ForEach(writer => writer.Dispose());
@@ -111,12 +136,16 @@ internal sealed class LateCopyFault(string name, string what) : NetworkFault(nam
         held.ForEach(passage => passage.LetGo());
         if (held.Sum(passage => passage.HeldBytes) is > 0 and var bytes)
         {
-            report.TookEffect($"{bytes} bytes on {held.Count} connections were held for over {_forgotten.TotalSeconds} s");
+            report.TookEffect(
+                $"{bytes} bytes on {held.Count} connections were held for over {_forgotten.TotalSeconds} s"
+            );
         }
     }
 }
 
-/// <summary>A node misses a write to all copies while it is down. It comes back cut off, and is asked for that row.</summary>
+/// <summary>
+/// A node misses a write to all copies while it is down. It comes back cut off, and is asked for that row.
+/// </summary>
 internal sealed class StaleCopyFault(string name, string what) : NetworkFault(name, what)
 {
     /// <inheritdoc/>

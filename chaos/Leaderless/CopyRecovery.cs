@@ -25,14 +25,20 @@ internal sealed class CopyRecovery(FaultContext context, Random chance) : IAsync
     /// <exception cref="HarnessException">The recovered cluster does not answer as it should.</exception>
     public async Task RunAsync()
     {
-        var audited = context.Journal.Records.OfType<Operation>()
+        var audited = context
+            .Journal.Records.OfType<Operation>()
             .Where(read => read is { Workload: Workload.Deleted, Quorum: CopyClient.FromAll, Outcome: Outcome.Ok })
             .GroupBy(read => read.Key, (_, reads) => reads.Last())
-            .OrderBy(read => read.Result is null ? chance.Next() : -1).Take(MaxRows)
+            .OrderBy(read => read.Result is null ? chance.Next() : -1)
+            .Take(MaxRows)
             .ToDictionary(read => read.Key, read => read.Result);
-        if (audited.Count == 0 || context.Nodes.Count < 3 || context.Rotten is not null
+        if (
+            audited.Count == 0
+            || context.Nodes.Count < 3
+            || context.Rotten is not null
             || context.Nodes.Any(node => node.IsUp)
-            || !context.Journal.Records.Any(record => record is FaultRecord { Fault: "old-copy" or "old-disk" }))
+            || !context.Journal.Records.Any(record => record is FaultRecord { Fault: "old-copy" or "old-disk" })
+        )
         {
             return;
         }
@@ -58,11 +64,14 @@ internal sealed class CopyRecovery(FaultContext context, Random chance) : IAsync
         {
             if (await SendAsync(first, "GET", $"{Rows}/{key}?r=all") is var found && found != expected)
             {
-                context.Violate(new Violation(
-                    expected is null ? Promise.NothingComesBack : Promise.NothingAcknowledgedIsLost,
-                    key,
-                    $"{expected ?? "no row"} after a recovery",
-                    found ?? "no row"));
+                context.Violate(
+                    new Violation(
+                        expected is null ? Promise.NothingComesBack : Promise.NothingAcknowledgedIsLost,
+                        key,
+                        $"{expected ?? "no row"} after a recovery",
+                        found ?? "no row"
+                    )
+                );
             }
         }
     }
@@ -79,22 +88,24 @@ internal sealed class CopyRecovery(FaultContext context, Random chance) : IAsync
     /// <returns>The body; null for 404.</returns>
     private async Task<string?> SendAsync(NodeProcess node, string method, string target, string? body = null)
     {
-        var answer = await Until.HasAsync(
-            _bound,
-            async () =>
-            {
-                StartEnded();
-                return await PlacementCalls.SendAsync(node, method, target, body) is { Status: 200 or 404 } done
-                    ? done
-                    : null;
-            },
-            CancellationToken.None)
-            ?? throw new HarnessException($"a recovered cluster does not answer {method} {target}: {node.End}");
+        var answer =
+            await Until.HasAsync(
+                _bound,
+                async () =>
+                {
+                    StartEnded();
+                    return await PlacementCalls.SendAsync(node, method, target, body) is { Status: 200 or 404 } done
+                        ? done
+                        : null;
+                },
+                CancellationToken.None
+            ) ?? throw new HarnessException($"a recovered cluster does not answer {method} {target}: {node.End}");
         return answer.Status == 200 ? answer.Text : null;
     }
 
     /// <summary>A node ends once if its folder is beyond the horizon of deletes.</summary>
-    private void StartEnded() => _started.FindAll(node => node.ExitCode == FailStops.Corrupt).ForEach(node => node.Start());
+    private void StartEnded() =>
+        _started.FindAll(node => node.ExitCode == FailStops.Corrupt).ForEach(node => node.Start());
 
     private async Task<NodeProcess> RecoverAsync(NodeProcess survivor)
     {
@@ -102,7 +113,8 @@ internal sealed class CopyRecovery(FaultContext context, Random chance) : IAsync
         await Tool.RunAsync("cp", "-a", context.Group.DataOf(survivor), data);
         await Tool.RunAsync(
             context.Program.Command[0],
-            [.. context.Program.Command.Skip(1), "recover", "--data", data, "--i-accept-data-loss"]);
+            [.. context.Program.Command.Skip(1), "recover", "--data", data, "--i-accept-data-loss"]
+        );
         return await StartAsync(survivor.Id, data, []);
     }
 
@@ -118,11 +130,27 @@ internal sealed class CopyRecovery(FaultContext context, Random chance) : IAsync
         var place = MemberAddress.Make(1)[0];
         string[] arguments =
         [
-            "--data", data, "--node", id, "--http", place.Url.GetLeftPart(UriPartial.Authority), "--peer", place.Peer,
-            "--compare-every", "1s", "--exit-with-parent", .. more,
+            "--data",
+            data,
+            "--node",
+            id,
+            "--http",
+            place.Url.GetLeftPart(UriPartial.Authority),
+            "--peer",
+            place.Peer,
+            "--compare-every",
+            "1s",
+            "--exit-with-parent",
+            .. more,
         ];
         var node = new NodeProcess(
-            context.Program, id, place.Url, arguments, new Dictionary<string, string>(), $"{data}.out");
+            context.Program,
+            id,
+            place.Url,
+            arguments,
+            new Dictionary<string, string>(),
+            $"{data}.out"
+        );
         _started.Add(node);
         node.Start();
         await SendAsync(node, "GET", "/readyz");

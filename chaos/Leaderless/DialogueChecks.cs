@@ -9,17 +9,19 @@ internal static class DialogueChecks
     /// <summary>Whoever reads a question after its answer was seen finds it.</summary>
     public static IEnumerable<Violation> QuestionsComeFirst(IReadOnlyList<Operation> operations)
     {
-        var reads = operations.Where(read => read is { Kind: OperationKind.Read, Outcome: Outcome.Ok })
+        var reads = operations
+            .Where(read => read is { Kind: OperationKind.Read, Outcome: Outcome.Ok })
             .ToLookup(read => read.Key);
         return from row in reads
-               where row.Key.EndsWith(Dialogue.Answer, StringComparison.Ordinal)
-               let seen = row.Where(read => read.Result is not null).MinBy(read => read.End)
-               from missed in reads[row.Key[..^Dialogue.Answer.Length] + Dialogue.Question]
-                   .Where(read => read.Result is null && read.Begin > seen?.End).Take(1)
-               select new Violation(Promise.CausesComeFirst, missed.Key, "the question of a seen answer", "no row")
-               {
-                   Evidence = [seen, missed],
-               };
+            where row.Key.EndsWith(Dialogue.Answer, StringComparison.Ordinal)
+            let seen = row.Where(read => read.Result is not null).MinBy(read => read.End)
+            from missed in reads[row.Key[..^Dialogue.Answer.Length] + Dialogue.Question]
+                .Where(read => read.Result is null && read.Begin > seen?.End)
+                .Take(1)
+            select new Violation(Promise.CausesComeFirst, missed.Key, "the question of a seen answer", "no row")
+            {
+                Evidence = [seen, missed],
+            };
     }
 
     /// <summary>
@@ -28,13 +30,15 @@ internal static class DialogueChecks
     /// </summary>
     public static IEnumerable<Violation> ListsAreWhole(IReadOnlyList<Operation> operations)
     {
-        var writes = operations.Where(write => write is { Kind: OperationKind.Write, Outcome: not Outcome.Failed })
+        var writes = operations
+            .Where(write => write is { Kind: OperationKind.Write, Outcome: not Outcome.Failed })
             .ToList();
-        return from pages in operations.Where(page => page is { Kind: OperationKind.List, Outcome: Outcome.Ok })
-                   .GroupBy(page => page.Key)
-               let within = writes.FindAll(write => write.Key.StartsWith(pages.Key, StringComparison.Ordinal))
-               from violation in pages.Select(page => Judge(page, within)).OfType<Violation>().Take(1)
-               select violation;
+        return from pages in operations
+                .Where(page => page is { Kind: OperationKind.List, Outcome: Outcome.Ok })
+                .GroupBy(page => page.Key)
+            let within = writes.FindAll(write => write.Key.StartsWith(pages.Key, StringComparison.Ordinal))
+            from violation in pages.Select(page => Judge(page, within)).OfType<Violation>().Take(1)
+            select violation;
     }
 
     private static Violation? Judge(Operation page, List<Operation> writes)
@@ -64,9 +68,13 @@ internal static class DialogueChecks
         }
 
         // A page with a next one answers only for the keys up to its last.
-        var missed = writes.Find(write => write.Outcome == Outcome.Ok && write.End < page.Begin
-            && Follows(write.Key, page.Expected) && (page.Result is null || !Follows(write.Key, last))
-            && !rows.Any(row => row.Key == write.Key));
+        var missed = writes.Find(write =>
+            write.Outcome == Outcome.Ok
+            && write.End < page.Begin
+            && Follows(write.Key, page.Expected)
+            && (page.Result is null || !Follows(write.Key, last))
+            && !rows.Any(row => row.Key == write.Key)
+        );
         return missed is null ? null : Wrong(Promise.NothingAcknowledgedIsLost, $"{missed.Key} too", missed);
     }
 }

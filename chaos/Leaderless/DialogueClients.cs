@@ -88,7 +88,8 @@ internal sealed class ListeningClient(ClientWorld world, Random chance, Dialogue
     private async Task ListPagesAsync(string prefix, string? order)
     {
         var target = $"/v1/tables/{WorkloadName}/rows?prefix={prefix}&limit=15{(order is null ? "" : "&")}{order}";
-        string? next = null, last = null;
+        string? next = null,
+            last = null;
         do
         {
             var (page, _) = await DoAsync(
@@ -101,11 +102,17 @@ internal sealed class ListeningClient(ClientWorld world, Random chance, Dialogue
                 "GET",
                 next is null ? target : $"{target}&after={Uri.EscapeDataString(next)}",
                 body: null,
-                static (answer, asked) => answer.Status == 200
-                    ? asked with { Outcome = Outcome.Ok, Rows = RowsOf(answer), Result = NextOf(answer) }
-                    : null);
+                static (answer, asked) =>
+                    answer.Status == 200
+                        ? asked with
+                        {
+                            Outcome = Outcome.Ok,
+                            Rows = RowsOf(answer),
+                            Result = NextOf(answer),
+                        }
+                        : null
+            );
             (next, last) = (page.Result, page.Rows is [.., var row] ? row.Key : last);
-        }
-        while (next is not null);
+        } while (next is not null);
     }
 }

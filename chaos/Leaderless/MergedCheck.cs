@@ -18,14 +18,18 @@ internal static class MergedCheck
 
     /// <summary>Judges each row's reads, which ask at least a majority.</summary>
     public static IEnumerable<Violation> Judge(
-        IReadOnlyList<Operation> operations, IReadOnlyList<FaultRecord> faults) =>
-        from row in operations.Where(operation => operation.Outcome != Outcome.Failed).GroupBy(
-            operation => operation.Key)
+        IReadOnlyList<Operation> operations,
+        IReadOnlyList<FaultRecord> faults
+    ) =>
+        from row in operations
+            .Where(operation => operation.Outcome != Outcome.Failed)
+            .GroupBy(operation => operation.Key)
         let adds = row.Where(operation => operation.Kind == OperationKind.Patch).ToList()
         let removals = row.Select(operation => RemovalOf(operation, adds, faults)).OfType<Removal>().ToList()
         from violation in row.Where(read => read is { Kind: OperationKind.Read, Outcome: Outcome.Ok })
-            .Select(read => Judge(read, adds.FindAll(add => add.Begin < read.End), removals)).OfType<Violation>().Take(
-                1)
+            .Select(read => Judge(read, adds.FindAll(add => add.Begin < read.End), removals))
+            .OfType<Violation>()
+            .Take(1)
         select violation;
 
     private static Violation? Judge(Operation read, List<Operation> adds, List<Removal> removals)
@@ -53,11 +57,17 @@ internal static class MergedCheck
                 return Wrong(Promise.NothingAcknowledgedIsLost, $"the element of {add}", add);
             }
 
-            if (isShown
-                && removals.Find(removal => removal.Latest < read.Begin && removal.Takes(add, adds)) is { } removed)
+            if (
+                isShown
+                && removals.Find(removal => removal.Latest < read.Begin && removal.Takes(add, adds)) is { } removed
+            )
             {
-                return Wrong(Promise.NothingAcknowledgedIsLost,
-                    $"no element of {add}, which was deleted or has expired", add, removed.By);
+                return Wrong(
+                    Promise.NothingAcknowledgedIsLost,
+                    $"no element of {add}, which was deleted or has expired",
+                    add,
+                    removed.By
+                );
             }
         }
 
@@ -80,9 +90,14 @@ internal static class MergedCheck
         }
 
         var (earliest, latest) = (write.Begin + (1000 * ttl) - Margin, write.End + (1000 * ttl) + Margin);
-        var isOnTime = !write.IsOpen && !adds.Exists(add => add.IsOpen) && !faults.Any(fault =>
-            fault.Fault.StartsWith("clock", StringComparison.Ordinal) && fault.Begin < latest + AfterWrongClock
-                && fault.End > write.Begin - AfterWrongClock);
+        var isOnTime =
+            !write.IsOpen
+            && !adds.Exists(add => add.IsOpen)
+            && !faults.Any(fault =>
+                fault.Fault.StartsWith("clock", StringComparison.Ordinal)
+                && fault.Begin < latest + AfterWrongClock
+                && fault.End > write.Begin - AfterWrongClock
+            );
         return isOnTime ? new Removal(write, earliest, latest) : new Removal(write, write.Begin, long.MaxValue);
     }
 
@@ -95,9 +110,10 @@ internal static class MergedCheck
         /// <summary>
         /// Whether it has removed an addition for good: an update that did not know of it keeps the row.
         /// </summary>
-        public bool Takes(Operation add, List<Operation> adds) => (add == By || LatestOf(add) < By.Begin)
-            && !adds.Exists(
-                other => other != By && LatestOf(other) > By.Begin
-                    && (other.Begin < Latest || other.Quorum == CopyClient.ToOne));
+        public bool Takes(Operation add, List<Operation> adds) =>
+            (add == By || LatestOf(add) < By.Begin)
+            && !adds.Exists(other =>
+                other != By && LatestOf(other) > By.Begin && (other.Begin < Latest || other.Quorum == CopyClient.ToOne)
+            );
     }
 }

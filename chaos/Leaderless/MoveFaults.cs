@@ -57,11 +57,13 @@ internal sealed class KillMoverFault(string name, string what) : Fault(name, wha
     private static async Task<Move?> FindMoveAsync(NodeProcess leader) =>
         await PlacementCalls.GetAsync(leader, Workload.Copied, "placement?layout=true") is not { } placement
             ? null
-            : (from layout in placement.GetProperty("layout").EnumerateArray()
-               let holders = PlacementCalls.Names(layout, "holders")
-               let fillers = PlacementCalls.Names(layout, "next").Except(holders).ToArray()
-               where fillers.Length > 0
-               select new Move(layout.GetProperty("partition").GetInt32(), holders, fillers)).FirstOrDefault();
+            : (
+                from layout in placement.GetProperty("layout").EnumerateArray()
+                let holders = PlacementCalls.Names(layout, "holders")
+                let fillers = PlacementCalls.Names(layout, "next").Except(holders).ToArray()
+                where fillers.Length > 0
+                select new Move(layout.GetProperty("partition").GetInt32(), holders, fillers)
+            ).FirstOrDefault();
 
     private sealed record Move(int Partition, string[] Sources, string[] Fillers);
 }
@@ -105,9 +107,11 @@ internal sealed class StaleLayoutFault(string name, string what) : NetworkFault(
         report.Meets(node.Id);
         using var stale = new Witness(context.World, Workload.Copied, node) { Row = writer.Row };
         await stale.WriteAsync("w=majority");
-        Task<NetworkCut> CutAsync(Func<string, bool> other) => NetworkCut.BeginAsync(
-            context.Network,
-            context.Network.Ways((from, to) => (from == node.Id && other(to)) || (to == node.Id && other(from))));
+        Task<NetworkCut> CutAsync(Func<string, bool> other) =>
+            NetworkCut.BeginAsync(
+                context.Network,
+                context.Network.Ways((from, to) => (from == node.Id && other(to)) || (to == node.Id && other(from)))
+            );
 
         await using var fromLeader = await CutAsync(other => other == leader.Id);
         string[]? after;
@@ -119,13 +123,16 @@ internal sealed class StaleLayoutFault(string name, string what) : NetworkFault(
 
         var known = await PlacementCalls.HoldersAsync(node, Workload.Copied, writer.Row);
         var isRead = await Until.IsAsync(
-            4 * hold, async () => (await stale.ReadAsync("r=majority")).Outcome == Outcome.Ok);
+            4 * hold,
+            async () => (await stale.ReadAsync("r=majority")).Outcome == Outcome.Ok
+        );
         await stale.WriteAsync("w=majority");
         await writer.ReadAsync("r=majority");
         if (isRead && after is not null && !known.SequenceEqual(after))
         {
             report.TookEffect(
-                $"{node.Id} knew the holders {string.Join(' ', known)} of a row on {string.Join(' ', after)}");
+                $"{node.Id} knew the holders {string.Join(' ', known)} of a row on {string.Join(' ', after)}"
+            );
         }
     }
 
@@ -143,7 +150,8 @@ internal sealed class StaleLayoutFault(string name, string what) : NetworkFault(
                 var holders = await PlacementCalls.HoldersAsync(leader, Workload.Copied, row);
                 return holders.Length == 0 || holders.Intersect(givers).Any() ? null : holders;
             },
-            CancellationToken.None);
+            CancellationToken.None
+        );
         await Task.WhenAll(givers.Select(giver => PlacementCalls.SetWeightAsync(leader, giver, 100)));
         return moved;
     }

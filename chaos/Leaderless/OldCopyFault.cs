@@ -43,7 +43,10 @@ internal sealed class OldCopyFault(string name, string what, bool isWhole = fals
 
         report.Meets(node.Id);
         var old = Path.Combine(context.Folder, $"{node.Id}.old-copy");
-        var writers = Enumerable.Range(0, Rows).Select(_ => new Witness(context.World, Workload.Deleted, node)).ToList();
+        var writers = Enumerable
+            .Range(0, Rows)
+            .Select(_ => new Witness(context.World, Workload.Deleted, node))
+            .ToList();
         await Task.WhenAll(writers.Select(writer => writer.WriteAsync("w=all")));
         await KillAsync(node);
         await Tool.RunAsync("cp", "-a", folder, old);
@@ -68,8 +71,14 @@ internal sealed class OldCopyFault(string name, string what, bool isWhole = fals
         node.Start();
         if (!await Until.IsAsync(_bound, () => IsBackAsync(node)))
         {
-            context.Violate(new Violation(
-                Promise.CopiesConverge, node.Id, $"a copy that is filled within {_bound.TotalSeconds} s", node.End));
+            context.Violate(
+                new Violation(
+                    Promise.CopiesConverge,
+                    node.Id,
+                    $"a copy that is filled within {_bound.TotalSeconds} s",
+                    node.End
+                )
+            );
         }
 
         await Task.WhenAll(writers.Select(writer => writer.ReadAsync(CopyClient.FromAll)));

@@ -5,14 +5,18 @@ using RaftCluster.Chaos.Network;
 
 namespace RaftCluster.Chaos.Leaderless;
 
-/// <summary>A write reaches one copy alone. A majority with that copy is read, and then one without it, which must not show less.</summary>
+/// <summary>
+/// A write reaches one copy alone. A majority with that copy is read, and then one without it, which must not show
+/// less.
+/// </summary>
 internal sealed class PartialWriteFault(string name, string what) : NetworkFault(name, what)
 {
     /// <inheritdoc/>
     public override int LeastNodes => 3;
 
     /// <inheritdoc/>
-    public override string? WhyNotIn(NetworkKind network) => network == NetworkKind.Namespaces ? Weathers.OnlyProxies : null;
+    public override string? WhyNotIn(NetworkKind network) =>
+        network == NetworkKind.Namespaces ? Weathers.OnlyProxies : null;
 
     /// <inheritdoc/>
     public override async Task RunAsync(FaultContext context, Random chance, TimeSpan hold, FaultReport report)
@@ -62,7 +66,9 @@ internal sealed class PartialWriteFault(string name, string what) : NetworkFault
     private static async Task<Operation> ReadAmongAsync(FaultContext context, List<NodeProcess> majority, string row)
     {
         using var reader = new Witness(context.World, Workload.Copied, majority[^1]) { Row = row };
-        var ways = context.Network.Ways((from, to) => from == majority[^1].Id && !majority.Exists(node => node.Id == to));
+        var ways = context.Network.Ways(
+            (from, to) => from == majority[^1].Id && !majority.Exists(node => node.Id == to)
+        );
         await using (await NetworkCut.BeginAsync(context.Network, ways))
         {
             return await reader.ReadAsync("r=majority");

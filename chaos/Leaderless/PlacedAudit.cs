@@ -16,7 +16,10 @@ internal static class PlacedAudit
     /// <param name="rows">Every key that a client has used.</param>
     /// <returns>What is wrong; null for nothing.</returns>
     public static async Task<string?> FindFlawAsync(
-        IReadOnlyList<NodeProcess> nodes, string table, IReadOnlyList<string> rows)
+        IReadOnlyList<NodeProcess> nodes,
+        string table,
+        IReadOnlyList<string> rows
+    )
     {
         foreach (var node in nodes)
         {
@@ -38,8 +41,11 @@ internal static class PlacedAudit
         foreach (var row in rows)
         {
             var holders = await PlacementCalls.HoldersAsync(nodes[0], table, row);
-            var answers = await Task.WhenAll(nodes.Where(node => holders.Contains(node.Id))
-                .Select(node => PlacementCalls.SendAsync(node, "GET", $"/v1/tables/{table}/rows/{row}?r=1")));
+            var answers = await Task.WhenAll(
+                nodes
+                    .Where(node => holders.Contains(node.Id))
+                    .Select(node => PlacementCalls.SendAsync(node, "GET", $"/v1/tables/{table}/rows/{row}?r=1"))
+            );
             var shown = Array.ConvertAll(answers, answer => (answer?.Status, answer?.Status == 200 ? answer.Text : ""));
             if (shown.Length != Copies || shown.Distinct().Count() > 1 || shown[0].Status is not (200 or 404))
             {
@@ -49,12 +55,14 @@ internal static class PlacedAudit
             held.AddRange(shown[0].Status == 200 ? holders : []);
         }
 
-        return (from member in members
-                let node = member.GetProperty("node").GetString()
-                let has = member.GetProperty("rows").GetInt64()
-                let holds = held.Count(holder => holder == node)
-                where has != holds
-                select $"{node} has {has} rows, and is a holder of {holds}").FirstOrDefault();
+        return (
+            from member in members
+            let node = member.GetProperty("node").GetString()
+            let has = member.GetProperty("rows").GetInt64()
+            let holds = held.Count(holder => holder == node)
+            where has != holds
+            select $"{node} has {has} rows, and is a holder of {holds}"
+        ).FirstOrDefault();
     }
 
     private static bool HasNoStrays(JsonElement member) =>

@@ -28,9 +28,14 @@ internal static class PlacementCalls
 
     /// <summary>Gives a member a weight.</summary>
     /// <returns>Whether that was acknowledged.</returns>
-    public static async Task<bool> SetWeightAsync(NodeProcess asked, string member, int weight) => await SendAsync(
-        asked, "PATCH", $"/v1/members/{member}", FormattableString.Invariant($"{{\"weight\":{weight}}}"))
-        is { Status: 200 };
+    public static async Task<bool> SetWeightAsync(NodeProcess asked, string member, int weight) =>
+        await SendAsync(
+            asked,
+            "PATCH",
+            $"/v1/members/{member}",
+            FormattableString.Invariant($"{{\"weight\":{weight}}}")
+        )
+            is { Status: 200 };
 
     /// <summary>The names in an array of an answer.</summary>
     public static string[] Names(JsonElement answer, string member) =>

@@ -17,7 +17,8 @@ internal static class RestoredRows
     /// <param name="get">Gets a target from the restored cluster.</param>
     public static async Task CheckAsync(FaultContext context, Operation save, Func<string, Task<HttpAnswer>> get)
     {
-        var writes = context.Journal.Records.OfType<Operation>()
+        var writes = context
+            .Journal.Records.OfType<Operation>()
             .Where(write => write is { Workload: Workload.Deleted, Kind: OperationKind.Write })
             .ToLookup(write => write.Key);
         if (writes.Count == 0)
@@ -35,8 +36,10 @@ internal static class RestoredRows
             }
 
             var deletes = row.Where(write => write.Value is null).ToList();
-            if (restored.Contains(row.Key)
-                && deletes.Exists(delete => delete.Outcome == Outcome.Ok && delete.End < save.Begin))
+            if (
+                restored.Contains(row.Key)
+                && deletes.Exists(delete => delete.Outcome == Outcome.Ok && delete.End < save.Begin)
+            )
             {
                 context.Violate(new Violation(Promise.NothingComesBack, row.Key, $"no row in {save.Key}", "a row"));
             }
@@ -44,7 +47,8 @@ internal static class RestoredRows
             if (!restored.Contains(row.Key) && !deletes.Exists(delete => delete.Begin <= save.End))
             {
                 context.Violate(
-                    new Violation(Promise.NothingAcknowledgedIsLost, row.Key, $"a row in {save.Key}", "no row"));
+                    new Violation(Promise.NothingAcknowledgedIsLost, row.Key, $"a row in {save.Key}", "no row")
+                );
             }
         }
     }
@@ -52,7 +56,7 @@ internal static class RestoredRows
     private static async Task<HashSet<string>> KeysAsync(Func<string, Task<HttpAnswer>> get)
     {
         var keys = new HashSet<string>(StringComparer.Ordinal);
-        for (string? next = ""; next is not null;)
+        for (string? next = ""; next is not null; )
         {
             var after = next.Length == 0 ? "" : $"&after={Uri.EscapeDataString(next)}";
             var answer = await get($"/v1/tables/{Workload.Deleted}/rows?limit=1000{after}");

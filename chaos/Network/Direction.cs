@@ -1,26 +1,38 @@
 namespace RaftCluster.Chaos.Network;
 
 /// <summary>What happens to what one node sends to another.</summary>
-/// <param name="Cut">It doesn't arrive until the way is mended; where the kernel's own TCP is met, it is lost, and sent again.</param>
+/// <param name="Cut">
+/// It doesn't arrive until the way is mended; where the kernel's own TCP is met, it is lost, and sent again.
+/// </param>
 /// <param name="Delay">It arrives later by this, in milliseconds.</param>
 /// <param name="Jitter">And by up to this, at random.</param>
 /// <param name="Loss">So many of a thousand segments are lost, and sent again after the usual 200 ms and more.</param>
 /// <param name="BytesASecond">It arrives no faster; 0 for no limit.</param>
 /// <param name="Reset">It is answered with a reset, where the kernel's own TCP is met.</param>
-internal readonly record struct Weather(bool Cut = false, int Delay = 0, int Jitter = 0, int Loss = 0, int BytesASecond = 0, bool Reset = false)
+internal readonly record struct Weather(
+    bool Cut = false,
+    int Delay = 0,
+    int Jitter = 0,
+    int Loss = 0,
+    int BytesASecond = 0,
+    bool Reset = false
+)
 {
     /// <summary>Whether it holds back what is to arrive, which only a proxy can do.</summary>
     public bool HoldsBack => Delay > 0 || Jitter > 0 || BytesASecond > 0;
+
     /// <summary>Both at once.</summary>
-    public static Weather operator +(Weather one, Weather other) => new(
-        one.Cut || other.Cut,
-        one.Delay + other.Delay,
-        one.Jitter + other.Jitter,
-        one.Loss + other.Loss,
-        one.BytesASecond == 0 || other.BytesASecond == 0
-            ? Math.Max(one.BytesASecond, other.BytesASecond)
-            : Math.Min(one.BytesASecond, other.BytesASecond),
-        one.Reset || other.Reset);
+    public static Weather operator +(Weather one, Weather other) =>
+        new(
+            one.Cut || other.Cut,
+            one.Delay + other.Delay,
+            one.Jitter + other.Jitter,
+            one.Loss + other.Loss,
+            one.BytesASecond == 0 || other.BytesASecond == 0
+                ? Math.Max(one.BytesASecond, other.BytesASecond)
+                : Math.Min(one.BytesASecond, other.BytesASecond),
+            one.Reset || other.Reset
+        );
 }
 
 /// <summary>The way from one node to another: over all connections, whoever opened them.</summary>
@@ -71,7 +83,8 @@ internal sealed class Direction
             now = _now;
         }
 
-        var travel = now.Delay
+        var travel =
+            now.Delay
             + (now.Jitter > 0 ? chance.Next(now.Jitter) : 0)
             + (now.Loss > 0 && chance.Next(1_000) < now.Loss ? chance.Next(LeastResend, MostResend) : 0)
             + (now.BytesASecond > 0 ? (int)(1_000L * bytes / now.BytesASecond) : 0);

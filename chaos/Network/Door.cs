@@ -6,8 +6,8 @@ using RaftCluster.Chaos.Cluster;
 namespace RaftCluster.Chaos.Network;
 
 /// <summary>
-/// An address by which one node reaches one port of another. It refuses connections while the other's process is not there, as
-/// the port itself would.
+/// An address by which one node reaches one port of another. It refuses connections while the other's process is not
+/// there, as the port itself would.
 /// </summary>
 /// <param name="port">The port that it leads to.</param>
 /// <param name="there">The way of what the caller says.</param>
@@ -58,7 +58,9 @@ internal sealed class Door(int port, Direction there, Direction back) : IDisposa
         return passages.Count;
     }
 
-    /// <summary>Keeps back what is said from now on over every connection that there is; new ones are not met.</summary>
+    /// <summary>
+    /// Keeps back what is said from now on over every connection that there is; new ones are not met.
+    /// </summary>
     public IReadOnlyList<Passage> Hold() => [.. _passages.Keys.Where(passage => passage.Hold())];
 
     /// <inheritdoc/>

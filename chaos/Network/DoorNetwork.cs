@@ -5,8 +5,8 @@ using RaftCluster.Chaos.Cluster;
 namespace RaftCluster.Chaos.Network;
 
 /// <summary>
-/// A network without privileges: every node reaches every other by addresses of its own, which are the harness's. What is said
-/// over a way that is cut arrives when it is mended.
+/// A network without privileges: every node reaches every other by addresses of its own, which are the harness's. What
+/// is said over a way that is cut arrives when it is mended.
 /// </summary>
 internal sealed class DoorNetwork : NodeNetwork
 {
@@ -27,7 +27,10 @@ internal sealed class DoorNetwork : NodeNetwork
         foreach (var way in all)
         {
             var (there, back, to) = (_ways[way], _ways[new Way(way.To, way.From)], addresses[way.To]);
-            var doors = (Http: new Door(to.Url.Port, there, back), Peer: new Door(IPEndPoint.Parse(to.Peer).Port, there, back));
+            var doors = (
+                Http: new Door(to.Url.Port, there, back),
+                Peer: new Door(IPEndPoint.Parse(to.Peer).Port, there, back)
+            );
             _doors[way] = doors;
 
             // For the number of its port.
@@ -40,12 +43,22 @@ internal sealed class DoorNetwork : NodeNetwork
     public override string Toll => "messages held up";
 
     /// <summary>
-    /// The other nodes' ports, each followed by that of the door to it, for the library in a node. A list of members with the doors would
-    /// not do: the leader puts its own list into the log when it raises the state version, and all nodes would then use the leader's doors.
+    /// The other nodes' ports, each followed by that of the door to it, for the library in a node. A list of members
+    /// with the doors would not do: the leader puts its own list into the log when it raises the state version, and all
+    /// nodes would then use the leader's doors.
     /// </summary>
-    public string RoutesOf(string id) => string.Join(',', Members.Where(member => member.Id != id).Select(member => string.Create(
-        CultureInfo.InvariantCulture,
-        $"{member.Url.Port},{_doors[new(id, member.Id)].Http.Port},{IPEndPoint.Parse(member.Peer).Port},{_doors[new(id, member.Id)].Peer.Port}")));
+    public string RoutesOf(string id) =>
+        string.Join(
+            ',',
+            Members
+                .Where(member => member.Id != id)
+                .Select(member =>
+                    string.Create(
+                        CultureInfo.InvariantCulture,
+                        $"{member.Url.Port},{_doors[new(id, member.Id)].Http.Port},{IPEndPoint.Parse(member.Peer).Port},{_doors[new(id, member.Id)].Peer.Port}"
+                    )
+                )
+        );
 
     /// <inheritdoc/>
     public override Task AddAsync(IReadOnlyList<Way> ways, Weather weather)
@@ -70,13 +83,16 @@ internal sealed class DoorNetwork : NodeNetwork
     }
 
     /// <inheritdoc/>
-    public override Task<long> AffectedAsync(IReadOnlyList<Way> ways) => Task.FromResult(ways.Sum(way => _ways[way].Affected));
+    public override Task<long> AffectedAsync(IReadOnlyList<Way> ways) =>
+        Task.FromResult(ways.Sum(way => _ways[way].Affected));
 
     /// <inheritdoc/>
     public override Task<long> ResetAsync(IReadOnlyList<Way> ways) =>
         Task.FromResult(ways.Sum(way => (long)_doors[way].Http.Reset() + _doors[way].Peer.Reset()));
 
-    /// <summary>Keeps back what one node says to another from now on over the connections that it has opened so far.</summary>
+    /// <summary>
+    /// Keeps back what one node says to another from now on over the connections that it has opened so far.
+    /// </summary>
     public IReadOnlyList<Passage> Hold(string from, string to) => _doors[new(from, to)].Peer.Hold();
 
     /// <summary>Opens or closes the doors to a node: a port refuses connections while no process has it.</summary>

@@ -6,8 +6,8 @@ using RaftCluster.Chaos.Faults;
 namespace RaftCluster.Chaos.Network;
 
 /// <summary>
-/// A bridge, and network namespaces that are joined to it by a pair of virtual links each. All have the run's process in their
-/// names: so runs don't meet, and what one that was killed has left is known as such.
+/// A bridge, and network namespaces that are joined to it by a pair of virtual links each. All have the run's process
+/// in their names: so runs don't meet, and what one that was killed has left is known as such.
 /// </summary>
 internal sealed partial class Links : IAsyncDisposable
 {
@@ -26,7 +26,10 @@ internal sealed partial class Links : IAsyncDisposable
     /// <exception cref="HarnessException">This machine can't.</exception>
     public static async Task<Links> CreateAsync(int number)
     {
-        var links = new Links(string.Create(CultureInfo.InvariantCulture, $"rcc{Environment.ProcessId}x{number}"), FreeSubnet());
+        var links = new Links(
+            string.Create(CultureInfo.InvariantCulture, $"rcc{Environment.ProcessId}x{number}"),
+            FreeSubnet()
+        );
         try
         {
             await Tool.RunAsync("ip", "link", "add", links._name, "type", "bridge");
@@ -78,7 +81,8 @@ internal sealed partial class Links : IAsyncDisposable
     public Task PlugAsync(string id, bool isUp) => Tool.RunAsync("ip", "link", "set", NameOf(id), isUp ? "up" : "down");
 
     /// <summary>Whether it is down.</summary>
-    public bool IsDown(string id) => File.ReadAllText(Path.Combine(Interfaces, NameOf(id), "operstate")).Trim() == "down";
+    public bool IsDown(string id) =>
+        File.ReadAllText(Path.Combine(Interfaces, NameOf(id), "operstate")).Trim() == "down";
 
     /// <summary>Removes everything. Each is tried, whatever becomes of the others.</summary>
     /// <exception cref="HarnessException">Something is there still.</exception>
@@ -102,7 +106,10 @@ internal sealed partial class Links : IAsyncDisposable
     {
         foreach (var left in Names(folder).Where(IsLeft))
         {
-            if (await RemoveAsync(folder, left, kind, "del", left) is { } failure && Path.Exists(Path.Combine(folder, left)))
+            if (
+                await RemoveAsync(folder, left, kind, "del", left) is { } failure
+                && Path.Exists(Path.Combine(folder, left))
+            )
             {
                 throw new HarnessException(failure);
             }
@@ -114,11 +121,17 @@ internal sealed partial class Links : IAsyncDisposable
 
     private static string FreeSubnet()
     {
-        var taken = NetworkInterface.GetAllNetworkInterfaces()
-            .SelectMany(each => each.GetIPProperties().UnicastAddresses).Select(each => each.Address.ToString()).ToList();
+        var taken = NetworkInterface
+            .GetAllNetworkInterfaces()
+            .SelectMany(each => each.GetIPProperties().UnicastAddresses)
+            .Select(each => each.Address.ToString())
+            .ToList();
         for (var tries = 0; tries < MostTries; tries++)
         {
-            var subnet = string.Create(CultureInfo.InvariantCulture, $"10.{Random.Shared.Next(128, 255)}.{Random.Shared.Next(256)}.");
+            var subnet = string.Create(
+                CultureInfo.InvariantCulture,
+                $"10.{Random.Shared.Next(128, 255)}.{Random.Shared.Next(256)}."
+            );
             if (!taken.Exists(address => address.StartsWith(subnet, StringComparison.Ordinal)))
             {
                 return subnet;
@@ -131,7 +144,8 @@ internal sealed partial class Links : IAsyncDisposable
     private static IEnumerable<string> Names(string folder) =>
         Directory.Exists(folder) ? Directory.GetFileSystemEntries(folder).Select(path => Path.GetFileName(path)) : [];
 
-    private static bool IsLeft(string name) => NameForm().Match(name) is { Success: true } match && ProcessState.IsGone(match.Groups[1].Value);
+    private static bool IsLeft(string name) =>
+        NameForm().Match(name) is { Success: true } match && ProcessState.IsGone(match.Groups[1].Value);
 
     private string NameOf(string id) => _name + id;
 

@@ -5,8 +5,8 @@ using RaftCluster.Chaos.Cluster;
 namespace RaftCluster.Chaos.Network;
 
 /// <summary>
-/// A network namespace for each node, all on a bridge of the run's own. Packets are dropped or answered with a reset by nft
-/// rules in the namespace of the node that would have heard them, so that the kernel's own TCP has to deal with it.
+/// A network namespace for each node, all on a bridge of the run's own. Packets are dropped or answered with a reset by
+/// nft rules in the namespace of the node that would have heard them, so that the kernel's own TCP has to deal with it.
 /// </summary>
 internal sealed class NamespaceNetwork : NodeNetwork
 {
@@ -69,14 +69,21 @@ internal sealed class NamespaceNetwork : NodeNetwork
     public override IReadOnlyList<string> LauncherOf(string id) => _links.LauncherOf(id);
 
     /// <inheritdoc/>
-    public override Task AddAsync(IReadOnlyList<Way> ways, Weather weather) => ChangeAsync(ways, weathers => weathers.Add(weather));
+    public override Task AddAsync(IReadOnlyList<Way> ways, Weather weather) =>
+        ChangeAsync(ways, weathers => weathers.Add(weather));
 
     /// <inheritdoc/>
-    public override Task RemoveAsync(IReadOnlyList<Way> ways, Weather weather) => ChangeAsync(ways, weathers => weathers.Remove(weather));
+    public override Task RemoveAsync(IReadOnlyList<Way> ways, Weather weather) =>
+        ChangeAsync(ways, weathers => weathers.Remove(weather));
 
     /// <inheritdoc/>
     public override async Task<long> AffectedAsync(IReadOnlyList<Way> ways) =>
-        (await Task.WhenAll(ways.GroupBy(way => way.To).Select(async to => await PacketsAsync(to.Key, [.. to.Select(way => way.From)])))).Sum();
+        (
+            await Task.WhenAll(
+                ways.GroupBy(way => way.To)
+                    .Select(async to => await PacketsAsync(to.Key, [.. to.Select(way => way.From)]))
+            )
+        ).Sum();
 
     /// <summary>Answers what is said over some ways with a reset, until that was once so.</summary>
     public override async Task<long> ResetAsync(IReadOnlyList<Way> ways)
@@ -102,9 +109,7 @@ internal sealed class NamespaceNetwork : NodeNetwork
     public bool IsDown(string id) => _links.IsDown(id);
 
     /// <summary>Nothing is to be done: the kernel refuses connections by itself.</summary>
-    public override void Tell(string id, bool isThere)
-    {
-    }
+    public override void Tell(string id, bool isThere) { }
 
     /// <inheritdoc/>
     public override async ValueTask DisposeAsync()
@@ -118,9 +123,14 @@ internal sealed class NamespaceNetwork : NodeNetwork
     {
         foreach (var member in Members)
         {
-            var counters = string.Concat(Members.Where(other => other != member).Select(other => $"add counter inet chaos {other.Id}; "));
+            var counters = string.Concat(
+                Members.Where(other => other != member).Select(other => $"add counter inet chaos {other.Id}; ")
+            );
             await _links.RunAsync(
-                member.Id, "nft", $"add table inet chaos; {counters}add chain inet chaos input {{ type filter hook input priority 0; }}");
+                member.Id,
+                "nft",
+                $"add table inet chaos; {counters}add chain inet chaos input {{ type filter hook input priority 0; }}"
+            );
         }
     }
 
@@ -135,8 +145,17 @@ internal sealed class NamespaceNetwork : NodeNetwork
             }
 
             // All rules of a node anew, at once: nft takes them as one transaction.
-            await Task.WhenAll(ways.Select(way => way.To).Distinct().Select(to => _links.RunAsync(
-                to, "nft", $"flush chain inet chaos input{string.Concat(Members.Where(from => from.Id != to).SelectMany(from => RulesOf(from, to)))}")));
+            await Task.WhenAll(
+                ways.Select(way => way.To)
+                    .Distinct()
+                    .Select(to =>
+                        _links.RunAsync(
+                            to,
+                            "nft",
+                            $"flush chain inet chaos input{string.Concat(Members.Where(from => from.Id != to).SelectMany(from => RulesOf(from, to)))}"
+                        )
+                    )
+            );
         }
         finally
         {
@@ -166,16 +185,24 @@ internal sealed class NamespaceNetwork : NodeNetwork
         if (weather.Loss > 0)
         {
             yield return string.Create(
-                CultureInfo.InvariantCulture, $"{packets} numgen random mod 1000 < {weather.Loss} counter name {from.Id} drop");
+                CultureInfo.InvariantCulture,
+                $"{packets} numgen random mod 1000 < {weather.Loss} counter name {from.Id} drop"
+            );
         }
     }
 
     private async Task<long> PacketsAsync(string to, IReadOnlyCollection<string> from)
     {
-        using var json = JsonDocument.Parse(await _links.RunAsync(to, "nft", "-j", "list", "counters", "table", "inet", "chaos"));
-        return json.RootElement.GetProperty("nftables").EnumerateArray()
+        using var json = JsonDocument.Parse(
+            await _links.RunAsync(to, "nft", "-j", "list", "counters", "table", "inet", "chaos")
+        );
+        return json
+            .RootElement.GetProperty("nftables")
+            .EnumerateArray()
             .Select(each => each.TryGetProperty("counter", out var counter) ? counter : default)
-            .Where(counter => counter.ValueKind == JsonValueKind.Object && from.Contains(counter.GetProperty("name").GetString()))
+            .Where(counter =>
+                counter.ValueKind == JsonValueKind.Object && from.Contains(counter.GetProperty("name").GetString())
+            )
             .Sum(counter => counter.GetProperty("packets").GetInt64());
     }
 }

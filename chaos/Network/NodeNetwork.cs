@@ -8,16 +8,22 @@ internal enum NetworkKind
     /// <summary>Proxies in the harness, one for each way of each pair: it takes no privileges.</summary>
     Proxies,
 
-    /// <summary>A network namespace for each node, on a bridge: it takes root, and the kernel's own TCP meets what is broken.</summary>
+    /// <summary>
+    /// A network namespace for each node, on a bridge: it takes root, and the kernel's own TCP meets what is broken.
+    /// </summary>
     Namespaces,
 }
 
-/// <summary>The way from one node to another: all that the first one says to the second, whoever opened the connection.</summary>
+/// <summary>
+/// The way from one node to another: all that the first one says to the second, whoever opened the connection.
+/// </summary>
 /// <param name="From">Who speaks.</param>
 /// <param name="To">Who hears.</param>
 internal readonly record struct Way(string From, string To);
 
-/// <summary>The ways between nodes: each can be broken in one direction, for entries and votes as for forwarded requests.</summary>
+/// <summary>
+/// The ways between nodes: each can be broken in one direction, for entries and votes as for forwarded requests.
+/// </summary>
 /// <param name="members">The nodes.</param>
 internal abstract class NodeNetwork(IReadOnlyList<MemberAddress> members) : IAsyncDisposable
 {
@@ -30,14 +36,18 @@ internal abstract class NodeNetwork(IReadOnlyList<MemberAddress> members) : IAsy
     /// <summary>Further options that nodes need in it.</summary>
     public virtual IReadOnlyList<string> Options => [];
 
-    /// <summary>The command by which a node's program is started in it, before the program's own; empty for none.</summary>
+    /// <summary>
+    /// The command by which a node's program is started in it, before the program's own; empty for none.
+    /// </summary>
     public virtual IReadOnlyList<string> LauncherOf(string id) => [];
 
     /// <summary>The ways from some nodes to some others.</summary>
     public IReadOnlyList<Way> Ways(Func<string, string, bool> which) =>
-    [
-        .. members.SelectMany(from => members.Where(to => to != from && which(from.Id, to.Id)).Select(to => new Way(from.Id, to.Id))),
-    ];
+        [
+            .. members.SelectMany(from =>
+                members.Where(to => to != from && which(from.Id, to.Id)).Select(to => new Way(from.Id, to.Id))
+            ),
+        ];
 
     /// <summary>Brings weather to some ways, beside what is there.</summary>
     public abstract Task AddAsync(IReadOnlyList<Way> ways, Weather weather);

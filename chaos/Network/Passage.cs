@@ -5,7 +5,9 @@ using System.Threading.Channels;
 
 namespace RaftCluster.Chaos.Network;
 
-/// <summary>One connection through the harness: what each side says reaches the other as the weather lets it, and in order.</summary>
+/// <summary>
+/// One connection through the harness: what each side says reaches the other as the weather lets it, and in order.
+/// </summary>
 /// <param name="caller">The side that opened it.</param>
 /// <param name="port">Where the other side listens, on loopback.</param>
 /// <param name="there">The way from the caller.</param>
@@ -15,7 +17,10 @@ internal sealed class Passage(Socket caller, int port, Direction there, Directio
     private const int ChunkBytes = 64 << 10;
     private const int MostChunks = 32;
 
-    /// <summary>What arrives late is read before its receiver learns that its sender is gone: with the end, it might be thrown away.</summary>
+    /// <summary>
+    /// What arrives late is read before its receiver learns that its sender is gone: with the end, it might be thrown
+    /// away.
+    /// </summary>
     private static readonly TimeSpan _toBeRead = TimeSpan.FromSeconds(1);
 
     private readonly CancellationTokenSource _end = new();
@@ -29,7 +34,9 @@ internal sealed class Passage(Socket caller, int port, Direction there, Directio
     /// <summary>How many bytes arrived after they had been held.</summary>
     public long LateBytes => Interlocked.Read(ref _lateBytes);
 
-    /// <summary>How many bytes its caller said while they were held, whether they arrived or their receiver had closed before.</summary>
+    /// <summary>
+    /// How many bytes its caller said while they were held, whether they arrived or their receiver had closed before.
+    /// </summary>
     public long HeldBytes => Interlocked.Read(ref _heldBytes);
 
     /// <summary>Keeps back what its caller says from now on, whatever becomes of the caller.</summary>
@@ -60,7 +67,10 @@ internal sealed class Passage(Socket caller, int port, Direction there, Directio
     /// <summary>Carries until either side closes.</summary>
     public async Task CarryAsync()
     {
-        var called = _called = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
+        var called = _called = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp)
+        {
+            NoDelay = true,
+        };
         caller.NoDelay = true;
         try
         {
@@ -151,7 +161,7 @@ internal sealed class Passage(Socket caller, int port, Direction there, Directio
                 Interlocked.Add(ref _lateBytes, bytes.Length);
             }
 
-            for (var rest = bytes.AsMemory(); !rest.IsEmpty;)
+            for (var rest = bytes.AsMemory(); !rest.IsEmpty; )
             {
                 rest = rest[await to.SendAsync(rest, _end.Token)..];
             }

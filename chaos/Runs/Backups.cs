@@ -11,8 +11,9 @@ using RaftCluster.Chaos.Workloads;
 namespace RaftCluster.Chaos.Runs;
 
 /// <summary>
-/// Backups that are taken while everything else goes on. After the run they are restored, each into a cluster of its own, and
-/// what is in them is written down as what a list would have shown when the backup was taken: the checks do the rest.
+/// Backups that are taken while everything else goes on. After the run they are restored, each into a cluster of its
+/// own, and what is in them is written down as what a list would have shown when the backup was taken: the checks do
+/// the rest.
 /// </summary>
 internal sealed class Backups(FaultContext context, Random chance)
 {
@@ -22,11 +23,19 @@ internal sealed class Backups(FaultContext context, Random chance)
     private static readonly TimeSpan _pace = TimeSpan.FromSeconds(15);
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(60);
 
-    /// <summary>What is looked at in a backup, and the workload it is of. The ledger and the accounts have checks of their own.</summary>
+    /// <summary>
+    /// What is looked at in a backup, and the workload it is of. The ledger and the accounts have checks of their own.
+    /// </summary>
     private static readonly IReadOnlyList<(string Workload, string Prefix)> _parts =
     [
-        (Workload.Ledger, LedgerClient.Prefix), (Workload.Bank, BankClient.Prefix), (Workload.Backup, "register/"), (Workload.Backup, "session/"),
-        (Workload.Backup, "list/"), (Workload.Backup, "counter/"), (Workload.Backup, "locked/"), (Workload.Backup, LedgerClient.FillerPrefix),
+        (Workload.Ledger, LedgerClient.Prefix),
+        (Workload.Bank, BankClient.Prefix),
+        (Workload.Backup, "register/"),
+        (Workload.Backup, "session/"),
+        (Workload.Backup, "list/"),
+        (Workload.Backup, "counter/"),
+        (Workload.Backup, "locked/"),
+        (Workload.Backup, LedgerClient.FillerPrefix),
     ];
 
     private readonly List<Taken> _taken = [];
@@ -80,10 +89,21 @@ internal sealed class Backups(FaultContext context, Random chance)
         try
         {
             using var client = new HttpClient { BaseAddress = node.Http, Timeout = _timeLimit };
-            using var answer = await client.GetAsync(new Uri($"/v1/snapshot{query}", UriKind.Relative), HttpCompletionOption.ResponseHeadersRead, CancellationToken.None);
+            using var answer = await client.GetAsync(
+                new Uri($"/v1/snapshot{query}", UriKind.Relative),
+                HttpCompletionOption.ResponseHeadersRead,
+                CancellationToken.None
+            );
             if (!answer.IsSuccessStatusCode)
             {
-                context.Journal.Add(asked with { End = context.Journal.Now, Error = $"{(int)answer.StatusCode} {await answer.Content.ReadAsStringAsync(CancellationToken.None)}" });
+                context.Journal.Add(
+                    asked with
+                    {
+                        End = context.Journal.Now,
+                        Error =
+                            $"{(int)answer.StatusCode} {await answer.Content.ReadAsStringAsync(CancellationToken.None)}",
+                    }
+                );
                 return null;
             }
 
@@ -121,21 +141,30 @@ internal sealed class Backups(FaultContext context, Random chance)
             var revision = chance.NextInt64(full.Save.Revision!.Value, increment.Save.Revision!.Value + 1);
             await RestoreAsync(
                 [full.File, increment.File, "--to-revision", revision.ToString(CultureInfo.InvariantCulture)],
-                increment.Save with { Begin = full.Save.Begin, Revision = revision });
+                increment.Save with
+                {
+                    Begin = full.Save.Begin,
+                    Revision = revision,
+                }
+            );
         }
     }
 
     /// <summary>Takes an increment on the oldest backup that is kept, unless that history is dropped.</summary>
     public async Task TakeIncrementAsync()
     {
-        if (_taken is [var full, ..]
-            && await SaveAsync(string.Create(CultureInfo.InvariantCulture, $"?since={full.Save.Revision}")) is { } taken)
+        if (
+            _taken is [var full, ..]
+            && await SaveAsync(string.Create(CultureInfo.InvariantCulture, $"?since={full.Save.Revision}")) is { } taken
+        )
         {
             _increment = (full, taken);
         }
     }
 
-    /// <summary>Recovers a copy of one node's folder, after all nodes have agreed and stopped. Nothing may be lost.</summary>
+    /// <summary>
+    /// Recovers a copy of one node's folder, after all nodes have agreed and stopped. Nothing may be lost.
+    /// </summary>
     /// <exception cref="HarnessException">The recovered cluster does not answer as it should.</exception>
     public async Task RecoverAsync()
     {
@@ -153,7 +182,15 @@ internal sealed class Backups(FaultContext context, Random chance)
             survivor.Id,
             data,
             MemberAddress.Make(1)[0],
-            last.Save with { Key = "recovered", Node = survivor.Id, Begin = now, End = now, Revision = null });
+            last.Save with
+            {
+                Key = "recovered",
+                Node = survivor.Id,
+                Begin = now,
+                End = now,
+                Revision = null,
+            }
+        );
     }
 
     private Task RestoreAsync(string[] source, Operation save)
@@ -172,20 +209,43 @@ internal sealed class Backups(FaultContext context, Random chance)
         var (code, said) = await OfflineAsync(command);
         if (code != 0)
         {
-            context.Violate(new(
-                Checks.Promise.BackupsRestore, $"{save.Key} of {save.Node}", $"'{command[0]}' that succeeds, for all is there", $"exit code {code}, '{said}'"));
+            context.Violate(
+                new(
+                    Checks.Promise.BackupsRestore,
+                    $"{save.Key} of {save.Node}",
+                    $"'{command[0]}' that succeeds, for all is there",
+                    $"exit code {code}, '{said}'"
+                )
+            );
             return;
         }
 
         await using var node = new NodeProcess(
-            context.Program, id, member.Url, [.. PlaceOf(id, data, member), "--exit-with-parent"], new Dictionary<string, string>(), $"{data}.out");
+            context.Program,
+            id,
+            member.Url,
+            [.. PlaceOf(id, data, member), "--exit-with-parent"],
+            new Dictionary<string, string>(),
+            $"{data}.out"
+        );
         node.Start();
-        if (await Until.HasAsync(
-            _timeLimit,
-            async () => await NodeView.OfAsync(node, NodeView.Short) is { Role: "leader" } view ? view : null,
-            CancellationToken.None) is not { } started)
+        if (
+            await Until.HasAsync(
+                _timeLimit,
+                async () => await NodeView.OfAsync(node, NodeView.Short) is { Role: "leader" } view ? view : null,
+                CancellationToken.None
+            )
+            is not { } started
+        )
         {
-            context.Violate(new(Checks.Promise.BackupsRestore, save.Key, $"a cluster of one that serves within {_timeLimit.TotalSeconds} s", node.End));
+            context.Violate(
+                new(
+                    Checks.Promise.BackupsRestore,
+                    save.Key,
+                    $"a cluster of one that serves within {_timeLimit.TotalSeconds} s",
+                    node.End
+                )
+            );
             return;
         }
 
@@ -193,15 +253,27 @@ internal sealed class Backups(FaultContext context, Random chance)
         foreach (var (workload, prefix) in _parts)
         {
             var (rows, _) = await Pages.ReadAsync(target => GetAsync(connection, target), prefix);
-            context.Journal.Add(save with
-            {
-                Workload = workload,
-                Kind = OperationKind.List,
-                Key = prefix,
-                Revision = save.Revision ?? started.Revision,
-                Consistency = Consistency.Local,
-                Rows = [.. rows.Select(row => prefix == LedgerClient.FillerPrefix ? row with { Value = LedgerClient.Short(row.Value) } : row)],
-            });
+            context.Journal.Add(
+                save with
+                {
+                    Workload = workload,
+                    Kind = OperationKind.List,
+                    Key = prefix,
+                    Revision = save.Revision ?? started.Revision,
+                    Consistency = Consistency.Local,
+                    Rows =
+                    [
+                        .. rows.Select(row =>
+                            prefix == LedgerClient.FillerPrefix
+                                ? row with
+                                {
+                                    Value = LedgerClient.Short(row.Value),
+                                }
+                                : row
+                        ),
+                    ],
+                }
+            );
         }
 
         // A recovered node has only its own partitions, so CopyRecovery checks that case with the other folders.
@@ -211,19 +283,28 @@ internal sealed class Backups(FaultContext context, Random chance)
         }
 
         await _events.CheckAsync(
-            save with { Revision = save.Revision ?? started.Revision },
-            (method, target, body) => AskAsync(connection, method, target, body));
+            save with
+            {
+                Revision = save.Revision ?? started.Revision,
+            },
+            (method, target, body) => AskAsync(connection, method, target, body)
+        );
         await CheckFenceAsync(connection, save);
         node.Kill();
         await node.GoneAsync();
         Directory.Delete(data, recursive: true);
     }
 
-    /// <summary>A new history must give out no fence that the old one has given, also after the backup was taken.</summary>
+    /// <summary>
+    /// A new history must give out no fence that the old one has given, also after the backup was taken.
+    /// </summary>
     private async Task CheckFenceAsync(HttpConnection connection, Operation save)
     {
         using var members = JsonDocument.Parse((await GetAsync(connection, "/v1/members")).Body);
-        if (!members.RootElement.TryGetProperty("stateVersion", out var version) || version.GetInt32() < FirstWithNewFences)
+        if (
+            !members.RootElement.TryGetProperty("stateVersion", out var version)
+            || version.GetInt32() < FirstWithNewFences
+        )
         {
             return;
         }
@@ -233,21 +314,36 @@ internal sealed class Backups(FaultContext context, Random chance)
         var highest = context.Journal.Records.OfType<Operation>().Max(operation => operation.Fence);
         if (fence <= highest)
         {
-            context.Violate(new(Checks.Promise.BackupsRestore, $"a lock in {save.Key}", $"a fence above {highest}", $"{fence}"));
+            context.Violate(
+                new(Checks.Promise.BackupsRestore, $"a lock in {save.Key}", $"a fence above {highest}", $"{fence}")
+            );
         }
     }
 
-    private static Task<HttpAnswer> GetAsync(HttpConnection connection, string target) => AskAsync(connection, "GET", target);
+    private static Task<HttpAnswer> GetAsync(HttpConnection connection, string target) =>
+        AskAsync(connection, "GET", target);
 
     private static async Task<HttpAnswer> AskAsync(
-        HttpConnection connection, string method, string target, string? body = null)
+        HttpConnection connection,
+        string method,
+        string target,
+        string? body = null
+    )
     {
         try
         {
             var answer = await connection.SendAsync(
-                method, target, body, ("Raft-Wait", "20s"), ("Content-Type", "application/json"));
-            return answer.Status is 200 or 201 ? answer : throw new HarnessException(
-                $"a restored cluster answers {method} {target} with {answer.Status} {answer.Text}");
+                method,
+                target,
+                body,
+                ("Raft-Wait", "20s"),
+                ("Content-Type", "application/json")
+            );
+            return answer.Status is 200 or 201
+                ? answer
+                : throw new HarnessException(
+                    $"a restored cluster answers {method} {target} with {answer.Status} {answer.Text}"
+                );
         }
         catch (Exception silent) when (silent is IOException or NotSentException or TimeoutException)
         {

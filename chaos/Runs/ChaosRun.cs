@@ -16,7 +16,15 @@ internal sealed class ChaosRun : IAsyncDisposable
     public const string HistoryName = "history.jsonl";
 
     /// <summary>Logs are cut often, so that a node that was away has to be sent rows.</summary>
-    private static readonly string[] _options = ["--snapshot-log", "1MiB", "--keep-log", "128KiB", "--snapshot-rate", "8MiB"];
+    private static readonly string[] _options =
+    [
+        "--snapshot-log",
+        "1MiB",
+        "--keep-log",
+        "128KiB",
+        "--snapshot-rate",
+        "8MiB",
+    ];
 
     private static readonly string[] _slowOptions = ["--election-timeout", "2s"];
     private static readonly TimeSpan _bound = TimeSpan.FromSeconds(60);
@@ -81,13 +89,19 @@ internal sealed class ChaosRun : IAsyncDisposable
     /// <param name="stop">Ends the time of faults.</param>
     /// <exception cref="HarnessException">This machine can't.</exception>
     public static async Task<ChaosRun> CreateAsync(
-        RunOptions options, RunRecord record, IReadOnlyList<Fault> faults, NodeProgram program, CancellationToken stop)
+        RunOptions options,
+        RunRecord record,
+        IReadOnlyList<Fault> faults,
+        NodeProgram program,
+        CancellationToken stop
+    )
     {
         var hasSpare = faults.Any(fault => fault is MembershipFault);
         var count = options.Nodes + (hasSpare ? 1 : 0);
-        NodeNetwork network = options.Network == NetworkKind.Namespaces
-            ? await NamespaceNetwork.CreateAsync(count)
-            : new DoorNetwork(MemberAddress.Make(count));
+        NodeNetwork network =
+            options.Network == NetworkKind.Namespaces
+                ? await NamespaceNetwork.CreateAsync(count)
+                : new DoorNetwork(MemberAddress.Make(count));
         try
         {
             return await CreateAsync(options, record, faults, program, network, stop);
@@ -100,24 +114,38 @@ internal sealed class ChaosRun : IAsyncDisposable
     }
 
     private static async Task<ChaosRun> CreateAsync(
-        RunOptions options, RunRecord record, IReadOnlyList<Fault> faults, NodeProgram program, NodeNetwork network, CancellationToken stop)
+        RunOptions options,
+        RunRecord record,
+        IReadOnlyList<Fault> faults,
+        NodeProgram program,
+        NodeNetwork network,
+        CancellationToken stop
+    )
     {
         var hasSpare = faults.Any(fault => fault is MembershipFault);
         var journal = new Journal(Path.Combine(options.Folder, HistoryName));
         journal.Add(record);
         var environments = await EnvironmentsAsync(options, faults, network);
-        var group = await NodeGroup.CreateAsync(program, options.Folder, network.Members, new NodeSetup
-        {
-            OwnDisks = faults.Any(fault => fault.NeedsDisks),
-            Options =
-            [
-                .. _options, .. options.Slow ? _slowOptions : [], .. network.Options,
-                .. await NewerOptionsAsync(program, options.Slow), .. options.NodeOptions,
-            ],
-            LauncherOf = network.LauncherOf,
-            HasSpare = hasSpare,
-            EnvironmentOf = id => environments[id],
-        });
+        var group = await NodeGroup.CreateAsync(
+            program,
+            options.Folder,
+            network.Members,
+            new NodeSetup
+            {
+                OwnDisks = faults.Any(fault => fault.NeedsDisks),
+                Options =
+                [
+                    .. _options,
+                    .. options.Slow ? _slowOptions : [],
+                    .. network.Options,
+                    .. await NewerOptionsAsync(program, options.Slow),
+                    .. options.NodeOptions,
+                ],
+                LauncherOf = network.LauncherOf,
+                HasSpare = hasSpare,
+                EnvironmentOf = id => environments[id],
+            }
+        );
         Onlookers.Write(options.Folder, group.Nodes);
         ChaosRun? run = null;
         var context = new FaultContext
@@ -148,8 +176,12 @@ internal sealed class ChaosRun : IAsyncDisposable
         // Everybody, so that nothing is refused before anything is broken.
         var serves = await Until.IsAsync(
             _bound,
-            async () => Group.Nodes.Any(node => node.ExitCode is not null)
-                || (await Task.WhenAll(Group.Nodes.Select(node => NodeView.OfAsync(node, NodeView.Short)))).All(view => view?.Leader is not null));
+            async () =>
+                Group.Nodes.Any(node => node.ExitCode is not null)
+                || (await Task.WhenAll(Group.Nodes.Select(node => NodeView.OfAsync(node, NodeView.Short)))).All(view =>
+                    view?.Leader is not null
+                )
+        );
         if (!serves || await Context.AwaitLeaderAsync() is null)
         {
             throw new HarnessException($"the cluster did not start: {NodeProcess.Ends(Group.Nodes)}");
@@ -202,12 +234,24 @@ internal sealed class ChaosRun : IAsyncDisposable
         await watching;
         lock (_lock)
         {
-            Journal.Add(new EndRecord
-            {
-                At = Journal.Now,
-                Violations = [.. _violations.Distinct().Select(each => new EndViolation(each.Promise.ToString(), each.Subject, each.Expected, each.Found))],
-                Unjudged = _unjudged,
-            });
+            Journal.Add(
+                new EndRecord
+                {
+                    At = Journal.Now,
+                    Violations =
+                    [
+                        .. _violations
+                            .Distinct()
+                            .Select(each => new EndViolation(
+                                each.Promise.ToString(),
+                                each.Subject,
+                                each.Expected,
+                                each.Found
+                            )),
+                    ],
+                    Unjudged = _unjudged,
+                }
+            );
         }
     }
 
@@ -243,11 +287,16 @@ internal sealed class ChaosRun : IAsyncDisposable
     }
 
     private static async Task<bool> HasOptionsAsync(NodeProgram program, string[] options) =>
-        (await Tool.ReadAsync(program.Command[0], [.. program.Command.Skip(1), "--help"]))
-            .Contains(options[0], StringComparison.Ordinal);
+        (await Tool.ReadAsync(program.Command[0], [.. program.Command.Skip(1), "--help"])).Contains(
+            options[0],
+            StringComparison.Ordinal
+        );
 
     private static async Task<Dictionary<string, IReadOnlyDictionary<string, string>>> EnvironmentsAsync(
-        RunOptions options, IReadOnlyList<Fault> faults, NodeNetwork network)
+        RunOptions options,
+        IReadOnlyList<Fault> faults,
+        NodeNetwork network
+    )
     {
         var needsShim = faults.Any(fault => fault.NeedsShim);
         var library = needsShim ? await NodeShim.BuildAsync(options.Folder) : null;
@@ -255,7 +304,8 @@ internal sealed class ChaosRun : IAsyncDisposable
         foreach (var member in network.Members)
         {
             var environment = new Dictionary<string, string>(
-                library is null ? [] : await NodeShim.PrepareAsync(options.Folder, library, member.Id));
+                library is null ? [] : await NodeShim.PrepareAsync(options.Folder, library, member.Id)
+            );
             if (network is DoorNetwork doors)
             {
                 environment[NodeShim.RoutesVariable] = doors.RoutesOf(member.Id);
@@ -302,18 +352,26 @@ internal sealed class ChaosRun : IAsyncDisposable
 
     private async Task RecoverAsync()
     {
-        var recovered = await Until.IsAsync(_bound, async () =>
-        {
-            var views = await Task.WhenAll(Group.Nodes.Select(node => NodeView.OfAsync(node, NodeView.Short)));
-            return views.All(view => view?.Leader is not null && view.Leader == views[0]!.Leader && !view.IsRebuilding);
-        });
+        var recovered = await Until.IsAsync(
+            _bound,
+            async () =>
+            {
+                var views = await Task.WhenAll(Group.Nodes.Select(node => NodeView.OfAsync(node, NodeView.Short)));
+                return views.All(view =>
+                    view?.Leader is not null && view.Leader == views[0]!.Leader && !view.IsRebuilding
+                );
+            }
+        );
         if (!recovered)
         {
-            Violate(new Violation(
-                Promise.NodesRecover,
-                "all nodes",
-                $"nodes that serve and know one leader within {_bound.TotalSeconds} s of the last healing",
-                NodeProcess.Ends(Group.Nodes)));
+            Violate(
+                new Violation(
+                    Promise.NodesRecover,
+                    "all nodes",
+                    $"nodes that serve and know one leader within {_bound.TotalSeconds} s of the last healing",
+                    NodeProcess.Ends(Group.Nodes)
+                )
+            );
         }
     }
 
@@ -332,7 +390,9 @@ internal sealed class ChaosRun : IAsyncDisposable
         }
         else
         {
-            Violate(new Violation(Promise.NodesRecover, node.Id, "a process that goes on, for nothing ended it", node.End));
+            Violate(
+                new Violation(Promise.NodesRecover, node.Id, "a process that goes on, for nothing ended it", node.End)
+            );
         }
     }
 

@@ -7,8 +7,8 @@ using RaftCluster.Chaos.Workloads;
 namespace RaftCluster.Chaos.Runs;
 
 /// <summary>
-/// What is looked at when all is healed: that all nodes come to the same; that the rows are what the clients were told; and,
-/// when they have stopped, that their disks hold the same.
+/// What is looked at when all is healed: that all nodes come to the same; that the rows are what the clients were told;
+/// and, when they have stopped, that their disks hold the same.
 /// </summary>
 internal sealed class Ending(FaultContext context, Load load, ClientWorld world)
 {
@@ -38,8 +38,14 @@ internal sealed class Ending(FaultContext context, Load load, ClientWorld world)
         using var auditor = new Auditor(world);
         if (!await Until.IsAsync(_bound, async () => await auditor.CountAsync(LeaseClient.Prefix) == 0))
         {
-            context.Violate(new Violation(
-                Promise.LeasesLast, LeaseClient.Prefix, $"no row within {_bound.TotalSeconds} s after the last keep-alive", "some"));
+            context.Violate(
+                new Violation(
+                    Promise.LeasesLast,
+                    LeaseClient.Prefix,
+                    $"no row within {_bound.TotalSeconds} s after the last keep-alive",
+                    "some"
+                )
+            );
         }
 
         await auditor.ReadAllAsync(load.Counters);
@@ -53,11 +59,17 @@ internal sealed class Ending(FaultContext context, Load load, ClientWorld world)
             return agreed;
         }
 
-        context.Violate(new Violation(
-            same.IsReached ? Promise.NodesAreEqual : Promise.NodesRecover,
-            "all nodes",
-            same.IsReached ? "one state" : $"one applied index within {_bound.TotalSeconds} s of the last healing",
-            string.Join("; ", context.Nodes.Zip(same.Views, (node, view) => $"{node.Id}: {view?.ToString() ?? node.End}"))));
+        context.Violate(
+            new Violation(
+                same.IsReached ? Promise.NodesAreEqual : Promise.NodesRecover,
+                "all nodes",
+                same.IsReached ? "one state" : $"one applied index within {_bound.TotalSeconds} s of the last healing",
+                string.Join(
+                    "; ",
+                    context.Nodes.Zip(same.Views, (node, view) => $"{node.Id}: {view?.ToString() ?? node.End}")
+                )
+            )
+        );
         return null;
     }
 
@@ -65,8 +77,14 @@ internal sealed class Ending(FaultContext context, Load load, ClientWorld world)
     {
         if (!await Until.IsAsync(_bound, () => Task.FromResult(load.Feeds.All(feed => feed.Next > revision))))
         {
-            context.Violate(new Violation(
-                Promise.TheFeedIsTheLog, "consumers", $"every event up to {revision}", string.Join(", ", load.Feeds.Select(feed => feed.Next - 1))));
+            context.Violate(
+                new Violation(
+                    Promise.TheFeedIsTheLog,
+                    "consumers",
+                    $"every event up to {revision}",
+                    string.Join(", ", load.Feeds.Select(feed => feed.Next - 1))
+                )
+            );
         }
 
         await load.EndFeedsAsync();

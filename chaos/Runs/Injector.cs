@@ -14,18 +14,23 @@ internal sealed class Injector(FaultContext context)
     private int _long;
 
     /// <summary>What is in force.</summary>
-    public IReadOnlyList<(string Fault, FaultReport Report)> InForce => [.. _inForce.Keys.OrderBy(each => each.Begin).Select(each => (each.Fault, each.Report))];
+    public IReadOnlyList<(string Fault, FaultReport Report)> InForce =>
+        [.. _inForce.Keys.OrderBy(each => each.Begin).Select(each => (each.Fault, each.Report))];
 
     /// <summary>Follows a plan until its end, or until it is told to stop; all is healed then.</summary>
     /// <param name="plan">The plan.</param>
     /// <param name="time">After this time nothing more is put in.</param>
-    /// <exception cref="HarnessException">Something could not be put in or healed, for a reason that says nothing of the product.</exception>
+    /// <exception cref="HarnessException">
+    /// Something could not be put in or healed, for a reason that says nothing of the product.
+    /// </exception>
     public async Task RunAsync(IReadOnlyList<PlannedFault> plan, TimeSpan time)
     {
         var (began, tasks) = (context.Journal.Now, new List<Task>());
         foreach (var planned in plan)
         {
-            await context.HoldAsync(TimeSpan.FromMicroseconds(Math.Max(0, began + planned.At.TotalMicroseconds - context.Journal.Now)));
+            await context.HoldAsync(
+                TimeSpan.FromMicroseconds(Math.Max(0, began + planned.At.TotalMicroseconds - context.Journal.Now))
+            );
             if (planned.Waits)
             {
                 await Task.WhenAny(Task.WhenAll(tasks), context.HoldAsync(_longestWait));
@@ -67,19 +72,21 @@ internal sealed class Injector(FaultContext context)
             }
 
             _inForce.TryRemove(running, out _);
-            context.Journal.Add(new FaultRecord
-            {
-                Fault = planned.Fault.Name,
-                Nodes = running.Report.Nodes,
-                Begin = running.Begin,
-                End = context.Journal.Now,
-                Effect = running.Report.Effect,
-                Detail = running.Report.Detail,
-                KilledAll = Counted(running.Report.KilledAll),
-                PowerLostAll = Counted(running.Report.PowerLostAll),
-                BitsTurned = Counted(running.Report.BitsTurned),
-                BitsNoticed = Counted(running.Report.BitsNoticed),
-            });
+            context.Journal.Add(
+                new FaultRecord
+                {
+                    Fault = planned.Fault.Name,
+                    Nodes = running.Report.Nodes,
+                    Begin = running.Begin,
+                    End = context.Journal.Now,
+                    Effect = running.Report.Effect,
+                    Detail = running.Report.Detail,
+                    KilledAll = Counted(running.Report.KilledAll),
+                    PowerLostAll = Counted(running.Report.PowerLostAll),
+                    BitsTurned = Counted(running.Report.BitsTurned),
+                    BitsNoticed = Counted(running.Report.BitsNoticed),
+                }
+            );
         }
     }
 

@@ -13,7 +13,12 @@ namespace RaftCluster.Chaos.Runs;
 /// <param name="Options">The run, with a folder of its own.</param>
 /// <param name="Faults">The faults that were asked for and can be put in here.</param>
 internal sealed record JudgedRun(
-    IAnsiConsole Console, ParseResult Parsed, Machine Machine, RunOptions Options, IReadOnlyList<Fault> Faults);
+    IAnsiConsole Console,
+    ParseResult Parsed,
+    Machine Machine,
+    RunOptions Options,
+    IReadOnlyList<Fault> Faults
+);
 
 /// <summary>
 /// A command that runs one feature under faults, or tries that feature's mutants until each is caught.
@@ -22,7 +27,10 @@ internal sealed record JudgedRun(
 /// <param name="knownMutants">The feature's mutants.</param>
 /// <param name="judge">Does one run, and tells the promises that it broke.</param>
 internal sealed class JudgedCommand(
-    string name, string[] knownMutants, Func<JudgedRun, CancellationToken, Task<IReadOnlyList<Violation>>> judge)
+    string name,
+    string[] knownMutants,
+    Func<JudgedRun, CancellationToken, Task<IReadOnlyList<Violation>>> judge
+)
 {
     private const int RoundsOfMutant = 5;
 
@@ -39,22 +47,27 @@ internal sealed class JudgedCommand(
             "--time",
             "How long faults are put in: 90s, 10m, 1h.",
             "1m",
-            static text => RunCommand.Time(text) is null ? "is no time from 10s to 24h" : null);
+            static text => RunCommand.Time(text) is null ? "is no time from 10s to 24h" : null
+        );
         var faults = Checked(
             "--faults",
             "The faults inside a cluster: names with commas between, all, or none.",
             "all",
-            static text => FaultList.Parse(text, out var unknown) is not null && unknown is null
-                ? null
-                : "has a name that is no fault; 'list' shows them all");
+            static text =>
+                FaultList.Parse(text, out var unknown) is not null && unknown is null
+                    ? null
+                    : "has a name that is no fault; 'list' shows them all"
+        );
         var mutants = Checked(
             "--mutants",
             "Runs nodes that are wrong on purpose (dotnet build src/Node -c Chaos), each until it is caught: "
-            + "names with commas between, all, or none.",
+                + "names with commas between, all, or none.",
             "none",
-            text => MutantsOf(text).All(knownMutants.Contains)
-                ? null
-                : $"has a name that is no mutant; they are {string.Join(", ", knownMutants)}");
+            text =>
+                MutantsOf(text).All(knownMutants.Contains)
+                    ? null
+                    : $"has a name that is no mutant; they are {string.Join(", ", knownMutants)}"
+        );
         var seed = new Option<int>("--seed")
         {
             Description = "Decides the faults and what the clients do.",
@@ -69,26 +82,35 @@ internal sealed class JudgedCommand(
             Description = "The node's program, when it is not this working copy's.",
         };
         var command = new Command(name, description) { nodes, time, faults, mutants, seed, folder, program };
-        command.SetAction((parsed, stop) => RunAsync(
-            parsed,
-            new RunOptions
-            {
-                Nodes = parsed.GetValue(nodes),
-                Time = RunCommand.Time(parsed.GetValue(time)!)!.Value,
-                Seed = parsed.GetValue(seed),
-                Faults = parsed.GetValue(nodes) == 1 ? "none" : parsed.GetValue(faults)!,
-                Folder = Path.Combine(
-                    Path.GetFullPath(parsed.GetValue(folder) ?? Path.GetTempPath()),
-                    $"raftcluster-chaos-{name}-{Environment.ProcessId}"),
-                Program = parsed.GetValue(program),
-            },
-            MutantsOf(parsed.GetValue(mutants)!),
-            stop));
+        command.SetAction(
+            (parsed, stop) =>
+                RunAsync(
+                    parsed,
+                    new RunOptions
+                    {
+                        Nodes = parsed.GetValue(nodes),
+                        Time = RunCommand.Time(parsed.GetValue(time)!)!.Value,
+                        Seed = parsed.GetValue(seed),
+                        Faults = parsed.GetValue(nodes) == 1 ? "none" : parsed.GetValue(faults)!,
+                        Folder = Path.Combine(
+                            Path.GetFullPath(parsed.GetValue(folder) ?? Path.GetTempPath()),
+                            $"raftcluster-chaos-{name}-{Environment.ProcessId}"
+                        ),
+                        Program = parsed.GetValue(program),
+                    },
+                    MutantsOf(parsed.GetValue(mutants)!),
+                    stop
+                )
+        );
         return command;
     }
 
     private static Option<string> Checked(
-        string flag, string description, string fallback, Func<string, string?> refuse)
+        string flag,
+        string description,
+        string fallback,
+        Func<string, string?> refuse
+    )
     {
         var option = new Option<string>(flag) { Description = description, DefaultValueFactory = _ => fallback };
         option.Validators.Add(result =>
@@ -101,12 +123,13 @@ internal sealed class JudgedCommand(
         return option;
     }
 
-    private string[] MutantsOf(string names) => names switch
-    {
-        "all" => knownMutants,
-        "none" => [],
-        _ => names.Split(',', StringSplitOptions.TrimEntries),
-    };
+    private string[] MutantsOf(string names) =>
+        names switch
+        {
+            "all" => knownMutants,
+            "none" => [],
+            _ => names.Split(',', StringSplitOptions.TrimEntries),
+        };
 
     private async Task<int> RunAsync(ParseResult parsed, RunOptions options, string[] mutants, CancellationToken stop)
     {
@@ -129,7 +152,8 @@ internal sealed class JudgedCommand(
                 }
 
                 console.WriteLine(
-                    $"mutant {mutant}: {(caught is null ? "NOT caught" : $"caught by {caught.Promise}")}");
+                    $"mutant {mutant}: {(caught is null ? "NOT caught" : $"caught by {caught.Promise}")}"
+                );
                 isWell &= caught is not null;
             }
 
@@ -152,12 +176,14 @@ internal sealed class JudgedCommand(
     {
         var (console, options) = (run.Console, run.Options);
         console.WriteLine($"{name}, nodes in a cluster: {options.Nodes}, seed {options.Seed}, in {options.Folder}");
-        var faults = FaultList.Parse(options.Faults, out _).ToLookup(
-            fault => RunSuite.WhyNot(fault, run.Machine, options));
+        var faults = FaultList
+            .Parse(options.Faults, out _)
+            .ToLookup(fault => RunSuite.WhyNot(fault, run.Machine, options));
         foreach (var skipped in faults.Where(static same => same.Key is not null))
         {
             console.WriteLine(
-                $"skipped {string.Join(", ", skipped.Select(static fault => fault.Name))}: {skipped.Key}");
+                $"skipped {string.Join(", ", skipped.Select(static fault => fault.Name))}: {skipped.Key}"
+            );
         }
 
         _ = Directory.CreateDirectory(options.Folder);

@@ -17,15 +17,18 @@ internal static class LiveView
         var tally = new Tally(run.Journal);
         if (console.Profile.Capabilities.Interactive)
         {
-            await console.Live(new Table()).AutoClear(true).StartAsync(async live =>
-            {
-                while (!over.IsCompleted)
+            await console
+                .Live(new Table())
+                .AutoClear(true)
+                .StartAsync(async live =>
                 {
-                    tally.Count();
-                    live.UpdateTarget(Table(run, tally));
-                    await Task.WhenAny(over, Task.Delay(_pace, CancellationToken.None));
-                }
-            });
+                    while (!over.IsCompleted)
+                    {
+                        tally.Count();
+                        live.UpdateTarget(Table(run, tally));
+                        await Task.WhenAny(over, Task.Delay(_pace, CancellationToken.None));
+                    }
+                });
         }
         else
         {
@@ -48,25 +51,37 @@ internal static class LiveView
         table.AddRow("leader", Markup.Escape(Leader(run)));
         foreach (var (node, view) in run.Watcher.Views)
         {
-            table.AddRow(node, Markup.Escape(view is null
-                ? "no answer"
-                : string.Create(CultureInfo.InvariantCulture, $"{view.Role}, term {view.Term}, revision {view.Revision}")));
+            table.AddRow(
+                node,
+                Markup.Escape(
+                    view is null
+                        ? "no answer"
+                        : string.Create(
+                            CultureInfo.InvariantCulture,
+                            $"{view.Role}, term {view.Term}, revision {view.Revision}"
+                        )
+                )
+            );
         }
 
         table.AddRow("operations", Markup.Escape(tally.ToString()));
         return table;
     }
 
-    private static string Time(ChaosRun run) => TimeSpan.FromMicroseconds(run.Journal.Now).ToString(@"mm\:ss", CultureInfo.InvariantCulture);
+    private static string Time(ChaosRun run) =>
+        TimeSpan.FromMicroseconds(run.Journal.Now).ToString(@"mm\:ss", CultureInfo.InvariantCulture);
 
-    private static string Leader(ChaosRun run) => run.Watcher.Views.FirstOrDefault(view => view.Value?.Role == "leader") is { Key: { } node, Value: { } led }
-        ? string.Create(CultureInfo.InvariantCulture, $"{node}, term {led.Term}")
-        : "none";
+    private static string Leader(ChaosRun run) =>
+        run.Watcher.Views.FirstOrDefault(view => view.Value?.Role == "leader") is { Key: { } node, Value: { } led }
+            ? string.Create(CultureInfo.InvariantCulture, $"{node}, term {led.Term}")
+            : "none";
 
     private static string Faults(ChaosRun run)
     {
         var faults = run.Injector.InForce;
-        return faults.Count == 0 ? "none" : string.Join(", ", faults.Select(each => $"{each.Fault} ({string.Join(' ', each.Report.Nodes)})"));
+        return faults.Count == 0
+            ? "none"
+            : string.Join(", ", faults.Select(each => $"{each.Fault} ({string.Join(' ', each.Report.Nodes)})"));
     }
 
     /// <summary>Counts what came to the journal since it was last looked at.</summary>
@@ -92,7 +107,10 @@ internal static class LiveView
                 _ok += operation.Outcome == Outcome.Ok ? 1 : 0;
                 _failed += operation.Outcome == Outcome.Failed ? 1 : 0;
                 _unknown += operation.IsOpen ? 1 : 0;
-                if (operation is { Outcome: Outcome.Ok, IsLeaderless: false } && AcknowledgedWrites.MakesARevision(operation))
+                if (
+                    operation is { Outcome: Outcome.Ok, IsLeaderless: false }
+                    && AcknowledgedWrites.MakesARevision(operation)
+                )
                 {
                     _gap = _lastWrite == 0 ? 0 : Math.Max(_gap, operation.End - _lastWrite);
                     _lastWrite = Math.Max(_lastWrite, operation.End);
@@ -103,8 +121,10 @@ internal static class LiveView
             (_sinceOk, _since) = (_ok, now);
         }
 
-        public override string ToString() => string.Create(
-            CultureInfo.InvariantCulture,
-            $"{_rate}/s; {_ok} ok, {_failed} failed, {_unknown} unknown; longest gap of writes {_gap / 1e6:0.00} s");
+        public override string ToString() =>
+            string.Create(
+                CultureInfo.InvariantCulture,
+                $"{_rate}/s; {_ok} ok, {_failed} failed, {_unknown} unknown; longest gap of writes {_gap / 1e6:0.00} s"
+            );
     }
 }

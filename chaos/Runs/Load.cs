@@ -30,23 +30,58 @@ internal sealed class Load : IDisposable
         Random Next() => new(chance.Next());
         for (var group = 0; group < times; group++)
         {
-            Generation[] registers = [new($"register/{group}a", RegisterOperations), new($"register/{group}b", RegisterOperations)];
-            var (sessions, list) = (new Generation($"session/{group}", SessionOperations), new Generation($"list/{group}", Appends));
+            Generation[] registers =
+            [
+                new($"register/{group}a", RegisterOperations),
+                new($"register/{group}b", RegisterOperations),
+            ];
+            var (sessions, list) = (
+                new Generation($"session/{group}", SessionOperations),
+                new Generation($"list/{group}", Appends)
+            );
             _clients.AddRange(Enumerable.Range(0, 6).Select(_ => new RegisterClient(world, Next(), registers)));
-            _clients.AddRange(Enumerable.Range(0, 4).Select(at => new SessionClient(world, Next(), sessions, (4 * group) + at + 1)));
+            _clients.AddRange(
+                Enumerable.Range(0, 4).Select(at => new SessionClient(world, Next(), sessions, (4 * group) + at + 1))
+            );
             _clients.AddRange(Enumerable.Range(0, 3).Select(_ => new AppendClient(world, Next(), list)));
             _clients.AddRange(Enumerable.Range(0, 2).Select(_ => new CounterClient(world, Next(), $"counter/{group}")));
             _clients.AddRange(Enumerable.Range(0, 2).Select(_ => new BankClient(world, Next())));
-            _clients.AddRange(Enumerable.Range(0, 2).Select(at => new LedgerClient(world, Next(), (2 * group) + at + 1)));
+            _clients.AddRange(
+                Enumerable.Range(0, 2).Select(at => new LedgerClient(world, Next(), (2 * group) + at + 1))
+            );
             var table = new Generation($"table.{group}", TableOperations);
             _clients.AddRange(TableClient.Columns.Select(column => new TableClient(world, Next(), table, column)));
             var copied = new Generation($"copied.{group}", CopiedOperations);
             _clients.AddRange(Enumerable.Range(0, 3).Select(_ => new CopiedRowClient(world, Next(), copied)));
             Generation Rows(string workload) => new($"{workload}.{group}", QuorumOperations);
             var everywhere = Rows(Workload.AllOne);
-            _clients.AddRange(Enumerable.Range(0, 2).Select(_ => new QuorumClient(world, Next(), Workload.AllOne, everywhere, "r=1", "w=all")));
-            _clients.Add(new QuorumClient(world, Next(), Workload.OneAll, Rows(Workload.OneAll), CopyClient.FromAll, CopyClient.ToOne));
-            _clients.Add(new QuorumClient(world, Next(), Workload.OneOne, Rows(Workload.OneOne), "r=1", CopyClient.ToOne, CopyClient.ToOne, "sloppy=true"));
+            _clients.AddRange(
+                Enumerable
+                    .Range(0, 2)
+                    .Select(_ => new QuorumClient(world, Next(), Workload.AllOne, everywhere, "r=1", "w=all"))
+            );
+            _clients.Add(
+                new QuorumClient(
+                    world,
+                    Next(),
+                    Workload.OneAll,
+                    Rows(Workload.OneAll),
+                    CopyClient.FromAll,
+                    CopyClient.ToOne
+                )
+            );
+            _clients.Add(
+                new QuorumClient(
+                    world,
+                    Next(),
+                    Workload.OneOne,
+                    Rows(Workload.OneOne),
+                    "r=1",
+                    CopyClient.ToOne,
+                    CopyClient.ToOne,
+                    "sloppy=true"
+                )
+            );
             _clients.Add(new VersionsClient(world, Next()));
             _clients.Add(new DeletingClient(world, Next(), group));
             var merged = Rows(Workload.Merged);

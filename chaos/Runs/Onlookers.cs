@@ -7,7 +7,9 @@ namespace RaftCluster.Chaos.Runs;
 /// <summary>Lets others look on while a run goes: Prometheus and Grafana, and whoever opens a node's console.</summary>
 internal static class Onlookers
 {
-    /// <summary>The name of the file, in the run's folder, from which Prometheus learns the nodes (<c>file_sd_configs</c>).</summary>
+    /// <summary>
+    /// The name of the file, in the run's folder, from which Prometheus learns the nodes (<c>file_sd_configs</c>).
+    /// </summary>
     public const string TargetsName = "prometheus-targets.json";
 
     /// <summary>Writes the file.</summary>
@@ -15,8 +17,17 @@ internal static class Onlookers
     /// <param name="nodes">The nodes.</param>
     public static void Write(string folder, IReadOnlyList<NodeProcess> nodes)
     {
-        ScrapeGroup[] groups = [new([.. nodes.Select(node => node.Http.Authority)], new Dictionary<string, string> { ["run"] = Path.GetFileName(folder) })];
-        File.WriteAllBytes(Path.Combine(folder, TargetsName), JsonSerializer.SerializeToUtf8Bytes(groups, OnlookersJson.Default.ScrapeGroupArray));
+        ScrapeGroup[] groups =
+        [
+            new(
+                [.. nodes.Select(node => node.Http.Authority)],
+                new Dictionary<string, string> { ["run"] = Path.GetFileName(folder) }
+            ),
+        ];
+        File.WriteAllBytes(
+            Path.Combine(folder, TargetsName),
+            JsonSerializer.SerializeToUtf8Bytes(groups, OnlookersJson.Default.ScrapeGroupArray)
+        );
     }
 }
 

@@ -16,9 +16,11 @@ internal static partial class RunCommand
     /// <summary>Makes <c>run</c>.</summary>
     public static Command Create()
     {
-        var nodes = new Option<int>(
-            "--nodes")
-        { Description = "How many nodes: 3, 5 or 7.", DefaultValueFactory = _ => 3 };
+        var nodes = new Option<int>("--nodes")
+        {
+            Description = "How many nodes: 3, 5 or 7.",
+            DefaultValueFactory = _ => 3,
+        };
         nodes.AcceptOnlyFromAmong("3", "5", "7");
         var time = new Option<TimeSpan>("--time")
         {
@@ -35,8 +37,16 @@ internal static partial class RunCommand
                 return default;
             },
         };
-        var seed = new Option<int>("--seed") { Description = "Decides everything that is left to chance.", DefaultValueFactory = _ => 1 };
-        var faults = new Option<string>("--faults") { Description = "Names with commas between (see 'list'), all, or none.", DefaultValueFactory = _ => "all" };
+        var seed = new Option<int>("--seed")
+        {
+            Description = "Decides everything that is left to chance.",
+            DefaultValueFactory = _ => 1,
+        };
+        var faults = new Option<string>("--faults")
+        {
+            Description = "Names with commas between (see 'list'), all, or none.",
+            DefaultValueFactory = _ => "all",
+        };
         faults.Validators.Add(result =>
         {
             FaultList.Parse(result.GetValueOrDefault<string>()!, out var unknown);
@@ -45,8 +55,15 @@ internal static partial class RunCommand
                 result.AddError($"'{unknown}' is no fault; 'list' shows them all.");
             }
         });
-        var scenario = new Option<string?>("--scenario") { Description = "A file that says what happens when, instead of the seed." };
-        var load = new Option<int>("--load") { Description = "How many times as many clients as usual, 1 to 16.", DefaultValueFactory = _ => 1 };
+        var scenario = new Option<string?>("--scenario")
+        {
+            Description = "A file that says what happens when, instead of the seed.",
+        };
+        var load = new Option<int>("--load")
+        {
+            Description = "How many times as many clients as usual, 1 to 16.",
+            DefaultValueFactory = _ => 1,
+        };
         load.Validators.Add(result =>
         {
             if (result.GetValueOrDefault<int>() is < 1 or > 16)
@@ -56,7 +73,8 @@ internal static partial class RunCommand
         });
         var cycles = new Option<bool>("--cycles")
         {
-            Description = "Kill all nodes, and cut all power, many times as often as by turns: about half of the faults that are put in.",
+            Description =
+                "Kill all nodes, and cut all power, many times as often as by turns: about half of the faults that are put in.",
         };
         var placed = new Option<bool>("--placed")
         {
@@ -68,40 +86,65 @@ internal static partial class RunCommand
         };
         var network = new Option<string>("--network")
         {
-            Description = "What is between nodes: proxies of the harness, or network namespaces on a bridge (root; takes ip, nft and nsenter).",
+            Description =
+                "What is between nodes: proxies of the harness, or network namespaces on a bridge (root; takes ip, nft and nsenter).",
             DefaultValueFactory = _ => Proxies,
         };
         network.AcceptOnlyFromAmong(Proxies, Namespaces);
-        var folder = new Option<string?>("--folder") { Description = "A new folder for history, logs and report; by default one in the system's folder for such." };
-        var program = new Option<string?>("--program") { Description = "The node's program, when it is not this working copy's." };
-        var mutant = new Option<string?>("--mutant") { Description = "What a node that was built for chaos does wrong on purpose; see 'mutants'." };
+        var folder = new Option<string?>("--folder")
+        {
+            Description = "A new folder for history, logs and report; by default one in the system's folder for such.",
+        };
+        var program = new Option<string?>("--program")
+        {
+            Description = "The node's program, when it is not this working copy's.",
+        };
+        var mutant = new Option<string?>("--mutant")
+        {
+            Description = "What a node that was built for chaos does wrong on purpose; see 'mutants'.",
+        };
         var command = new Command(
             "run",
             "Starts nodes, breaks them while clients work, and judges what the clients saw.\n\n"
-            + "Exit codes: 0 ok, 1 violated, 2 usage, 3 this machine has not the --network, 4 unknown, 130 interrupted and nothing wrong until then.")
+                + "Exit codes: 0 ok, 1 violated, 2 usage, 3 this machine has not the --network, 4 unknown, 130 interrupted and nothing wrong until then."
+        )
         {
-            nodes, time, seed, faults, scenario, load, cycles, placed, slow, network, folder, program, mutant,
+            nodes,
+            time,
+            seed,
+            faults,
+            scenario,
+            load,
+            cycles,
+            placed,
+            slow,
+            network,
+            folder,
+            program,
+            mutant,
         };
-        command.SetAction((parsed, stop) =>
-        {
-            var options = new RunOptions
+        command.SetAction(
+            (parsed, stop) =>
             {
-                Nodes = parsed.GetValue(nodes),
-                Time = parsed.GetValue(time),
-                Seed = parsed.GetValue(seed),
-                Faults = parsed.GetRequiredValue(faults),
-                Scenario = parsed.GetValue(scenario),
-                Load = parsed.GetValue(load),
-                Cycles = parsed.GetValue(cycles),
-                Placed = parsed.GetValue(placed),
-                Slow = parsed.GetValue(slow),
-                Network = parsed.GetValue(network) == Namespaces ? NetworkKind.Namespaces : NetworkKind.Proxies,
-                Folder = Path.GetFullPath(parsed.GetValue(folder) ?? NewFolder()),
-                Program = parsed.GetValue(program),
-                Mutant = parsed.GetValue(mutant),
-            };
-            return StartAsync(options, stop);
-        });
+                var options = new RunOptions
+                {
+                    Nodes = parsed.GetValue(nodes),
+                    Time = parsed.GetValue(time),
+                    Seed = parsed.GetValue(seed),
+                    Faults = parsed.GetRequiredValue(faults),
+                    Scenario = parsed.GetValue(scenario),
+                    Load = parsed.GetValue(load),
+                    Cycles = parsed.GetValue(cycles),
+                    Placed = parsed.GetValue(placed),
+                    Slow = parsed.GetValue(slow),
+                    Network = parsed.GetValue(network) == Namespaces ? NetworkKind.Namespaces : NetworkKind.Proxies,
+                    Folder = Path.GetFullPath(parsed.GetValue(folder) ?? NewFolder()),
+                    Program = parsed.GetValue(program),
+                    Mutant = parsed.GetValue(mutant),
+                };
+                return StartAsync(options, stop);
+            }
+        );
         return command;
     }
 
@@ -109,7 +152,13 @@ internal static partial class RunCommand
     public static Command CreateCheck()
     {
         var folder = new Argument<string>("folder") { Description = "A run's folder." };
-        var command = new Command("check", "Judges a history again, without a cluster, and writes its report anew. Exit codes as of 'run'.") { folder };
+        var command = new Command(
+            "check",
+            "Judges a history again, without a cluster, and writes its report anew. Exit codes as of 'run'."
+        )
+        {
+            folder,
+        };
         command.SetAction(parsed => RunSuite.Check(Path.GetFullPath(parsed.GetRequiredValue(folder))));
         return command;
     }
@@ -118,18 +167,24 @@ internal static partial class RunCommand
     public static Command CreateList()
     {
         var command = new Command("list", "Shows all faults, and whether they can be put in here.");
-        command.SetAction(async (_, _) =>
-        {
-            var machine = await Machine.ProbeAsync();
-            var table = new Table().Border(TableBorder.Rounded).AddColumns("fault", "what it does", "here");
-            foreach (var fault in FaultList.All)
+        command.SetAction(
+            async (_, _) =>
             {
-                table.AddRow(fault.Name, Markup.Escape(fault.What), WhyNot(fault, machine) is { } whyNot ? $"[yellow]no[/]: {Markup.Escape(whyNot)}" : "yes");
-            }
+                var machine = await Machine.ProbeAsync();
+                var table = new Table().Border(TableBorder.Rounded).AddColumns("fault", "what it does", "here");
+                foreach (var fault in FaultList.All)
+                {
+                    table.AddRow(
+                        fault.Name,
+                        Markup.Escape(fault.What),
+                        WhyNot(fault, machine) is { } whyNot ? $"[yellow]no[/]: {Markup.Escape(whyNot)}" : "yes"
+                    );
+                }
 
-            AnsiConsole.Write(table);
-            return Verdicts.Ok;
-        });
+                AnsiConsole.Write(table);
+                return Verdicts.Ok;
+            }
+        );
         return command;
     }
 
@@ -137,8 +192,10 @@ internal static partial class RunCommand
     /// <returns>Null for none from 10 s to 24 h.</returns>
     public static TimeSpan? Time(string text)
     {
-        if (TimeForm().Match(text) is not { Success: true } match
-            || !double.TryParse(match.Groups[1].Value, CultureInfo.InvariantCulture, out var number))
+        if (
+            TimeForm().Match(text) is not { Success: true } match
+            || !double.TryParse(match.Groups[1].Value, CultureInfo.InvariantCulture, out var number)
+        )
         {
             return null;
         }
@@ -173,10 +230,15 @@ internal static partial class RunCommand
             var scenario = Scenario.Read(file);
             var planned = scenario.Plan();
             return await RunSuite.RunAsync(
-                options with { Nodes = scenario.Nodes ?? options.Nodes, Time = planned.Max(each => each.At + each.Hold) },
+                options with
+                {
+                    Nodes = scenario.Nodes ?? options.Nodes,
+                    Time = planned.Max(each => each.At + each.Hold),
+                },
                 planned,
                 [.. planned.Select(each => each.Fault).Distinct()],
-                stop);
+                stop
+            );
         }
         catch (Exception wrong) when (wrong is HarnessException or IOException)
         {
@@ -185,9 +247,14 @@ internal static partial class RunCommand
         }
     }
 
-    private static string NewFolder() => Path.Combine(
-        Path.GetTempPath(),
-        string.Create(CultureInfo.InvariantCulture, $"raftcluster-chaos-{DateTime.UtcNow:yyyyMMdd-HHmmss}-{Environment.ProcessId}"));
+    private static string NewFolder() =>
+        Path.Combine(
+            Path.GetTempPath(),
+            string.Create(
+                CultureInfo.InvariantCulture,
+                $"raftcluster-chaos-{DateTime.UtcNow:yyyyMMdd-HHmmss}-{Environment.ProcessId}"
+            )
+        );
 
     [GeneratedRegex(@"^(\d+(?:\.\d+)?)([smh])$")]
     private static partial Regex TimeForm();

@@ -50,11 +50,13 @@ internal sealed record RunOptions
     public IReadOnlyList<string> NodeOptions { get; init; } = [];
 
     /// <summary>The command line that repeats it.</summary>
-    public string Command => string.Create(
-        CultureInfo.InvariantCulture,
-        $"dotnet run -c Release --project chaos -- run --nodes {Nodes} --time {Time.TotalSeconds:0}s --seed {Seed} "
-        + $"{(Placed ? "--placed " : "")}{(Slow ? "--slow " : "")}"
-        + $"{(Scenario is null ? $"--faults {Faults}" : $"--scenario {Scenario}")}{(Load == 1 ? "" : $" --load {Load}")}{(Cycles ? " --cycles" : "")}{(Network == NetworkKind.Namespaces ? " --network namespaces" : "")}{(Mutant is null ? "" : $" --mutant {Mutant}")}");
+    public string Command =>
+        string.Create(
+            CultureInfo.InvariantCulture,
+            $"dotnet run -c Release --project chaos -- run --nodes {Nodes} --time {Time.TotalSeconds:0}s --seed {Seed} "
+                + $"{(Placed ? "--placed " : "")}{(Slow ? "--slow " : "")}"
+                + $"{(Scenario is null ? $"--faults {Faults}" : $"--scenario {Scenario}")}{(Load == 1 ? "" : $" --load {Load}")}{(Cycles ? " --cycles" : "")}{(Network == NetworkKind.Namespaces ? " --network namespaces" : "")}{(Mutant is null ? "" : $" --mutant {Mutant}")}"
+        );
 }
 
 /// <summary>A fault at its time.</summary>
@@ -62,5 +64,7 @@ internal sealed record RunOptions
 /// <param name="Fault">Which.</param>
 /// <param name="Hold">For how long.</param>
 /// <param name="Seed">Decides what is left to chance.</param>
-/// <param name="Waits">Whether it waits until those before it are over, should these take longer than was planned.</param>
+/// <param name="Waits">
+/// Whether it waits until those before it are over, should these take longer than was planned.
+/// </param>
 internal sealed record PlannedFault(TimeSpan At, Fault Fault, TimeSpan Hold, int Seed, bool Waits = false);

@@ -14,7 +14,12 @@ internal static class RunSuite
 {
     /// <summary>Runs it.</summary>
     /// <returns>One of <see cref="Verdicts"/>.</returns>
-    public static async Task<int> RunAsync(RunOptions options, IReadOnlyList<PlannedFault>? scenario, IReadOnlyList<Fault> asked, CancellationToken stop)
+    public static async Task<int> RunAsync(
+        RunOptions options,
+        IReadOnlyList<PlannedFault>? scenario,
+        IReadOnlyList<Fault> asked,
+        CancellationToken stop
+    )
     {
         var console = Terminal.Open();
         try
@@ -27,7 +32,9 @@ internal static class RunSuite
             }
 
             var judged = await JudgeAsync(console, machine, options, scenario, asked, stop);
-            return stop.IsCancellationRequested && judged.Violations.Count == 0 ? Verdicts.Interrupted : judged.ExitCode;
+            return stop.IsCancellationRequested && judged.Violations.Count == 0
+                ? Verdicts.Interrupted
+                : judged.ExitCode;
         }
         catch (HarnessException unable)
         {
@@ -39,12 +46,19 @@ internal static class RunSuite
     /// <summary>Runs it, says what came of it, and judges it.</summary>
     /// <exception cref="HarnessException">The cluster did not even start.</exception>
     public static async Task<Judgement> JudgeAsync(
-        IAnsiConsole console, Machine machine, RunOptions options, IReadOnlyList<PlannedFault>? scenario, IReadOnlyList<Fault> asked,
-        CancellationToken stop)
+        IAnsiConsole console,
+        Machine machine,
+        RunOptions options,
+        IReadOnlyList<PlannedFault>? scenario,
+        IReadOnlyList<Fault> asked,
+        CancellationToken stop
+    )
     {
         Directory.CreateDirectory(options.Folder);
-        var skipped = asked.Select(fault => (fault.Name, WhyNot: WhyNot(fault, machine, options)))
-            .Where(each => each.WhyNot is not null).ToDictionary(each => each.Name, each => each.WhyNot!);
+        var skipped = asked
+            .Select(fault => (fault.Name, WhyNot: WhyNot(fault, machine, options)))
+            .Where(each => each.WhyNot is not null)
+            .ToDictionary(each => each.Name, each => each.WhyNot!);
         var faults = asked.Where(fault => !skipped.ContainsKey(fault.Name)).ToList();
         Announce(console, options, faults, skipped);
         var program = NodeProgram.Find(options.Program);
@@ -53,17 +67,24 @@ internal static class RunSuite
             At = DateTimeOffset.UtcNow,
             Command = options.Command,
             Seed = options.Seed,
-            Nodes = [.. Enumerable.Range(1, options.Nodes + (faults.Any(fault => fault is MembershipFault) ? 1 : 0)).Select(number => $"n{number}")],
+            Nodes =
+            [
+                .. Enumerable
+                    .Range(1, options.Nodes + (faults.Any(fault => fault is MembershipFault) ? 1 : 0))
+                    .Select(number => $"n{number}"),
+            ],
             Skipped = skipped,
             Placed = options.Placed ? true : null,
         };
-        var plan = scenario?.Where(planned => faults.Contains(planned.Fault)).ToList()
+        var plan =
+            scenario?.Where(planned => faults.Contains(planned.Fault)).ToList()
             ?? Schedule.Of(faults, options.Time, new Random(options.Seed), options.Cycles);
         await using (var run = await ChaosRun.CreateAsync(options, record, faults, program, stop))
         {
             console.WriteLine(
                 $"to look on: {string.Join(' ', run.Group.Nodes.Select(node => $"{node.Http}ui"))}; "
-                + $"for Prometheus: {Path.Combine(options.Folder, Onlookers.TargetsName)}");
+                    + $"for Prometheus: {Path.Combine(options.Folder, Onlookers.TargetsName)}"
+            );
             await LiveView.ShowAsync(console, run, run.RunAsync(plan, options.Time));
         }
 
@@ -72,7 +93,8 @@ internal static class RunSuite
 
     /// <summary>Why a fault can't be put into a run; null when it can.</summary>
     public static string? WhyNot(Fault fault, Machine machine, RunOptions options) =>
-        fault.WhyNot(machine) ?? fault.WhyNotIn(options.Network)
+        fault.WhyNot(machine)
+        ?? fault.WhyNotIn(options.Network)
         ?? (fault.NeedsPlacedTables && !options.Placed ? "it takes --placed" : null)
         ?? (options.Nodes < fault.LeastNodes ? $"it takes {fault.LeastNodes} nodes" : null);
 
@@ -99,12 +121,21 @@ internal static class RunSuite
         var report = new RunReport(history, judged, folder);
         report.Save();
         console.WriteLine();
-        console.Write(Markup.FromInterpolated($"verdict: [{(judged.Verdict == "ok" ? "green" : "red")}]{judged.Verdict}[/]"));
+        console.Write(
+            Markup.FromInterpolated($"verdict: [{(judged.Verdict == "ok" ? "green" : "red")}]{judged.Verdict}[/]")
+        );
         console.WriteLine(report.InOneLine);
-        var table = new Table().Border(TableBorder.Rounded).AddColumns("figure", "here", "thirty minutes on two cores are to reach", "");
+        var table = new Table()
+            .Border(TableBorder.Rounded)
+            .AddColumns("figure", "here", "thirty minutes on two cores are to reach", "");
         foreach (var figure in report.Figures)
         {
-            table.AddRow(Markup.Escape(figure.Name), Markup.Escape(figure.Reached), Markup.Escape(figure.Target), RunReport.Mark(figure));
+            table.AddRow(
+                Markup.Escape(figure.Name),
+                Markup.Escape(figure.Reached),
+                Markup.Escape(figure.Target),
+                RunReport.Mark(figure)
+            );
         }
 
         console.Write(table);
@@ -142,14 +173,23 @@ internal static class RunSuite
     }
 
     private static void Announce(
-        IAnsiConsole console, RunOptions options, List<Fault> faults, Dictionary<string, string> skipped)
+        IAnsiConsole console,
+        RunOptions options,
+        List<Fault> faults,
+        Dictionary<string, string> skipped
+    )
     {
-        console.WriteLine(string.Create(
-            CultureInfo.InvariantCulture,
-            $"{options.Nodes} nodes, {options.Time.TotalSeconds:0} s, seed {options.Seed}, {faults.Count} kinds of faults; {options.Folder}"));
+        console.WriteLine(
+            string.Create(
+                CultureInfo.InvariantCulture,
+                $"{options.Nodes} nodes, {options.Time.TotalSeconds:0} s, seed {options.Seed}, {faults.Count} kinds of faults; {options.Folder}"
+            )
+        );
         foreach (var same in skipped.GroupBy(each => each.Value))
         {
-            console.MarkupLineInterpolated($"[yellow]skipped[/]: {string.Join(", ", same.Select(each => each.Key))}: {same.Key}");
+            console.MarkupLineInterpolated(
+                $"[yellow]skipped[/]: {string.Join(", ", same.Select(each => each.Key))}: {same.Key}"
+            );
         }
     }
 }

@@ -22,7 +22,9 @@ internal sealed record Scenario
     {
         try
         {
-            return JsonSerializer.Deserialize(File.ReadAllText(file), ScenarioJson.Default.Scenario) is { Steps.Count: > 0 } scenario
+            return
+                JsonSerializer.Deserialize(File.ReadAllText(file), ScenarioJson.Default.Scenario)
+                    is { Steps.Count: > 0 } scenario
                 ? scenario
                 : throw new HarnessException("it has no steps");
         }
@@ -34,11 +36,21 @@ internal sealed record Scenario
 
     /// <summary>As a plan.</summary>
     /// <exception cref="HarnessException">A step names no fault, or no time.</exception>
-    public IReadOnlyList<PlannedFault> Plan() => [.. Steps.Select((step, number) => new PlannedFault(
-        TimeSpan.FromSeconds(step.At),
-        FaultList.All.FirstOrDefault(fault => fault.Name == step.Fault) ?? throw new HarnessException($"'{step.Fault}' is no fault; 'list' shows them all"),
-        TimeSpan.FromSeconds(step.For),
-        unchecked((Seed * 1_000_003) + number))).OrderBy(planned => planned.At)];
+    public IReadOnlyList<PlannedFault> Plan() =>
+        [
+            .. Steps
+                .Select(
+                    (step, number) =>
+                        new PlannedFault(
+                            TimeSpan.FromSeconds(step.At),
+                            FaultList.All.FirstOrDefault(fault => fault.Name == step.Fault)
+                                ?? throw new HarnessException($"'{step.Fault}' is no fault; 'list' shows them all"),
+                            TimeSpan.FromSeconds(step.For),
+                            unchecked((Seed * 1_000_003) + number)
+                        )
+                )
+                .OrderBy(planned => planned.At),
+        ];
 }
 
 /// <summary>One fault.</summary>
@@ -53,6 +65,7 @@ internal sealed record ScenarioStep(double At, string Fault, double For = 3);
     ReadCommentHandling = JsonCommentHandling.Skip,
     AllowTrailingCommas = true,
     RespectNullableAnnotations = true,
-    RespectRequiredConstructorParameters = false)]
+    RespectRequiredConstructorParameters = false
+)]
 [JsonSerializable(typeof(Scenario))]
 internal sealed partial class ScenarioJson : JsonSerializerContext;

@@ -8,7 +8,9 @@ internal static class Schedule
     /// <summary>So often, a fault begins while another one is in force.</summary>
     private const double Overlap = 0.35;
 
-    /// <summary>So often each of the faults that end everything comes in a turn of all faults, when cycles are asked for.</summary>
+    /// <summary>
+    /// So often each of the faults that end everything comes in a turn of all faults, when cycles are asked for.
+    /// </summary>
     private static readonly Dictionary<string, int> _cycles = new() { ["kill-all"] = 26, ["power-all"] = 18 };
 
     private static readonly TimeSpan _calm = TimeSpan.FromSeconds(3);
@@ -21,17 +23,27 @@ internal static class Schedule
     /// <param name="time">How long.</param>
     /// <param name="chance">Decides.</param>
     /// <param name="cycles">Whether those that end everything at once come many times as often.</param>
-    public static IReadOnlyList<PlannedFault> Of(IReadOnlyList<Fault> faults, TimeSpan time, Random chance, bool cycles = false)
+    public static IReadOnlyList<PlannedFault> Of(
+        IReadOnlyList<Fault> faults,
+        TimeSpan time,
+        Random chance,
+        bool cycles = false
+    )
     {
         var (plan, left) = (new List<PlannedFault>(), new Queue<Fault>());
         var waits = false;
-        for (var at = _calm; faults.Count > 0 && at < time;)
+        for (var at = _calm; faults.Count > 0 && at < time; )
         {
             if (left.Count == 0)
             {
-                left = new Queue<Fault>(faults
-                    .SelectMany(fault => Enumerable.Repeat(fault, cycles ? _cycles.GetValueOrDefault(fault.Name, 1) : 1))
-                    .OrderBy(_ => chance.Next()).ToList());
+                left = new Queue<Fault>(
+                    faults
+                        .SelectMany(fault =>
+                            Enumerable.Repeat(fault, cycles ? _cycles.GetValueOrDefault(fault.Name, 1) : 1)
+                        )
+                        .OrderBy(_ => chance.Next())
+                        .ToList()
+                );
             }
 
             var next = left.Dequeue();

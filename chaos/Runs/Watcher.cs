@@ -40,18 +40,20 @@ internal sealed class Watcher(IReadOnlyList<NodeProcess> nodes, Journal journal)
 
             if (view is not null && view != before)
             {
-                journal.Add(new ViewRecord
-                {
-                    Begin = begin,
-                    End = journal.Now,
-                    Node = node.Id,
-                    Role = view.Role,
-                    Term = view.Term,
-                    Leader = view.Leader,
-                    Applied = view.Applied,
-                    Revision = view.Revision,
-                    StateHash = view.StateHash,
-                });
+                journal.Add(
+                    new ViewRecord
+                    {
+                        Begin = begin,
+                        End = journal.Now,
+                        Node = node.Id,
+                        Role = view.Role,
+                        Term = view.Term,
+                        Leader = view.Leader,
+                        Applied = view.Applied,
+                        Revision = view.Revision,
+                        StateHash = view.StateHash,
+                    }
+                );
             }
 
             await Until.PassedAsync(_pace, stop);

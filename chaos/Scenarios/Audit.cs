@@ -13,13 +13,21 @@ namespace RaftCluster.Chaos.Scenarios;
 /// <param name="folder">Where the logs that were read are kept.</param>
 /// <param name="tell">Is told what is going on.</param>
 internal sealed class Audit(
-    NodeProgram program, NodeGroup group, Recorder recorder, Random chance, string folder, Action<string> tell)
+    NodeProgram program,
+    NodeGroup group,
+    Recorder recorder,
+    Random chance,
+    string folder,
+    Action<string> tell
+)
 {
     private static readonly TimeSpan _bound = TimeSpan.FromSeconds(60);
 
     private readonly List<Violation> _violations = [];
 
-    /// <summary>All rows and a sample of them one by one, linearizably, through one node; nobody writes meanwhile.</summary>
+    /// <summary>
+    /// All rows and a sample of them one by one, linearizably, through one node; nobody writes meanwhile.
+    /// </summary>
     /// <exception cref="HarnessException">The node doesn't answer.</exception>
     public async Task<IReadOnlyList<Violation>> RowsAsync(NodeProcess node)
     {
@@ -38,7 +46,9 @@ internal sealed class Audit(
     public Task<IReadOnlyDictionary<string, LogCopy>> ReadLogsAsync(string when, IReadOnlyList<NodeProcess> nodes) =>
         LogReader.ReadAllAsync(program, group, nodes, folder, when);
 
-    /// <summary>Everything, when all nodes run and nobody writes: rows, copies, then the logs of the stopped nodes.</summary>
+    /// <summary>
+    /// Everything, when all nodes run and nobody writes: rows, copies, then the logs of the stopped nodes.
+    /// </summary>
     /// <exception cref="HarnessException">A node doesn't answer.</exception>
     public async Task<IReadOnlyList<Violation>> EndAsync(CancellationToken stop)
     {
@@ -63,11 +73,17 @@ internal sealed class Audit(
             return agreed.Applied;
         }
 
-        _violations.Add(new Violation(
-            Promise.NodesAreEqual,
-            "all nodes",
-            same.IsReached ? "one state" : $"one applied index within {_bound.TotalSeconds} s",
-            string.Join("; ", group.Nodes.Zip(same.Views, (node, view) => $"{node.Id}: {view?.ToString() ?? node.End}"))));
+        _violations.Add(
+            new Violation(
+                Promise.NodesAreEqual,
+                "all nodes",
+                same.IsReached ? "one state" : $"one applied index within {_bound.TotalSeconds} s",
+                string.Join(
+                    "; ",
+                    group.Nodes.Zip(same.Views, (node, view) => $"{node.Id}: {view?.ToString() ?? node.End}")
+                )
+            )
+        );
         return null;
     }
 
@@ -82,11 +98,14 @@ internal sealed class Audit(
             var other = view.Items.FirstOrDefault(item => first.Items.GetValueOrDefault(item.Key) != item.Value);
             if (view.Items.Count != first.Items.Count || other.Key is not null)
             {
-                _violations.Add(new Violation(
-                    Promise.NodesAreEqual,
-                    other.Key ?? "all rows",
-                    $"as on {group.Nodes[0].Id}: {(other.Key is null ? first.Items.Count : first.Items.GetValueOrDefault(other.Key))}",
-                    $"on {node.Id}: {(other.Key is null ? view.Items.Count : other.Value)}"));
+                _violations.Add(
+                    new Violation(
+                        Promise.NodesAreEqual,
+                        other.Key ?? "all rows",
+                        $"as on {group.Nodes[0].Id}: {(other.Key is null ? first.Items.Count : first.Items.GetValueOrDefault(other.Key))}",
+                        $"on {node.Id}: {(other.Key is null ? view.Items.Count : other.Value)}"
+                    )
+                );
             }
         }
     }
@@ -95,9 +114,12 @@ internal sealed class Audit(
     {
         tell("stopping nodes");
         var ends = await Task.WhenAll(group.Nodes.Select(node => node.StopAsync()));
-        _violations.AddRange(group.Nodes.Zip(ends)
-            .Where(end => end.Second != 0)
-            .Select(end => new Violation(Promise.NodesRecover, end.First.Id, "a clean stop", end.First.End)));
+        _violations.AddRange(
+            group
+                .Nodes.Zip(ends)
+                .Where(end => end.Second != 0)
+                .Select(end => new Violation(Promise.NodesRecover, end.First.Id, "a clean stop", end.First.End))
+        );
         var copies = await ReadLogsAsync("end", group.Nodes);
         _violations.AddRange(LogCheck.Sound(copies));
         _violations.AddRange(LogCheck.Equal(copies, applied));

@@ -16,7 +16,8 @@ internal static class PowerCommand
         var writers = Number("--writers", "How many writers.", 6, 1, 8);
         var victims = new Option<string>("--victims")
         {
-            Description = "Whose power is cut: one node's, or all nodes' at once, of which only a majority comes back at first.",
+            Description =
+                "Whose power is cut: one node's, or all nodes' at once, of which only a majority comes back at first.",
             DefaultValueFactory = _ => "one",
         };
         victims.AcceptOnlyFromAmong("one", "all");
@@ -25,7 +26,9 @@ internal static class PowerCommand
             Description = "How long is written before the power goes, at most.",
             DefaultValueFactory = _ => 2,
         };
-        writing.Validators.Add(result => Check(result, result.GetValueOrDefault<double>() is >= 0.1 and <= 600, "is 0.1 to 600"));
+        writing.Validators.Add(result =>
+            Check(result, result.GetValueOrDefault<double>() is >= 0.1 and <= 600, "is 0.1 to 600")
+        );
         var mutant = new Option<string?>("--mutant")
         {
             Description = "no-sync: nodes whose syncs do nothing. It must be noticed, and the exit code says so.",
@@ -36,30 +39,50 @@ internal static class PowerCommand
             Description = "Where disks and reports go, in a new folder; runs without a fault leave nothing there.",
             DefaultValueFactory = _ => Path.GetTempPath(),
         };
-        var program = new Option<string?>("--program") { Description = "The node's program, when it is not this working copy's." };
+        var program = new Option<string?>("--program")
+        {
+            Description = "The node's program, when it is not this working copy's.",
+        };
         var command = new Command(
             "power",
             "Cuts the power of nodes' disks under writes: what was not synced is gone. Then nothing that was acknowledged may be.\n\n"
-            + "Exit codes: 0 nothing was broken (of a mutant: it was caught), 1 the opposite, 2 usage, 3 this machine can't (it takes\n"
-            + "root, loop devices and ext4), 4 a run could not be judged.")
+                + "Exit codes: 0 nothing was broken (of a mutant: it was caught), 1 the opposite, 2 usage, 3 this machine can't (it takes\n"
+                + "root, loop devices and ext4), 4 a run could not be judged."
+        )
         {
-            runs, seed, first, nodes, victims, writing, writers, mutant, folder, program,
+            runs,
+            seed,
+            first,
+            nodes,
+            victims,
+            writing,
+            writers,
+            mutant,
+            folder,
+            program,
         };
-        command.SetAction((parsed, stop) => PowerSuite.RunAsync(
-            new PowerOptions
-            {
-                Runs = parsed.GetValue(runs),
-                Seed = parsed.GetValue(seed),
-                First = parsed.GetValue(first),
-                Nodes = parsed.GetValue(nodes),
-                Victims = parsed.GetValue(victims) == "all" ? Victims.All : Victims.One,
-                Writing = TimeSpan.FromSeconds(parsed.GetValue(writing)),
-                Writers = parsed.GetValue(writers),
-                NoSync = parsed.GetValue(mutant) is not null,
-                Folder = Path.Combine(parsed.GetRequiredValue(folder), $"raftcluster-chaos-{Environment.ProcessId}"),
-                Program = parsed.GetValue(program),
-            },
-            stop));
+        command.SetAction(
+            (parsed, stop) =>
+                PowerSuite.RunAsync(
+                    new PowerOptions
+                    {
+                        Runs = parsed.GetValue(runs),
+                        Seed = parsed.GetValue(seed),
+                        First = parsed.GetValue(first),
+                        Nodes = parsed.GetValue(nodes),
+                        Victims = parsed.GetValue(victims) == "all" ? Victims.All : Victims.One,
+                        Writing = TimeSpan.FromSeconds(parsed.GetValue(writing)),
+                        Writers = parsed.GetValue(writers),
+                        NoSync = parsed.GetValue(mutant) is not null,
+                        Folder = Path.Combine(
+                            parsed.GetRequiredValue(folder),
+                            $"raftcluster-chaos-{Environment.ProcessId}"
+                        ),
+                        Program = parsed.GetValue(program),
+                    },
+                    stop
+                )
+        );
         return command;
     }
 

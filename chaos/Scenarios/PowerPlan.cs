@@ -11,7 +11,13 @@ namespace RaftCluster.Chaos.Scenarios;
 /// </param>
 /// <param name="OfReceiver">Whether, of one victim, it is that node, and not whoever the victim is otherwise.</param>
 internal sealed record PowerPlan(
-    IReadOnlyList<int> Victims, IReadOnlyList<int> First, IReadOnlyList<int> Later, TimeSpan After, double? Snapshot, bool OfReceiver)
+    IReadOnlyList<int> Victims,
+    IReadOnlyList<int> First,
+    IReadOnlyList<int> Later,
+    TimeSpan After,
+    double? Snapshot,
+    bool OfReceiver
+)
 {
     /// <summary>So often, the power goes when all of the snapshot is there.</summary>
     private const double Whole = 0.4;
@@ -28,7 +34,12 @@ internal sealed record PowerPlan(
         chance.Shuffle(nodes);
         var after = _least + ((options.Writing - _least) * chance.NextDouble());
         var part = chance.NextDouble();
-        double? snapshot = number % 2 == 0 ? part < Whole ? 1 : (part - Whole) / (1 - Whole) : null;
+        double? snapshot =
+            number % 2 == 0
+                ? part < Whole
+                    ? 1
+                    : (part - Whole) / (1 - Whole)
+                : null;
         var ofReceiver = snapshot is not null && chance.Next(2) == 0;
         if (options.Victims == Scenarios.Victims.One)
         {
@@ -37,6 +48,12 @@ internal sealed record PowerPlan(
 
         var majority = (options.Nodes / 2) + 1;
         return new PowerPlan(
-            [.. nodes.Order()], [.. nodes.Take(majority).Order()], [.. nodes.Skip(majority).Order()], after, snapshot, ofReceiver);
+            [.. nodes.Order()],
+            [.. nodes.Take(majority).Order()],
+            [.. nodes.Skip(majority).Order()],
+            after,
+            snapshot,
+            ofReceiver
+        );
     }
 }

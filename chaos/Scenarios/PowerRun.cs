@@ -32,10 +32,27 @@ internal sealed class PowerRun
     private string? _unjudged;
 
     private PowerRun(
-        PowerOptions options, PowerPlan plan, Random chance, NodeProgram program, int number, string folder, NodeGroup group,
-        Action<string> tell, CancellationToken stop)
+        PowerOptions options,
+        PowerPlan plan,
+        Random chance,
+        NodeProgram program,
+        int number,
+        string folder,
+        NodeGroup group,
+        Action<string> tell,
+        CancellationToken stop
+    )
     {
-        (_options, _plan, _chance, _number, _folder, _group, _tell, _stop) = (options, plan, chance, number, folder, group, tell, stop);
+        (_options, _plan, _chance, _number, _folder, _group, _tell, _stop) = (
+            options,
+            plan,
+            chance,
+            number,
+            folder,
+            group,
+            tell,
+            stop
+        );
         _victims = plan.Victims;
         _audit = new Audit(program, group, _recorder, _chance, folder, tell);
     }
@@ -51,7 +68,14 @@ internal sealed class PowerRun
     /// <param name="tell">Is told what is going on.</param>
     /// <param name="stop">Ends it early.</param>
     public static async Task<RunResult> RunAsync(
-        PowerOptions options, NodeProgram program, string? preload, int number, string folder, Action<string> tell, CancellationToken stop)
+        PowerOptions options,
+        NodeProgram program,
+        string? preload,
+        int number,
+        string folder,
+        Action<string> tell,
+        CancellationToken stop
+    )
     {
         var begun = Stopwatch.GetTimestamp();
         Directory.CreateDirectory(folder);
@@ -71,7 +95,14 @@ internal sealed class PowerRun
     }
 
     private static async Task<PowerRun> JudgedAsync(
-        PowerOptions options, NodeProgram program, string? preload, int number, string folder, Action<string> tell, CancellationToken stop)
+        PowerOptions options,
+        NodeProgram program,
+        string? preload,
+        int number,
+        string folder,
+        Action<string> tell,
+        CancellationToken stop
+    )
     {
         var chance = new Random(unchecked((options.Seed * 1_000_003) + number));
         var plan = PowerPlan.Of(options, number, chance);
@@ -98,11 +129,14 @@ internal sealed class PowerRun
     private RunResult Result(long begun)
     {
         var operations = _recorder.Operations;
-        var faults = operations.Where(write => write.Outcome is WriteOutcome.Fault).Select(write => new Violation(
-            Promise.AnswersAreHonest,
-            write.Key,
-            $"an answer of {write.Node} that says what became of the write",
-            write.Outcome.ToString()!));
+        var faults = operations
+            .Where(write => write.Outcome is WriteOutcome.Fault)
+            .Select(write => new Violation(
+                Promise.AnswersAreHonest,
+                write.Key,
+                $"an answer of {write.Node} that says what became of the write",
+                write.Outcome.ToString()!
+            ));
         // What is expected of a mutant is nothing to look into.
         var isKept = !_options.NoSync && (_violations.Count > 0 || _unjudged is not null || faults.Any());
         return new RunResult(
@@ -114,7 +148,8 @@ internal sealed class PowerRun
             [.. _violations.Concat(faults).Distinct()],
             _unjudged,
             Stopwatch.GetElapsedTime(begun),
-            isKept ? _folder : null);
+            isKept ? _folder : null
+        );
     }
 
     /// <summary>Keeps what is needed to look into a fault; removes everything when there is none.</summary>
@@ -127,7 +162,13 @@ internal sealed class PowerRun
         }
 
         await _recorder.SaveAsync(Path.Combine(_folder, "history.jsonl"));
-        string[] lines = [_options.Repeat(_number), _story, .. result.Violations.Select(each => each.ToString()), result.Unjudged ?? ""];
+        string[] lines =
+        [
+            _options.Repeat(_number),
+            _story,
+            .. result.Violations.Select(each => each.ToString()),
+            result.Unjudged ?? "",
+        ];
         await File.WriteAllLinesAsync(Path.Combine(_folder, "violations.txt"), lines, CancellationToken.None);
     }
 
@@ -139,7 +180,8 @@ internal sealed class PowerRun
             node.Start();
         }
 
-        var leader = await LeaderAsync(_group.Nodes)
+        var leader =
+            await LeaderAsync(_group.Nodes)
             ?? throw new HarnessException($"the cluster did not start: {NodeProcess.Ends(_group.Nodes)}");
         if (_options.NoSync)
         {
@@ -151,11 +193,19 @@ internal sealed class PowerRun
         }
 
         var late = Late(leader);
-        _story = $"power of {Names(_victims)} cut "
-            + (late is null ? $"after {_plan.After.TotalSeconds:0.00} s" : $"when {late.Id} had {_plan.Snapshot:P0} of a snapshot")
+        _story =
+            $"power of {Names(_victims)} cut "
+            + (
+                late is null
+                    ? $"after {_plan.After.TotalSeconds:0.00} s"
+                    : $"when {late.Id} had {_plan.Snapshot:P0} of a snapshot"
+            )
             + $", leader {leader.Id}"
             + (_plan.Later.Count > 0 ? $", {Names(_plan.First)} back first" : "");
-        var survivors = _options.Victims == Scenarios.Victims.All ? await LosePowerOfAllAsync(late) : await LosePowerOfOneAsync(late);
+        var survivors =
+            _options.Victims == Scenarios.Victims.All
+                ? await LosePowerOfAllAsync(late)
+                : await LosePowerOfOneAsync(late);
         if (survivors)
         {
             _violations.AddRange(await _audit.EndAsync(_stop));
@@ -180,7 +230,9 @@ internal sealed class PowerRun
         return late;
     }
 
-    /// <summary>Lets time pass until the power goes: so long, or until the straggler has so much of a snapshot.</summary>
+    /// <summary>
+    /// Lets time pass until the power goes: so long, or until the straggler has so much of a snapshot.
+    /// </summary>
     private async Task WaitForTheMomentAsync(NodeProcess? late)
     {
         if (late is null)
@@ -255,7 +307,14 @@ internal sealed class PowerRun
         var goesOn = await writers.ProgressAsync(WritesAfter, _bound, _stop);
         if (!goesOn)
         {
-            _violations.Add(new Violation(Promise.NodesRecover, who, "writes that go on", $"not enough within {_bound.TotalSeconds} s"));
+            _violations.Add(
+                new Violation(
+                    Promise.NodesRecover,
+                    who,
+                    "writes that go on",
+                    $"not enough within {_bound.TotalSeconds} s"
+                )
+            );
         }
 
         return goesOn;
@@ -302,42 +361,52 @@ internal sealed class PowerRun
             return true;
         }
 
-        _violations.Add(new Violation(
-            Promise.NodesRecover,
-            Names(nodes),
-            $"nodes that serve, know a leader and have what the others have within {_bound.TotalSeconds} s",
-            NodeProcess.Ends(up)));
+        _violations.Add(
+            new Violation(
+                Promise.NodesRecover,
+                Names(nodes),
+                $"nodes that serve, know a leader and have what the others have within {_bound.TotalSeconds} s",
+                NodeProcess.Ends(up)
+            )
+        );
         return false;
     }
 
-    /// <summary>Waits until each of these nodes has applied what any of them has now: one may still be sent a snapshot.</summary>
+    /// <summary>
+    /// Waits until each of these nodes has applied what any of them has now: one may still be sent a snapshot.
+    /// </summary>
     /// <returns>Whether they did.</returns>
     private async Task<bool> CatchUpAsync(IReadOnlyList<NodeProcess> nodes)
     {
         var applied = 0L;
-        return _plan.Snapshot is null || await Until.HasAsync(
+        return _plan.Snapshot is null
+            || await Until.HasAsync(
+                _bound,
+                async () =>
+                {
+                    var views = await Task.WhenAll(nodes.Select(NodeView.OfAsync));
+                    applied = applied == 0 ? views.Max(view => view?.Applied ?? 0) : applied;
+                    return applied > 0 && views.All(view => view?.Applied >= applied) ? views : null;
+                },
+                _stop
+            )
+                is not null;
+    }
+
+    /// <summary>Waits until all of these nodes know the same leader.</summary>
+    private Task<NodeProcess?> LeaderAsync(IReadOnlyList<NodeProcess> nodes) =>
+        Until.HasAsync(
             _bound,
             async () =>
             {
                 var views = await Task.WhenAll(nodes.Select(NodeView.OfAsync));
-                applied = applied == 0 ? views.Max(view => view?.Applied ?? 0) : applied;
-                return applied > 0 && views.All(view => view?.Applied >= applied) ? views : null;
+                var leader = views[0]?.Leader;
+                return leader is not null && views.All(view => view?.Leader == leader && view.Term == views[0]!.Term)
+                    ? nodes.FirstOrDefault(node => node.Id == leader)
+                    : null;
             },
-            _stop) is not null;
-    }
-
-    /// <summary>Waits until all of these nodes know the same leader.</summary>
-    private Task<NodeProcess?> LeaderAsync(IReadOnlyList<NodeProcess> nodes) => Until.HasAsync(
-        _bound,
-        async () =>
-        {
-            var views = await Task.WhenAll(nodes.Select(NodeView.OfAsync));
-            var leader = views[0]?.Leader;
-            return leader is not null && views.All(view => view?.Leader == leader && view.Term == views[0]!.Term)
-                ? nodes.FirstOrDefault(node => node.Id == leader)
-                : null;
-        },
-        _stop);
+            _stop
+        );
 
     private string Names(IEnumerable<int> nodes) => string.Join(' ', nodes.Select(at => _group.Nodes[at].Id));
 }

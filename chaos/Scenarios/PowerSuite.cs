@@ -34,7 +34,9 @@ internal static class PowerSuite
                 }
                 catch (HarnessException unable)
                 {
-                    console.MarkupLineInterpolated($"[yellow]skipped[/]: the mutant can't be made here: {unable.Message}");
+                    console.MarkupLineInterpolated(
+                        $"[yellow]skipped[/]: the mutant can't be made here: {unable.Message}"
+                    );
                     return Verdicts.Skipped;
                 }
             }
@@ -60,15 +62,23 @@ internal static class PowerSuite
     }
 
     private static async Task<List<RunResult>> RunAllAsync(
-        PowerOptions options, NodeProgram program, string? preload, IAnsiConsole console, CancellationToken stop)
+        PowerOptions options,
+        NodeProgram program,
+        string? preload,
+        IAnsiConsole console,
+        CancellationToken stop
+    )
     {
         var results = new List<RunResult>();
         for (var run = options.First; run < options.First + options.Runs; run++)
         {
             var folder = Path.Combine(options.Folder, string.Create(CultureInfo.InvariantCulture, $"run-{run:0000}"));
-            Task<RunResult> RunAsync(Action<string> tell) => PowerRun.RunAsync(options, program, preload, run, folder, tell, stop);
+            Task<RunResult> RunAsync(Action<string> tell) =>
+                PowerRun.RunAsync(options, program, preload, run, folder, tell, stop);
             var result = console.Profile.Capabilities.Interactive
-                ? await console.Status().StartAsync($"run {run}", status => RunAsync(doing => status.Status($"run {run}: {doing}")))
+                ? await console
+                    .Status()
+                    .StartAsync($"run {run}", status => RunAsync(doing => status.Status($"run {run}: {doing}")))
                 : await RunAsync(_ => { });
             results.Add(result);
             Tell(options, result, console);
@@ -79,11 +89,17 @@ internal static class PowerSuite
 
     private static void Tell(PowerOptions options, RunResult result, IAnsiConsole console)
     {
-        var verdict = result.IsGood ? "ok" : result.Violations.Count > 0 ? "VIOLATED" : "UNKNOWN";
-        console.WriteLine(string.Create(
-            CultureInfo.InvariantCulture,
-            $"run {result.Number}: {verdict}, {result.Story}: {result.Acknowledged} acknowledged, {result.Refused} refused, "
-            + $"{result.Unknown} unknown, {result.Lost} lost, {result.Duration.TotalSeconds:0.0} s"));
+        var verdict =
+            result.IsGood ? "ok"
+            : result.Violations.Count > 0 ? "VIOLATED"
+            : "UNKNOWN";
+        console.WriteLine(
+            string.Create(
+                CultureInfo.InvariantCulture,
+                $"run {result.Number}: {verdict}, {result.Story}: {result.Acknowledged} acknowledged, {result.Refused} refused, "
+                    + $"{result.Unknown} unknown, {result.Lost} lost, {result.Duration.TotalSeconds:0.0} s"
+            )
+        );
         if (result.IsGood)
         {
             return;
@@ -104,7 +120,9 @@ internal static class PowerSuite
             console.WriteLine($"  and {result.Violations.Count - MostShown} more");
         }
 
-        console.WriteLine($"  again: {options.Repeat(result.Number)}{(result.Folder is null ? "" : $"; kept: {result.Folder}")}");
+        console.WriteLine(
+            $"  again: {options.Repeat(result.Number)}{(result.Folder is null ? "" : $"; kept: {result.Folder}")}"
+        );
     }
 
     private static int Conclude(PowerOptions options, List<RunResult> results, IAnsiConsole console)
@@ -138,7 +156,9 @@ internal static class PowerSuite
             return lost > 0 ? Verdicts.Ok : Verdicts.Violated;
         }
 
-        return broken > 0 ? Verdicts.Violated : unjudged > 0 ? Verdicts.Unknown : Verdicts.Ok;
+        return broken > 0 ? Verdicts.Violated
+            : unjudged > 0 ? Verdicts.Unknown
+            : Verdicts.Ok;
     }
 
     private static string Text(long number) => number.ToString("N0", CultureInfo.InvariantCulture);

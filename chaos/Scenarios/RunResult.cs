@@ -21,7 +21,8 @@ internal sealed record RunResult(
     IReadOnlyList<Violation> Violations,
     string? Unjudged,
     TimeSpan Duration,
-    string? Folder)
+    string? Folder
+)
 {
     /// <summary>How many acknowledged writes are lost.</summary>
     public int Lost => Violations.Count(violation => violation.Promise == Promise.NothingAcknowledgedIsLost);

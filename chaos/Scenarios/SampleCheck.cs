@@ -13,7 +13,11 @@ internal static class SampleCheck
     /// <summary>Holds single rows to the list, and old ones to the writes that made them.</summary>
     /// <exception cref="HarnessException">The node doesn't answer.</exception>
     public static async Task<IReadOnlyList<Violation>> JudgeAsync(
-        Reader reader, IReadOnlyList<WriteOperation> operations, Picture view, Random chance)
+        Reader reader,
+        IReadOnlyList<WriteOperation> operations,
+        Picture view,
+        Random chance
+    )
     {
         var violations = new List<Violation>();
         var done = operations.Where(write => write.Outcome is WriteOutcome.Acknowledged).ToArray();
@@ -35,11 +39,14 @@ internal static class SampleCheck
             var found = told.Revision > view.Revision ? null : await reader.RowAsync(write.Key, told.Revision);
             if (found != expected)
             {
-                violations.Add(new Violation(
-                    Promise.NothingAcknowledgedIsLost,
-                    $"{write.Key} at revision {told.Revision}",
-                    $"{expected}",
-                    $"{found?.ToString() ?? "no row"}"));
+                violations.Add(
+                    new Violation(
+                        Promise.NothingAcknowledgedIsLost,
+                        $"{write.Key} at revision {told.Revision}",
+                        $"{expected}",
+                        $"{found?.ToString() ?? "no row"}"
+                    )
+                );
             }
         }
 

@@ -29,7 +29,10 @@ internal sealed class Site(string name, ChaosRun run, RunOptions options) : IAsy
     public ChaosRun Run => run;
 
     /// <summary>Its nodes now; none while it is lost.</summary>
-    public IReadOnlyList<NodeProcess> Nodes => _restored is not null ? [_restored] : _isDestroyed ? [] : run.Group.Nodes;
+    public IReadOnlyList<NodeProcess> Nodes =>
+        _restored is not null ? [_restored]
+        : _isDestroyed ? []
+        : run.Group.Nodes;
 
     /// <summary>Rises when it goes back in time.</summary>
     public int Life { get; private set; }
@@ -39,7 +42,12 @@ internal sealed class Site(string name, ChaosRun run, RunOptions options) : IAsy
     private string Increment => Path.Combine(options.Folder, "increment.raftbackup");
 
     /// <summary>Sends a request once, to any node.</summary>
-    public async Task<SiteAnswer> SendAsync(string method, string target, string? body = null, params (string, string)[] headers)
+    public async Task<SiteAnswer> SendAsync(
+        string method,
+        string target,
+        string? body = null,
+        params (string, string)[] headers
+    )
     {
         if (Nodes is not { Count: > 0 } nodes)
         {
@@ -51,8 +59,18 @@ internal sealed class Site(string name, ChaosRun run, RunOptions options) : IAsy
         var connection = idle.TryTake(out var open) ? open : new HttpConnection(url, TimeLimit);
         try
         {
-            var answer = await connection.SendAsync(method, target, body, [("Raft-Wait", "2s"), ("Content-Type", "application/json"), .. headers]);
-            return new SiteAnswer(answer.Status < 300 ? Fate.Done : answer.Status < 500 || answer.Outcome == "not-applied" ? Fate.Refused : Fate.Unknown, answer);
+            var answer = await connection.SendAsync(
+                method,
+                target,
+                body,
+                [("Raft-Wait", "2s"), ("Content-Type", "application/json"), .. headers]
+            );
+            return new SiteAnswer(
+                answer.Status < 300 ? Fate.Done
+                    : answer.Status < 500 || answer.Outcome == "not-applied" ? Fate.Refused
+                    : Fate.Unknown,
+                answer
+            );
         }
         catch (Exception failed) when (failed is IOException or TimeoutException or NotSentException)
         {
@@ -71,11 +89,14 @@ internal sealed class Site(string name, ChaosRun run, RunOptions options) : IAsy
         SiteAnswer last = null!;
         return await Until.IsAsync(_bound, async () => (last = await SendAsync(method, target, body)).Fate == Fate.Done)
             ? last.Json
-            : throw new HarnessException($"{name} does not do {method} {target}: {last.Http?.Text ?? NodeProcess.Ends(Nodes)}");
+            : throw new HarnessException(
+                $"{name} does not do {method} {target}: {last.Http?.Text ?? NodeProcess.Ends(Nodes)}"
+            );
     }
 
     /// <summary>Its newest revision.</summary>
-    public async Task<long> RevisionAsync() => (await InsistAsync("GET", "/v1/kv?prefix=none")).GetProperty("revision").GetInt64();
+    public async Task<long> RevisionAsync() =>
+        (await InsistAsync("GET", "/v1/kv?prefix=none")).GetProperty("revision").GetInt64();
 
     /// <summary>
     /// Its revisions without the two that each comparison of a link takes. Those go on at rest, and on a slow machine
@@ -92,9 +113,12 @@ internal sealed class Site(string name, ChaosRun run, RunOptions options) : IAsy
             }
         }
 
-        async Task<long> NotesAsync() => (await InsistAsync("GET", "/v1/sites")).GetProperty("items").EnumerateArray()
-            .Select(static link => link.GetProperty("comparison"))
-            .Sum(static comparison => RoundOf(comparison) + RoundOf(comparison.GetProperty("here")));
+        async Task<long> NotesAsync() =>
+            (await InsistAsync("GET", "/v1/sites"))
+                .GetProperty("items")
+                .EnumerateArray()
+                .Select(static link => link.GetProperty("comparison"))
+                .Sum(static comparison => RoundOf(comparison) + RoundOf(comparison.GetProperty("here")));
 
         static long RoundOf(JsonElement json) =>
             json.ValueKind == JsonValueKind.Null ? 0 : json.GetProperty("round").GetInt64();
@@ -124,17 +148,19 @@ internal sealed class Site(string name, ChaosRun run, RunOptions options) : IAsy
 
     /// <summary>Kills those nodes, and starts them on the copies of their folders.</summary>
     /// <param name="killed">Called when no node runs.</param>
-    public Task SetBackAsync(Action killed) => RestartAsync(
-        static (data, copy) =>
-        {
-            Directory.Delete(data, recursive: true);
-            return Tool.RunAsync("cp", "-a", copy, data);
-        },
-        () =>
-        {
-            Life++;
-            killed();
-        });
+    public Task SetBackAsync(Action killed) =>
+        RestartAsync(
+            static (data, copy) =>
+            {
+                Directory.Delete(data, recursive: true);
+                return Tool.RunAsync("cp", "-a", copy, data);
+            },
+            () =>
+            {
+                Life++;
+                killed();
+            }
+        );
 
     /// <summary>Starts one node from the backup, at the address of the first one that it had.</summary>
     /// <param name="revision">The revision of the increment to stop at; null to take the backup alone.</param>
@@ -219,13 +245,19 @@ internal sealed class Site(string name, ChaosRun run, RunOptions options) : IAsy
 
     private async Task StartRestoredAsync()
     {
-        Dictionary<string, string> environment =
-            options.Mutant is null ? [] : new() { ["RAFTCLUSTER_MUTANT"] = options.Mutant };
+        Dictionary<string, string> environment = options.Mutant is null
+            ? []
+            : new() { ["RAFTCLUSTER_MUTANT"] = options.Mutant };
         string[] arguments = [.. Place(), .. options.NodeOptions, "--exit-with-parent"];
         Life++;
         _restored = new NodeProcess(
-            run.Context.Program, "r1", run.Network.Members[0].Url, arguments, environment,
-            Path.Combine(options.Folder, $"r1-{Life}.out"));
+            run.Context.Program,
+            "r1",
+            run.Network.Members[0].Url,
+            arguments,
+            environment,
+            Path.Combine(options.Folder, $"r1-{Life}.out")
+        );
         _restored.Start();
         if (!IsAlone)
         {
@@ -246,5 +278,6 @@ internal sealed record SiteAnswer(Fate Fate, HttpAnswer? Http)
     public bool IsRead => Http?.Status is 200 or 404;
 
     /// <summary>The condition that the row is still as it was read.</summary>
-    public (string, string) Unchanged => Http!.Headers.TryGetValue("ETag", out var tag) ? ("If-Match", tag) : ("If-None-Match", "*");
+    public (string, string) Unchanged =>
+        Http!.Headers.TryGetValue("ETag", out var tag) ? ("If-Match", tag) : ("If-None-Match", "*");
 }

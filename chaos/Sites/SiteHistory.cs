@@ -17,10 +17,20 @@ internal enum Fate
 /// <param name="Site">The site.</param>
 /// <param name="Table">The table.</param>
 /// <param name="Key">The key.</param>
-/// <param name="Read">The writes that its client had read: the versions that it replaces, or the causes of a transaction.</param>
+/// <param name="Read">
+/// The writes that its client had read: the versions that it replaces, or the causes of a transaction.
+/// </param>
 /// <param name="Fate">The answer.</param>
 /// <param name="Begin">When it was sent, in microseconds of the run.</param>
-internal sealed record SiteWrite(int Id, string Site, string Table, string Key, IReadOnlyList<int> Read, Fate Fate, long Begin);
+internal sealed record SiteWrite(
+    int Id,
+    string Site,
+    string Table,
+    string Key,
+    IReadOnlyList<int> Read,
+    Fate Fate,
+    long Begin
+);
 
 /// <summary>All that the clients of all sites wrote and read. It has none of the product's stamps.</summary>
 internal sealed class SiteHistory
@@ -40,8 +50,16 @@ internal sealed class SiteHistory
     public HashSet<int> Gone { get; } = [];
 
     /// <summary>The writes. Those that may have gone down with their site count as unknown.</summary>
-    public IEnumerable<SiteWrite> Writes => _writes.Select(write =>
-        write.Fate == Fate.Done && _losses.Exists(loss => loss.Site == write.Site && write.Begin >= loss.From && write.Begin <= loss.To) ? write with { Fate = Fate.Unknown } : write);
+    public IEnumerable<SiteWrite> Writes =>
+        _writes.Select(write =>
+            write.Fate == Fate.Done
+            && _losses.Exists(loss => loss.Site == write.Site && write.Begin >= loss.From && write.Begin <= loss.To)
+                ? write with
+                {
+                    Fate = Fate.Unknown,
+                }
+                : write
+        );
 
     public int NewId() => Interlocked.Increment(ref _ids);
 

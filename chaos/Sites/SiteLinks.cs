@@ -3,7 +3,10 @@ using RaftCluster.Chaos.Network;
 
 namespace RaftCluster.Chaos.Sites;
 
-/// <summary>The network between the sites, and its faults. Each site reaches each node of each other site through a door of its own.</summary>
+/// <summary>
+/// The network between the sites, and its faults. Each site reaches each node of each other site through a door of its
+/// own.
+/// </summary>
 internal sealed class SiteLinks : IDisposable
 {
     private static readonly string[] _faults = ["overrun", "cut", "one-way", "slow", "isolate", "reset"];
@@ -14,7 +17,9 @@ internal sealed class SiteLinks : IDisposable
     public SiteLinks(IReadOnlyList<Site> sites)
     {
         _sites = sites;
-        foreach (var (from, to) in sites.SelectMany(from => sites.Where(to => to != from), static (from, to) => (from, to)))
+        foreach (
+            var (from, to) in sites.SelectMany(from => sites.Where(to => to != from), static (from, to) => (from, to))
+        )
         {
             var way = new Direction();
             _links.Add((from, to, way, [.. to.Nodes.Select(node => new Door(node.Http.Port, way, way))]));
@@ -26,8 +31,16 @@ internal sealed class SiteLinks : IDisposable
     public List<string> Effective { get; } = [];
 
     /// <summary>Tells each site where the others are.</summary>
-    public Task LinkAsync() => Task.WhenAll(_links.Select(static link => link.From.InsistAsync(
-        "PUT", $"/v1/sites/{link.To.Name}", $$"""{"urls":[{{string.Join(',', link.Doors.Select(static door => $"\"http://127.0.0.1:{door.Port}\""))}}]}""")));
+    public Task LinkAsync() =>
+        Task.WhenAll(
+            _links.Select(static link =>
+                link.From.InsistAsync(
+                    "PUT",
+                    $"/v1/sites/{link.To.Name}",
+                    $$"""{"urls":[{{string.Join(',', link.Doors.Select(static door => $"\"http://127.0.0.1:{door.Port}\""))}}]}"""
+                )
+            )
+        );
 
     /// <summary>Puts in one fault after the other.</summary>
     public async Task DisturbAsync(Random chance, CancellationToken end)
@@ -42,32 +55,51 @@ internal sealed class SiteLinks : IDisposable
 
             var (fault, (one, other, _, _)) = (_faults[turn % _faults.Length], _links[chance.Next(_links.Count)]);
             Task HoldAsync() => Until.PassedAsync(TimeSpan.FromSeconds(2 + (3 * chance.NextDouble())), end);
-            var met = await (fault switch
-            {
-                "cut" => DuringAsync((from, to) => (from, to) == (one, other) || (to, from) == (one, other), new Weather(Cut: true), HoldAsync),
-                "one-way" => DuringAsync((from, _) => from == one, new Weather(Cut: true), HoldAsync),
-                "slow" => DuringAsync(static (_, _) => true, new Weather(Delay: 80, Jitter: 200, Loss: 30, BytesASecond: 200_000), HoldAsync),
-                "isolate" => IsolateAsync(one, HoldAsync),
-                "reset" => Task.FromResult(Reset() > 0),
-                _ => OverrunAsync(one, HoldAsync),
-            });
+            var met = await (
+                fault switch
+                {
+                    "cut" => DuringAsync(
+                        (from, to) => (from, to) == (one, other) || (to, from) == (one, other),
+                        new Weather(Cut: true),
+                        HoldAsync
+                    ),
+                    "one-way" => DuringAsync((from, _) => from == one, new Weather(Cut: true), HoldAsync),
+                    "slow" => DuringAsync(
+                        static (_, _) => true,
+                        new Weather(Delay: 80, Jitter: 200, Loss: 30, BytesASecond: 200_000),
+                        HoldAsync
+                    ),
+                    "isolate" => IsolateAsync(one, HoldAsync),
+                    "reset" => Task.FromResult(Reset() > 0),
+                    _ => OverrunAsync(one, HoldAsync),
+                }
+            );
             Effective.AddRange(met ? [fault] : []);
         }
     }
 
     /// <summary>Cuts a site off while something is done. The answers that were on their way are lost.</summary>
-    public Task<bool> IsolateAsync(Site site, Func<Task> act) => DuringAsync((from, to) => from == site || to == site, new Weather(Cut: true), async () =>
-    {
-        await act();
-        _ = Reset();
-    });
+    public Task<bool> IsolateAsync(Site site, Func<Task> act) =>
+        DuringAsync(
+            (from, to) => from == site || to == site,
+            new Weather(Cut: true),
+            async () =>
+            {
+                await act();
+                _ = Reset();
+            }
+        );
 
     /// <summary>Cuts a site off for a while. All sites drop their history before it returns.</summary>
-    public Task<bool> OverrunAsync(Site site, Func<Task> hold) => IsolateAsync(site, async () =>
-    {
-        await hold();
-        await Task.WhenAll(_sites.Select(DropHistoryAsync));
-    });
+    public Task<bool> OverrunAsync(Site site, Func<Task> hold) =>
+        IsolateAsync(
+            site,
+            async () =>
+            {
+                await hold();
+                await Task.WhenAll(_sites.Select(DropHistoryAsync));
+            }
+        );
 
     /// <inheritdoc/>
     public void Dispose() => _links.ForEach(static link => link.Doors.ForEach(static door => door.Dispose()));
@@ -81,8 +113,10 @@ internal sealed class SiteLinks : IDisposable
             var body = $$"""{"revision":{{newest.Json.GetProperty("revision")}}}""";
             _ = await Until.IsAsync(
                 TimeSpan.FromSeconds(5),
-                async () => await site.SendAsync("POST", "/v1/compact", body) is not { Fate: Fate.Done } answer
-                    || !answer.Json.TryGetProperty("heldBy", out _));
+                async () =>
+                    await site.SendAsync("POST", "/v1/compact", body) is not { Fate: Fate.Done } answer
+                    || !answer.Json.TryGetProperty("heldBy", out _)
+            );
         }
     }
 

@@ -6,17 +6,25 @@ namespace RaftCluster.Chaos.Sites;
 
 /// <summary>The clients of all sites.</summary>
 internal sealed class SiteLoad(
-    IReadOnlyList<Site> sites, IReadOnlyList<SiteWorker> workers, SiteHistory history, Random seeds)
+    IReadOnlyList<Site> sites,
+    IReadOnlyList<SiteWorker> workers,
+    SiteHistory history,
+    Random seeds
+)
 {
-    /// <summary>Each transaction writes a new row into both of these tables, and adds 1 to a row of <see cref="Sums"/>.</summary>
-    public const string Left = "left", Right = "right";
+    /// <summary>
+    /// Each transaction writes a new row into both of these tables, and adds 1 to a row of <see cref="Sums"/>.
+    /// </summary>
+    public const string Left = "left",
+        Right = "right";
 
     public const string Sums = "sums";
 
     /// <summary>
     /// Its merged rows are deleted or expire, and are made anew. A row whose key ends with <see cref="Ended"/> says so.
     /// </summary>
-    public const string Lives = "lives", Ended = "-ended";
+    public const string Lives = "lives",
+        Ended = "-ended";
 
     /// <summary>Its rows are written at the first site.</summary>
     public const string Home = "home";
@@ -47,7 +55,8 @@ internal sealed class SiteLoad(
         var rule = table switch
         {
             Left or Right or Marks => "\"newest\"",
-            Sums => """ "merge","columns":[{"name":"v","type":"number","merge":"sum"},{"name":"marks","type":"object","merge":"map"}]""",
+            Sums =>
+                """ "merge","columns":[{"name":"v","type":"number","merge":"sum"},{"name":"marks","type":"object","merge":"map"}]""",
             Lives =>
                 """ "merge","columns":[{"name":"v","type":"number","merge":"sum"},{"name":"notes","type":"object","merge":"map"}]""",
             Home => $$""" "home","home":{"":"{{sites[0].Name}}"}""",
@@ -57,7 +66,8 @@ internal sealed class SiteLoad(
     }
 
     /// <summary>The id in the value of a row or a version; 0 for a delete.</summary>
-    public static int IdOf(JsonElement item) => item.GetProperty("value") is { ValueKind: JsonValueKind.Object } value ? value.GetProperty("v").GetInt32() : 0;
+    public static int IdOf(JsonElement item) =>
+        item.GetProperty("value") is { ValueKind: JsonValueKind.Object } value ? value.GetProperty("v").GetInt32() : 0;
 
     /// <summary>Runs the clients while something is done to the sites.</summary>
     public async Task DuringAsync(Func<Task> act)
@@ -65,7 +75,9 @@ internal sealed class SiteLoad(
         using var end = new CancellationTokenSource();
         List<Task> clients =
         [
-            .. Contested.Append(Contested[0]).Select(table => RepeatAsync(chance => DuelAsync(table, chance), end.Token)),
+            .. Contested
+                .Append(Contested[0])
+                .Select(table => RepeatAsync(chance => DuelAsync(table, chance), end.Token)),
             RepeatAsync(PutOrDeleteAsync, end.Token),
             .. sites.Select(site => RepeatAsync(chance => TransactAsync(site, chance), end.Token)),
             .. sites.Select(site => RepeatAsync(chance => LiveAsync(site, chance), end.Token)),
@@ -85,24 +97,39 @@ internal sealed class SiteLoad(
 
     private async Task RepeatAsync(Func<Random, Task> step, CancellationToken end)
     {
-        for (var chance = new Random(seeds.Next()); !end.IsCancellationRequested; await Until.PassedAsync(TimeSpan.FromMilliseconds(chance.Next(10, 90)), end))
+        for (
+            var chance = new Random(seeds.Next());
+            !end.IsCancellationRequested;
+            await Until.PassedAsync(TimeSpan.FromMilliseconds(chance.Next(10, 90)), end)
+        )
         {
             await step(chance);
         }
     }
 
-    /// <summary>Some sites write one row at the same moment, a few times. Most rows are left alone then, so no later write hides a wrong result.</summary>
+    /// <summary>
+    /// Some sites write one row at the same moment, a few times. Most rows are left alone then, so no later write hides
+    /// a wrong result.
+    /// </summary>
     private async Task DuelAsync(string table, Random chance)
     {
-        var key = $"{(chance.Next(3) == 0 ? chance.Next(Volatile.Read(ref _duels) + 1) : Interlocked.Increment(ref _duels)) / Contested.Count}";
+        var key =
+            $"{(chance.Next(3) == 0 ? chance.Next(Volatile.Read(ref _duels) + 1) : Interlocked.Increment(ref _duels)) / Contested.Count}";
         for (var rounds = chance.Next(1, 4); rounds > 0; rounds--)
         {
-            await Task.WhenAll(sites.Where(_ => chance.Next(2) == 0).Select(site => ReplaceAsync(site, table, key, chance.Next(4) == 0, chance.Next(4) == 0)));
+            await Task.WhenAll(
+                sites
+                    .Where(_ => chance.Next(2) == 0)
+                    .Select(site => ReplaceAsync(site, table, key, chance.Next(4) == 0, chance.Next(4) == 0))
+            );
             await Task.Delay(chance.Next(80));
         }
     }
 
-    /// <summary>Replaces exactly the versions that it has read: by their context, or under the condition that nothing came since.</summary>
+    /// <summary>
+    /// Replaces exactly the versions that it has read: by their context, or under the condition that nothing came
+    /// since.
+    /// </summary>
     private async Task ReplaceAsync(Site site, string table, string key, bool removes, bool resolves)
     {
         var (path, life) = ($"/v1/tables/{table}/rows/{key}", site.Life);
@@ -111,13 +138,18 @@ internal sealed class SiteLoad(
             return;
         }
 
-        List<int> versions = read.Fate == Fate.Done ? [.. read.Json.GetProperty("versions").EnumerateArray().Select(IdOf)] : [];
+        List<int> versions =
+            read.Fate == Fate.Done ? [.. read.Json.GetProperty("versions").EnumerateArray().Select(IdOf)] : [];
         resolves = versions.Count > 0 && (resolves || (table == "prompt" && versions.Count > 1));
         // No condition notices a version that stands beside a delete, and in record a plain write replaces it.
         var id = removes && table != "record" && versions is [> 0, ..] ? 0 : history.NewId();
         var begin = history.Now;
         var written = await site.SendAsync(
-            id == 0 ? "DELETE" : "PUT", path, id == 0 ? null : $$"""{"v":{{id}}}""", resolves ? ("Raft-Resolve", read.Json.GetProperty("context").GetString()!) : read.Unchanged);
+            id == 0 ? "DELETE" : "PUT",
+            path,
+            id == 0 ? null : $$"""{"v":{{id}}}""",
+            resolves ? ("Raft-Resolve", read.Json.GetProperty("context").GetString()!) : read.Unchanged
+        );
         history.Add(new SiteWrite(id, site.Name, table, key, versions, written.Fate, begin));
     }
 
@@ -150,13 +182,19 @@ internal sealed class SiteLoad(
         }
     }
 
-    /// <summary>Reads the latest transactions of its own site and of any one, and writes a transaction that follows from them.</summary>
+    /// <summary>
+    /// Reads the latest transactions of its own site and of any one, and writes a transaction that follows from them.
+    /// </summary>
     private async Task TransactAsync(Site site, Random chance)
     {
         var (causes, life) = (new List<int>(), site.Life);
         foreach (var writer in new[] { site, sites[chance.Next(sites.Count)] }.Distinct())
         {
-            if (await site.SendAsync("GET", $"/v1/tables/{Left}/rows?prefix={writer.Name}-&order=desc&limit=1") is not { Fate: Fate.Done } read || site.Life != life)
+            if (
+                await site.SendAsync("GET", $"/v1/tables/{Left}/rows?prefix={writer.Name}-&order=desc&limit=1")
+                    is not { Fate: Fate.Done } read
+                || site.Life != life
+            )
             {
                 return;
             }
@@ -166,11 +204,18 @@ internal sealed class SiteLoad(
 
         var (id, begin) = (history.NewId(), history.Now);
         var key = $"{site.Name}-{id:d9}";
-        var mark = id % MarkEach != 0 ? "" : $$$$""",{"op":"patch","table":"{{{{Sums}}}}","key":"marks","value":{"marks":{"{{{{id}}}}":1}}}""";
-        var written = await site.SendAsync("POST", "/v1/txn", $$$"""
+        var mark =
+            id % MarkEach != 0
+                ? ""
+                : $$$$""",{"op":"patch","table":"{{{{Sums}}}}","key":"marks","value":{"marks":{"{{{{id}}}}":1}}}""";
+        var written = await site.SendAsync(
+            "POST",
+            "/v1/txn",
+            $$$"""
             {"then":[{"op":"put","table":"{{{Left}}}","key":"{{{key}}}","value":{"v":{{{id}}}}},{"op":"put","table":"{{{Right}}}","key":"{{{key}}}","value":{"v":{{{id}}}}},
             {"op":"add","table":"{{{Sums}}}","key":"count","column":"v"}{{{mark}}}]}
-            """);
+            """
+        );
         history.Add(new SiteWrite(id, site.Name, Left, key, causes, written.Fate, begin));
     }
 
@@ -195,9 +240,15 @@ internal sealed class SiteLoad(
 
         var put = $$"""{"op":"put","table":"{{Lives}}","key":"{{key}}","value":{"v":10,"notes":{} }{{ttl}}}""";
         var mark = $$"""{"op":"put","table":"{{Lives}}","key":"{{key}}{{Ended}}","value":{"v":0,"notes":{} } }""";
-        if ((await site.SendAsync("POST", "/v1/txn", kind == 0
-            ? $$"""{"then":[{{put}}]}"""
-            : $$"""{"then":[{{put}},{{mark}}]}""")).Fate != Fate.Done)
+        if (
+            (
+                await site.SendAsync(
+                    "POST",
+                    "/v1/txn",
+                    kind == 0 ? $$"""{"then":[{{put}}]}""" : $$"""{"then":[{{put}},{{mark}}]}"""
+                )
+            ).Fate != Fate.Done
+        )
         {
             return;
         }
@@ -206,15 +257,21 @@ internal sealed class SiteLoad(
         if (kind == 0 && site.Life == life)
         {
             _ = await site.SendAsync(
-                "POST", "/v1/txn", $$"""{"then":[{"op":"delete","table":"{{Lives}}","key":"{{key}}"},{{mark}}]}""");
+                "POST",
+                "/v1/txn",
+                $$"""{"then":[{"op":"delete","table":"{{Lives}}","key":"{{key}}"},{{mark}}]}"""
+            );
         }
 
         await Task.Delay(kind == 1 ? 800 : 100);
         await Task.WhenAll(sites.Select(other => kind >= 2 ? PatchAsync(other) : MakeAnewAsync(other)));
 
-        Task PatchAsync(Site other) => other.SendAsync(
-            "POST", "/v1/txn",
-            $$"""{"then":[{"op":"patch","table":"{{Lives}}","key":"{{key}}","value":{"notes":{"{{other.Name}}":1} } }]}""");
+        Task PatchAsync(Site other) =>
+            other.SendAsync(
+                "POST",
+                "/v1/txn",
+                $$"""{"then":[{"op":"patch","table":"{{Lives}}","key":"{{key}}","value":{"notes":{"{{other.Name}}":1} } }]}"""
+            );
 
         async Task MakeAnewAsync(Site other)
         {
@@ -231,17 +288,37 @@ internal sealed class SiteLoad(
     private async Task UseHomeAsync(Site site, Random chance)
     {
         var (key, life) = ($"{Interlocked.Increment(ref _steps) / StepsOfRegister}", site.Life);
-        var (path, begin, kind) = ($"/v1/tables/{Home}/rows/{key}", history.Now, chance.GetItems([StepKind.Read, StepKind.Write, StepKind.Swap], 1)[0]);
-        if (await site.SendAsync("GET", path, null, ("Raft-Site", kind == StepKind.Read ? "home" : "here")) is not { IsRead: true } read || site.Life != life)
+        var (path, begin, kind) = (
+            $"/v1/tables/{Home}/rows/{key}",
+            history.Now,
+            chance.GetItems([StepKind.Read, StepKind.Write, StepKind.Swap], 1)[0]
+        );
+        if (
+            await site.SendAsync("GET", path, null, ("Raft-Site", kind == StepKind.Read ? "home" : "here"))
+                is not { IsRead: true } read
+            || site.Life != life
+        )
         {
             return;
         }
 
         var (before, id) = (read.Fate == Fate.Done ? read.Json.GetProperty("v").GetInt32() : 0, history.NewId());
-        var fate = kind == StepKind.Read ? Fate.Done : (await site.SendAsync("PUT", path, $$"""{"v":{{id}}}""", kind == StepKind.Swap ? [read.Unchanged] : [])).Fate;
+        var fate =
+            kind == StepKind.Read
+                ? Fate.Done
+                : (
+                    await site.SendAsync(
+                        "PUT",
+                        path,
+                        $$"""{"v":{{id}}}""",
+                        kind == StepKind.Swap ? [read.Unchanged] : []
+                    )
+                ).Fate;
         if (fate != Fate.Refused)
         {
-            history.Steps.Enqueue((key, new RegisterStep(kind, before, id, begin, fate == Fate.Done ? history.Now : long.MaxValue)));
+            history.Steps.Enqueue(
+                (key, new RegisterStep(kind, before, id, begin, fate == Fate.Done ? history.Now : long.MaxValue))
+            );
         }
     }
 }

@@ -25,7 +25,16 @@ internal sealed record SitePicture(string Site, IReadOnlyList<Shown> Values)
         {
             await foreach (var (key, row) in PagesAsync(site, $"/v1/tables/{table}/rows?limit=1000", "after"))
             {
-                values.Add(new Shown(table, key, "row", SiteLoad.IdOf(row), row.GetProperty("revision").GetInt64(), row.GetProperty("version").GetInt64()));
+                values.Add(
+                    new Shown(
+                        table,
+                        key,
+                        "row",
+                        SiteLoad.IdOf(row),
+                        row.GetProperty("revision").GetInt64(),
+                        row.GetProperty("version").GetInt64()
+                    )
+                );
                 if (row.GetProperty("value").TryGetProperty("marks", out var marks))
                 {
                     values.AddRange(marks.EnumerateObject().Select(mark => new Shown(table, mark.Name, "mark", 0)));
@@ -34,16 +43,25 @@ internal sealed record SitePicture(string Site, IReadOnlyList<Shown> Values)
 
             await foreach (var (key, conflict) in PagesAsync(site, $"/v1/conflicts?table={table}", "start"))
             {
-                values.AddRange(conflict.GetProperty("versions").EnumerateArray().Select(one => new Shown(table, key, one.GetProperty("state").GetString()!, SiteLoad.IdOf(one))));
+                values.AddRange(
+                    conflict
+                        .GetProperty("versions")
+                        .EnumerateArray()
+                        .Select(one => new Shown(table, key, one.GetProperty("state").GetString()!, SiteLoad.IdOf(one)))
+                );
             }
         }
 
         return new SitePicture(site.Name, values);
     }
 
-    private static async IAsyncEnumerable<(string Key, JsonElement Item)> PagesAsync(Site site, string target, string parameter)
+    private static async IAsyncEnumerable<(string Key, JsonElement Item)> PagesAsync(
+        Site site,
+        string target,
+        string parameter
+    )
     {
-        for (var rest = ""; rest is not null;)
+        for (var rest = ""; rest is not null; )
         {
             var page = await site.InsistAsync("GET", target + rest);
             foreach (var item in page.GetProperty("items").EnumerateArray())
@@ -51,7 +69,10 @@ internal sealed record SitePicture(string Site, IReadOnlyList<Shown> Values)
                 yield return (item.GetProperty("key").GetString()!, item);
             }
 
-            rest = page.TryGetProperty("next", out var next) && next.GetString() is { } place ? $"&{parameter}={Uri.EscapeDataString(place)}" : null;
+            rest =
+                page.TryGetProperty("next", out var next) && next.GetString() is { } place
+                    ? $"&{parameter}={Uri.EscapeDataString(place)}"
+                    : null;
         }
     }
 }

@@ -17,7 +17,10 @@ internal sealed class SiteReturn(IReadOnlyList<Site> sites, Site returner)
     private static readonly TimeSpan _bound = TimeSpan.FromSeconds(90);
 
     private static readonly (string Name, string Like)[] _tables =
-        [("return-newest", "newest"), ("return-sums", SiteLoad.Sums)];
+    [
+        ("return-newest", "newest"),
+        ("return-sums", SiteLoad.Sums),
+    ];
 
     private Site Owner => sites[0];
 
@@ -49,7 +52,8 @@ internal sealed class SiteReturn(IReadOnlyList<Site> sites, Site returner)
             _ = await Owner.InsistAsync("PUT", $"{path}/rows/late", $$$"""{"v":{{{Value}}},"marks":{}}""");
             await AwaitAsync(
                 $"{returner.Name} merges {table}, or says why not",
-                async () => await IsAskedAsync(table) || await AllHaveAsync($"{path}/rows/late"));
+                async () => await IsAskedAsync(table) || await AllHaveAsync($"{path}/rows/late")
+            );
             if (await IsAskedAsync(table))
             {
                 await UnshareAsync(path, like);
@@ -65,7 +69,8 @@ internal sealed class SiteReturn(IReadOnlyList<Site> sites, Site returner)
         foreach (var (site, table) in sites.SelectMany(static _ => _tables, static (site, table) => (site, table.Name)))
         {
             var page = await site.InsistAsync("GET", $"/v1/tables/{table}/rows?limit=1000");
-            var rows = page.GetProperty("items").EnumerateArray()
+            var rows = page.GetProperty("items")
+                .EnumerateArray()
                 .ToDictionary(static row => row.GetProperty("key").GetString()!, SiteLoad.IdOf);
             for (var key = 0; key < Rows; key++)
             {
@@ -95,22 +100,29 @@ internal sealed class SiteReturn(IReadOnlyList<Site> sites, Site returner)
 
     private IEnumerable<Site> Others() => sites.Where(site => site != returner);
 
-    private async Task UnshareAsync(string path, string like) => _ = await returner.InsistAsync(
-        "PUT",
-        path,
-        like == SiteLoad.Sums
-            ? """{"sites":[],"columns":[{"name":"v","type":"number"},{"name":"marks","type":"object"}]}"""
-            : """{"sites":[]}""");
+    private async Task UnshareAsync(string path, string like) =>
+        _ = await returner.InsistAsync(
+            "PUT",
+            path,
+            like == SiteLoad.Sums
+                ? """{"sites":[],"columns":[{"name":"v","type":"number"},{"name":"marks","type":"object"}]}"""
+                : """{"sites":[]}"""
+        );
 
     private async Task<bool> AllHaveAsync(string row) =>
         (await Task.WhenAll(sites.Select(site => site.SendAsync("GET", row)))).All(static one => one.Fate == Fate.Done);
 
     private async Task<bool> HasLeftAsync(string path) =>
-        (await Task.WhenAll(Others().Select(site => site.InsistAsync("GET", path)))).All(
-            table => !table.TryGetProperty("sites", out var names) || names.GetArrayLength() < sites.Count);
+        (await Task.WhenAll(Others().Select(site => site.InsistAsync("GET", path)))).All(table =>
+            !table.TryGetProperty("sites", out var names) || names.GetArrayLength() < sites.Count
+        );
 
     private async Task<bool> IsAskedAsync(string table) =>
-        (await returner.InsistAsync("GET", "/v1/sites")).GetProperty("items").EnumerateArray().Any(
-            link => link.GetProperty("waits").GetString()?.Contains($"table drop {table}", StringComparison.Ordinal)
-                ?? false);
+        (await returner.InsistAsync("GET", "/v1/sites"))
+            .GetProperty("items")
+            .EnumerateArray()
+            .Any(link =>
+                link.GetProperty("waits").GetString()?.Contains($"table drop {table}", StringComparison.Ordinal)
+                ?? false
+            );
 }

@@ -32,7 +32,10 @@ internal sealed class SiteWorker(Site site)
         {
             var ids = string.Join(',', events.Select(static one => one.GetProperty("id").GetRawText()));
             _ = await site.SendAsync(
-                "POST", $"{Path}/settle", $$"""{"claim":{{taken.GetProperty("claim")}},"done":[{{ids}}]}""");
+                "POST",
+                $"{Path}/settle",
+                $$"""{"claim":{{taken.GetProperty("claim")}},"done":[{{ids}}]}"""
+            );
         }
     }
 
@@ -42,23 +45,32 @@ internal sealed class SiteWorker(Site site)
     public async Task<List<Violation>> JudgeAsync(SiteHistory history, Site home)
     {
         SiteAnswer status = null!;
-        var hasCaughtUp = await Until.IsAsync(_bound, async () =>
-        {
-            // A restore has paused it.
-            await WorkAsync();
-            status = await site.SendAsync("POST", $"{Path}/resume");
-            return status.Fate == Fate.Done && status.Json.GetProperty("lag").GetProperty("revisions").GetInt64() == 0;
-        });
+        var hasCaughtUp = await Until.IsAsync(
+            _bound,
+            async () =>
+            {
+                // A restore has paused it.
+                await WorkAsync();
+                status = await site.SendAsync("POST", $"{Path}/resume");
+                return status.Fate == Fate.Done
+                    && status.Json.GetProperty("lag").GetProperty("revisions").GetInt64() == 0;
+            }
+        );
         if (!hasCaughtUp)
         {
             return [Broken("its subscription", "no lag", status.Http?.Text ?? "no answer")];
         }
 
         // The key of a transaction's row begins with the name of its site.
-        var foreign = _seen.Where(row => (row.Table == SiteLoad.Home && site != home)
-            || (row.Table == SiteLoad.Left && !row.Key.StartsWith($"{site.Name}-", StringComparison.Ordinal)));
-        var missing = history.Writes.Where(write => write is { Table: SiteLoad.Left, Fate: Fate.Done }
-            && write.Site == site.Name && !_seen.Contains((write.Table, write.Key)));
+        var foreign = _seen.Where(row =>
+            (row.Table == SiteLoad.Home && site != home)
+            || (row.Table == SiteLoad.Left && !row.Key.StartsWith($"{site.Name}-", StringComparison.Ordinal))
+        );
+        var missing = history.Writes.Where(write =>
+            write is { Table: SiteLoad.Left, Fate: Fate.Done }
+            && write.Site == site.Name
+            && !_seen.Contains((write.Table, write.Key))
+        );
         return
         [
             .. foreign.Select(row => Broken($"{row.Table}/{row.Key}", "no event, since it began elsewhere", "one")),

@@ -10,23 +10,39 @@ internal static class SitesCommand
 {
     private static readonly string[] _mutants =
     [
-        "forward-as-own", "claim-to-have-seen-all", "time-without-step", "forget-deletes-early", "drop-the-loser", "ignore-the-position",
-        "split-a-transaction", "break-ties-by-arrival", "sum-as-a-value", "keep-the-old-site-id",
+        "forward-as-own",
+        "claim-to-have-seen-all",
+        "time-without-step",
+        "forget-deletes-early",
+        "drop-the-loser",
+        "ignore-the-position",
+        "split-a-transaction",
+        "break-ties-by-arrival",
+        "sum-as-a-value",
+        "keep-the-old-site-id",
     ];
 
     /// <summary>Makes it.</summary>
     public static Command Create()
     {
-        var clusters = new Option<int>("--clusters") { Description = "How many sites. With two, none is lost.", DefaultValueFactory = _ => 3 };
+        var clusters = new Option<int>("--clusters")
+        {
+            Description = "How many sites. With two, none is lost.",
+            DefaultValueFactory = _ => 3,
+        };
         clusters.AcceptOnlyFromAmong("2", "3", "4", "5", "6", "7", "8");
-        var command = new JudgedCommand("sites", _mutants, (run, stop) => RunAsync(run, clusters, stop))
-            .Create("Has clusters share tables under faults inside and between them, sets one back and loses one.");
+        var command = new JudgedCommand("sites", _mutants, (run, stop) => RunAsync(run, clusters, stop)).Create(
+            "Has clusters share tables under faults inside and between them, sets one back and loses one."
+        );
         command.Add(clusters);
         return command;
     }
 
     private static async Task<IReadOnlyList<Violation>> RunAsync(
-        JudgedRun run, Option<int> clusters, CancellationToken stop)
+        JudgedRun run,
+        Option<int> clusters,
+        CancellationToken stop
+    )
     {
         if (run.Machine.WhyNoShim is { } noSkew)
         {
@@ -35,6 +51,9 @@ internal static class SitesCommand
 
         await using var sites = new SitesRun(run.Console, run.Options, stop);
         return await sites.RunAsync(
-            run.Parsed.GetValue(clusters), run.Faults, skewsClocks: run.Machine.WhyNoShim is null);
+            run.Parsed.GetValue(clusters),
+            run.Faults,
+            skewsClocks: run.Machine.WhyNoShim is null
+        );
     }
 }

@@ -51,8 +51,10 @@ internal sealed class SitesRun(IAnsiConsole console, RunOptions options, Cancell
         [
             ("faults", _ => DisturbAsync(links, faults)),
             ($"{second.Name} changes its members, and sets one folder back", _ => DisturbMembersAsync(faults)),
-            ($"{second.Name} is away until the history is dropped",
-                _ => links.OverrunAsync(second, () => Task.Delay(_quiet, stop))),
+            (
+                $"{second.Name} is away until the history is dropped",
+                _ => links.OverrunAsync(second, () => Task.Delay(_quiet, stop))
+            ),
             ($"{second.Name} starts on old copies of its folders", _ => SetBackAsync(links)),
             ($"{second.Name} is restored", _ => ReplaceAsync(links, () => second.RestoreAsync())),
             ($"{second.Name} is restored to a revision", _ => RestoreToRevisionAsync(links)),
@@ -79,15 +81,32 @@ internal sealed class SitesRun(IAnsiConsole console, RunOptions options, Cancell
     }
 
     /// <inheritdoc/>
-    public async ValueTask DisposeAsync() => await Task.WhenAll(_sites.Select(static site => site.DisposeAsync().AsTask()));
+    public async ValueTask DisposeAsync() =>
+        await Task.WhenAll(_sites.Select(static site => site.DisposeAsync().AsTask()));
 
     private async Task StartAsync(int at, IReadOnlyList<Fault> faults, bool skewsClocks)
     {
         var name = $"s{at + 1}";
         // With a short backlog, tombstones are swept every second.
-        var own = options with { Folder = Directory.CreateDirectory(Path.Combine(options.Folder, name)).FullName, NodeOptions = ["--site", name, "--site-backlog", "1m"] };
-        var record = new RunRecord { At = DateTimeOffset.UtcNow, Command = Environment.CommandLine, Seed = options.Seed, Nodes = [.. Enumerable.Range(1, options.Nodes).Select(static node => $"n{node}")] };
-        var run = await ChaosRun.CreateAsync(own, record, [.. faults, .. FaultList.Parse(skewsClocks ? "clock" : "none", out _)], NodeProgram.Find(options.Program), stop);
+        var own = options with
+        {
+            Folder = Directory.CreateDirectory(Path.Combine(options.Folder, name)).FullName,
+            NodeOptions = ["--site", name, "--site-backlog", "1m"],
+        };
+        var record = new RunRecord
+        {
+            At = DateTimeOffset.UtcNow,
+            Command = Environment.CommandLine,
+            Seed = options.Seed,
+            Nodes = [.. Enumerable.Range(1, options.Nodes).Select(static node => $"n{node}")],
+        };
+        var run = await ChaosRun.CreateAsync(
+            own,
+            record,
+            [.. faults, .. FaultList.Parse(skewsClocks ? "clock" : "none", out _)],
+            NodeProgram.Find(options.Program),
+            stop
+        );
         _sites.Add(new Site(name, run, own));
         foreach (var node in run.Group.Nodes)
         {
@@ -121,7 +140,9 @@ internal sealed class SitesRun(IAnsiConsole console, RunOptions options, Cancell
         end.CancelAfter(options.Time);
         var clusters = _sites.Select(site => DisturbAsync(site.Run, faults));
         await Task.WhenAll([.. clusters, links.DisturbAsync(new Random(_chance.Next()), end.Token), SaveAsync()]);
-        var inside = _sites.SelectMany(static site => site.Run.Journal.Records.OfType<FaultRecord>()).Where(static fault => fault.Effect == Effect.Installed);
+        var inside = _sites
+            .SelectMany(static site => site.Run.Journal.Records.OfType<FaultRecord>())
+            .Where(static fault => fault.Effect == Effect.Installed);
         console.WriteLine($"  inside the clusters: {Tally(inside.Select(static fault => fault.Fault))}");
         console.WriteLine($"  between them: {Tally(links.Effective)}");
 
@@ -131,7 +152,11 @@ internal sealed class SitesRun(IAnsiConsole console, RunOptions options, Cancell
             await _sites[1].SaveAsync();
         }
 
-        static string Tally(IEnumerable<string> names) => string.Join(", ", names.CountBy(static name => name).Select(static one => $"{one.Key} {one.Value}").DefaultIfEmpty("none"));
+        static string Tally(IEnumerable<string> names) =>
+            string.Join(
+                ", ",
+                names.CountBy(static name => name).Select(static one => $"{one.Key} {one.Value}").DefaultIfEmpty("none")
+            );
     }
 
     /// <summary>A short run draws only a few of all faults, and must not go without these.</summary>
@@ -196,11 +221,14 @@ internal sealed class SitesRun(IAnsiConsole console, RunOptions options, Cancell
 
     private async Task IsolateAsync(SiteLinks links, Func<Task> start)
     {
-        _ = await links.IsolateAsync(_sites[1], async () =>
-        {
-            await start();
-            await Task.Delay(_act, stop);
-        });
+        _ = await links.IsolateAsync(
+            _sites[1],
+            async () =>
+            {
+                await start();
+                await Task.Delay(_act, stop);
+            }
+        );
         await Task.Delay(_act, stop);
     }
 
@@ -230,7 +258,14 @@ internal sealed class SitesRun(IAnsiConsole console, RunOptions options, Cancell
             _ = await _sites[0].InsistAsync("PUT", $"/v1/tables/{table}", SiteLoad.Definition(table, Alive));
         }
 
-        await Task.WhenAll(Alive.Select(site => Until.IsAsync(_bound, async () => (await site.SendAsync("DELETE", $"/v1/sites/{_sites[^1].Name}")).IsRead)));
+        await Task.WhenAll(
+            Alive.Select(site =>
+                Until.IsAsync(
+                    _bound,
+                    async () => (await site.SendAsync("DELETE", $"/v1/sites/{_sites[^1].Name}")).IsRead
+                )
+            )
+        );
         await Task.Delay(_act, stop);
     }
 
@@ -245,13 +280,26 @@ internal sealed class SitesRun(IAnsiConsole console, RunOptions options, Cancell
     {
         await File.WriteAllLinesAsync(
             Path.Combine(options.Folder, "writes.txt"),
-            _history.Writes.Select(static write => $"{write.Begin} {write.Site} {write.Table}/{write.Key} {write.Id} after [{string.Join(' ', write.Read)}] {write.Fate}")
+            _history
+                .Writes.Select(static write =>
+                    $"{write.Begin} {write.Site} {write.Table}/{write.Key} {write.Id} after [{string.Join(' ', write.Read)}] {write.Fate}"
+                )
                 .Concat(_history.Steps.Select(static step => $"{SiteLoad.Home}/{step.Key} {step.Step}")),
-            stop);
+            stop
+        );
         var broken = Alive.Where(static site => site.Life == 0).SelectMany(static site => site.Run.Violations).ToList();
         if (await RestAsync(_quiet) is { } restless)
         {
-            return [.. broken, new Violation(Promise.SitesComeToRest, "all sites", $"working links and no new revisions within {_bound.TotalSeconds} s of the last write", restless)];
+            return
+            [
+                .. broken,
+                new Violation(
+                    Promise.SitesComeToRest,
+                    "all sites",
+                    $"working links and no new revisions within {_bound.TotalSeconds} s of the last write",
+                    restless
+                ),
+            ];
         }
 
         foreach (var worker in _workers.Where(worker => Alive.Contains(worker.Site)))
@@ -263,23 +311,36 @@ internal sealed class SitesRun(IAnsiConsole console, RunOptions options, Cancell
         {
             if (await Agreement.AwaitAsync(site.Nodes, _bound, _quiet, stop) is { Agreed: null } different)
             {
-                broken.Add(new Violation(Promise.NodesAreEqual, site.Name, "one state on all nodes", string.Join("; ", different.Views)));
+                broken.Add(
+                    new Violation(
+                        Promise.NodesAreEqual,
+                        site.Name,
+                        "one state on all nodes",
+                        string.Join("; ", different.Views)
+                    )
+                );
             }
         }
 
         var pictures = await Task.WhenAll(Alive.Select(SitePicture.ReadAsync));
         var done = _history.Writes.Where(static write => write.Fate == Fate.Done).ToList();
-        var (transactions, conflicts) = (done.Count(static write => write.Table == SiteLoad.Left), pictures[0].Values.Count(static value => value.State is "open" or "lost"));
+        var (transactions, conflicts) = (
+            done.Count(static write => write.Table == SiteLoad.Left),
+            pictures[0].Values.Count(static value => value.State is "open" or "lost")
+        );
         var anew = done.Count(static write => write.Table == SiteLoad.Lives);
         console.WriteLine(
             $"  judged: {done.Count - transactions - anew} contested writes, {conflicts} versions in conflict, "
-            + $"{transactions} transactions, "
-            + $"{anew} merged rows made anew, {_history.Steps.Count} steps at a home");
+                + $"{transactions} transactions, "
+                + $"{anew} merged rows made anew, {_history.Steps.Count} steps at a home"
+        );
         broken.AddRange(SiteChecks.Of(_history, pictures));
         SiteChecks.NoteGone(_history, pictures);
         broken.AddRange(_return is null ? [] : await _return.JudgeAsync());
         _return = null;
-        return broken.Count > 0 || (transactions > 0 && conflicts > 0 && !_history.Steps.IsEmpty) ? broken : throw new HarnessException("too little happened to prove anything");
+        return broken.Count > 0 || (transactions > 0 && conflicts > 0 && !_history.Steps.IsEmpty)
+            ? broken
+            : throw new HarnessException("too little happened to prove anything");
     }
 
     /// <summary>Waits until all links work, and no site has had a new revision for a while.</summary>
@@ -291,7 +352,11 @@ internal sealed class SitesRun(IAnsiConsole console, RunOptions options, Cancell
         {
             var busy = (await Task.WhenAll(Alive.Select(static site => site.InsistAsync("GET", "/v1/sites"))))
                 .SelectMany(static list => list.GetProperty("items").EnumerateArray())
-                .Where(static link => link.GetProperty("waits").ValueKind != JsonValueKind.Null || link.GetProperty("lagMs").GetInt64() > 0).ToList();
+                .Where(static link =>
+                    link.GetProperty("waits").ValueKind != JsonValueKind.Null
+                    || link.GetProperty("lagMs").GetInt64() > 0
+                )
+                .ToList();
             var revisions = await Task.WhenAll(Alive.Select(static site => site.RevisionsBesideComparisonsAsync()));
             var state = $"revisions {string.Join(", ", revisions)} {string.Join(' ', busy)}";
             (last, changed) = (state, state == last && busy.Count == 0 ? changed : _history.Now);

@@ -9,7 +9,9 @@ internal sealed class AnyNode(ClientWorld world, Random chance) : IDisposable
     private static readonly TimeSpan _afterFailure = TimeSpan.FromMilliseconds(100);
 
     private readonly HttpConnection[] _connections =
-        [.. world.Nodes.Select(node => new HttpConnection(node.Http, _timeLimit))];
+    [
+        .. world.Nodes.Select(node => new HttpConnection(node.Http, _timeLimit)),
+    ];
 
     /// <summary>What the last request that failed was told.</summary>
     public string LastFailure { get; private set; } = "";

@@ -18,7 +18,12 @@ internal sealed class BacklogClient(ClientWorld world, Random chance) : Client(w
     }
 
     /// <inheritdoc/>
-    protected override Task StepAsync(CancellationToken stop) => WriteAsync(
-        Ask(OperationKind.Append, $"{DeliveryCheck.Prefix}backlog/{Now}") with { Value = NewValue() },
-        ("If-None-Match", "*"));
+    protected override Task StepAsync(CancellationToken stop) =>
+        WriteAsync(
+            Ask(OperationKind.Append, $"{DeliveryCheck.Prefix}backlog/{Now}") with
+            {
+                Value = NewValue(),
+            },
+            ("If-None-Match", "*")
+        );
 }

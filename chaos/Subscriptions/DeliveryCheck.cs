@@ -15,20 +15,30 @@ internal static class DeliveryCheck
     public static IEnumerable<Violation> Judge(RunHistory history)
     {
         var changes = ChangesOf(history);
-        return history.Progress.GroupBy(progress => progress.Subscription).SelectMany(progress => Judge(
-            changes,
-            history.Deliveries.FindAll(delivery => delivery.Subscription == progress.Key),
-            [.. progress],
-            MayLose(history)));
+        return history
+            .Progress.GroupBy(progress => progress.Subscription)
+            .SelectMany(progress =>
+                Judge(
+                    changes,
+                    history.Deliveries.FindAll(delivery => delivery.Subscription == progress.Key),
+                    [.. progress],
+                    MayLose(history)
+                )
+            );
     }
 
     /// <summary>The changes that the subscriptions cover, as the feed and the writers know them.</summary>
     public static HashSet<(string Key, long Revision)> ChangesOf(RunHistory history)
     {
-        var followed = history.Feed.SelectMany(transaction => transaction.Changes
-            .Where(change => change.Table == "kv" && change.Key.StartsWith(Prefix, StringComparison.Ordinal))
-            .Select(change => (change.Key, transaction.Revision)));
-        var acknowledged = history.Of(Workload.List)
+        var followed = history.Feed.SelectMany(transaction =>
+            transaction
+                .Changes.Where(change =>
+                    change.Table == "kv" && change.Key.StartsWith(Prefix, StringComparison.Ordinal)
+                )
+                .Select(change => (change.Key, transaction.Revision))
+        );
+        var acknowledged = history
+            .Of(Workload.List)
             .Where(write => write is { Kind: OperationKind.Append, Outcome: Outcome.Ok, Revision: not null })
             .Select(write => (write.Key, write.Revision!.Value));
         return [.. followed, .. acknowledged];
@@ -46,7 +56,8 @@ internal static class DeliveryCheck
         IReadOnlySet<(string Key, long Revision)> changes,
         IReadOnlyList<DeliveryRecord> deliveries,
         IReadOnlyList<ProgressRecord> progress,
-        bool mayLose)
+        bool mayLose
+    )
     {
         var byChange = deliveries.ToLookup(delivery => (delivery.Key, delivery.Revision));
         var found = Missing(changes, byChange, progress[^1], mayLose)
@@ -55,14 +66,19 @@ internal static class DeliveryCheck
             .Concat(HeldTwice(deliveries))
             .Concat(Backwards(progress));
         return found.Select(broken => new Violation(
-            Promise.SubscriptionsDeliver, $"{progress[0].Subscription}: {broken.Of}", broken.Expected, broken.Found));
+            Promise.SubscriptionsDeliver,
+            $"{progress[0].Subscription}: {broken.Of}",
+            broken.Expected,
+            broken.Found
+        ));
     }
 
     private static IEnumerable<Broken> Missing(
         IEnumerable<(string Key, long Revision)> changes,
         ILookup<(string, long), DeliveryRecord> byChange,
         ProgressRecord last,
-        bool mayLose)
+        bool mayLose
+    )
     {
         if (last.Lost && !mayLose)
         {
@@ -78,17 +94,22 @@ internal static class DeliveryCheck
                 yield return new Broken(
                     $"{change.Key} at {change.Revision}",
                     "a delivery that succeeded",
-                    $"{byChange[change].Count()} that failed, and the position {last.Next}");
+                    $"{byChange[change].Count()} that failed, and the position {last.Next}"
+                );
             }
         }
     }
 
     private static IEnumerable<Broken> Renamed(
-        IEnumerable<DeliveryRecord> deliveries, ILookup<(string Key, long Revision), DeliveryRecord> byChange)
+        IEnumerable<DeliveryRecord> deliveries,
+        ILookup<(string Key, long Revision), DeliveryRecord> byChange
+    )
     {
-        var withTwoIds = byChange.Where(same => same.DistinctBy(delivery => delivery.Id).Count() > 1)
+        var withTwoIds = byChange
+            .Where(same => same.DistinctBy(delivery => delivery.Id).Count() > 1)
             .Select(same => new Broken($"{same.Key.Key} at {same.Key.Revision}", "one id", "several"));
-        var withTwoChanges = deliveries.GroupBy(delivery => delivery.Id)
+        var withTwoChanges = deliveries
+            .GroupBy(delivery => delivery.Id)
             .Where(same => same.DistinctBy(delivery => (delivery.Key, delivery.Revision)).Count() > 1)
             .Select(same => new Broken($"id {same.Key}", "one change", "several"));
         return withTwoIds.Concat(withTwoChanges);
@@ -99,9 +120,12 @@ internal static class DeliveryCheck
     /// fails excuses no later attempt. A repeat may come behind newer changes.
     /// </summary>
     private static IEnumerable<Broken> OutOfOrder(
-        IEnumerable<(string Key, long Revision)> changes, ILookup<(string Key, long Revision), DeliveryRecord> byChange)
+        IEnumerable<(string Key, long Revision)> changes,
+        ILookup<(string Key, long Revision), DeliveryRecord> byChange
+    )
     {
-        var ordered = changes.Union(byChange.Select(same => same.Key))
+        var ordered = changes
+            .Union(byChange.Select(same => same.Key))
             .OrderBy(change => change.Key, StringComparer.Ordinal)
             .ThenBy(change => change.Revision)
             .ToList();
@@ -111,7 +135,10 @@ internal static class DeliveryCheck
             if (byChange[change].Any(delivery => delivery.Follows != before.Revision && !(done < delivery.Begin)))
             {
                 yield return new Broken(
-                    $"{change.Key} at {change.Revision}", $"a delivery after {before.Revision} was done", "one before");
+                    $"{change.Key} at {change.Revision}",
+                    $"a delivery after {before.Revision} was done",
+                    "one before"
+                );
             }
         }
     }
@@ -135,7 +162,8 @@ internal static class DeliveryCheck
     }
 
     private static IEnumerable<Broken> Backwards(IReadOnlyList<ProgressRecord> progress) =>
-        progress.Zip(progress.Skip(1))
+        progress
+            .Zip(progress.Skip(1))
             .Where(pair => pair.Second.Next < pair.First.Next)
             .Select(pair => new Broken("its position", $"{pair.First.Next} or later", $"{pair.Second.Next}"));
 

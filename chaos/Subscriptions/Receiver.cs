@@ -36,17 +36,19 @@ internal sealed class Receiver : IDisposable
         foreach (var one in body.GetProperty("data").EnumerateArray())
         {
             var key = one.GetProperty("key").GetString()!;
-            records.Add(new DeliveryRecord
-            {
-                Subscription = Subscription,
-                Id = one.GetProperty("id").GetString()!,
-                Key = key,
-                Revision = one.GetProperty("revision").GetInt64(),
-                Follows = records.FindLast(ahead => ahead.Key == key)?.Revision,
-                Begin = at,
-                End = at,
-                Done = isDone,
-            });
+            records.Add(
+                new DeliveryRecord
+                {
+                    Subscription = Subscription,
+                    Id = one.GetProperty("id").GetString()!,
+                    Key = key,
+                    Revision = one.GetProperty("revision").GetInt64(),
+                    Follows = records.FindLast(ahead => ahead.Key == key)?.Revision,
+                    Begin = at,
+                    End = at,
+                    Done = isDone,
+                }
+            );
         }
 
         return records;
@@ -90,8 +92,14 @@ internal sealed class Receiver : IDisposable
             context.Response.StatusCode = succeeds ? 204 : 500;
             context.Response.Close();
         }
-        catch (Exception cut) when (cut is IOException or HttpListenerException or JsonException
-            or ObjectDisposedException or OperationCanceledException)
+        catch (Exception cut)
+            when (cut
+                    is IOException
+                        or HttpListenerException
+                        or JsonException
+                        or ObjectDisposedException
+                        or OperationCanceledException
+            )
         {
             // The node was killed in the middle of the request.
             context.Response.Abort();

@@ -24,7 +24,10 @@ internal sealed class RestoreCheck(RunHistory history, string name, Operation sa
     /// <param name="events">All that it has delivered since.</param>
     /// <param name="earlierIds">The ids of the run, and of the clusters that were restored before.</param>
     public IEnumerable<Violation> Judge(
-        string state, IReadOnlyList<RestoredEvent> events, IEnumerable<string> earlierIds)
+        string state,
+        IReadOnlyList<RestoredEvent> events,
+        IEnumerable<string> earlierIds
+    )
     {
         if (state == "lost" && DeliveryCheck.MayLose(history))
         {
@@ -57,14 +60,17 @@ internal sealed class RestoreCheck(RunHistory history, string name, Operation sa
     private static IEnumerable<(string Key, long Revision)> Unfinished(RunHistory history, string name, Operation save)
     {
         // Progress takes no revision, so it may count until some client has heard of a later one.
-        var left = history.Of(Workload.List)
+        var left = history
+            .Of(Workload.List)
             .Where(write => write is { Kind: OperationKind.Append, Outcome: Outcome.Ok })
             .Where(write => write.Revision > save.Revision)
             .Select(write => write.End)
             .Append(save.End)
             .Min();
         var finished = history.Deliveries.Where(one => one.Subscription == name && one.Done && one.End <= left);
-        return DeliveryCheck.ChangesOf(history).Where(change => change.Revision <= save.Revision)
+        return DeliveryCheck
+            .ChangesOf(history)
+            .Where(change => change.Revision <= save.Revision)
             .Except(finished.Select(one => (one.Key, one.Revision)))
             .OrderBy(change => change.Revision);
     }

@@ -49,7 +49,10 @@ internal sealed class RestoredEvents(FaultContext context)
     }
 
     private static async Task<List<RestoredEvent>> DrainAsync(
-        string path, IEnumerable<(string Key, long Revision)> owed, RestoredRequest send)
+        string path,
+        IEnumerable<(string Key, long Revision)> owed,
+        RestoredRequest send
+    )
     {
         // The run's receiver has ended. A new definition keeps the progress, so a worker can take its place.
         _ = await send("PUT", path, $$"""{"prefix":"{{DeliveryCheck.Prefix}}","onFailure":"stop","claimFor":"1h"}""");
@@ -58,17 +61,20 @@ internal sealed class RestoredEvents(FaultContext context)
         while (hasMore)
         {
             var before = events.Count;
-            _ = await Until.IsAsync(_bound, async () =>
-            {
-                _ = await send("POST", $"{path}/resume");
-                while (await TakeAsync(path, send) is [_, ..] taken)
+            _ = await Until.IsAsync(
+                _bound,
+                async () =>
                 {
-                    events.AddRange(taken);
-                    missing.ExceptWith(taken.Select(one => (one.Key, one.Revision)));
-                }
+                    _ = await send("POST", $"{path}/resume");
+                    while (await TakeAsync(path, send) is [_, ..] taken)
+                    {
+                        events.AddRange(taken);
+                        missing.ExceptWith(taken.Select(one => (one.Key, one.Revision)));
+                    }
 
-                return missing.Count == 0 || events.Count > before;
-            });
+                    return missing.Count == 0 || events.Count > before;
+                }
+            );
             hasMore = missing.Count > 0 && events.Count > before;
         }
 
@@ -80,10 +86,14 @@ internal sealed class RestoredEvents(FaultContext context)
         using var json = JsonDocument.Parse((await send("POST", $"{path}/take?most=1000")).Body);
         List<RestoredEvent> events =
         [
-            .. json.RootElement.GetProperty("events").EnumerateArray().Select(one => new RestoredEvent(
-                one.GetProperty("id").GetString()!,
-                one.GetProperty("key").GetString()!,
-                one.GetProperty("revision").GetInt64())),
+            .. json
+                .RootElement.GetProperty("events")
+                .EnumerateArray()
+                .Select(one => new RestoredEvent(
+                    one.GetProperty("id").GetString()!,
+                    one.GetProperty("key").GetString()!,
+                    one.GetProperty("revision").GetInt64()
+                )),
         ];
         if (events.Count > 0)
         {

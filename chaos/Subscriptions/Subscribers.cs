@@ -38,8 +38,9 @@ internal sealed class Subscribers(ClientWorld world, Random chance, bool pushes)
         List<Func<CancellationToken, CancellationToken, Task>> parts =
         [
             .. ((int[])[0, 0, Worker.ClaimSeconds - 3]).Select(seconds =>
-                (Func<CancellationToken, CancellationToken, Task>)new Worker(
-                    world, new Random(chance.Next()), TimeSpan.FromSeconds(seconds)).RunAsync),
+                (Func<CancellationToken, CancellationToken, Task>)
+                    new Worker(world, new Random(chance.Next()), TimeSpan.FromSeconds(seconds)).RunAsync
+            ),
         ];
         if (_receiver is not null)
         {
@@ -65,21 +66,29 @@ internal sealed class Subscribers(ClientWorld world, Random chance, bool pushes)
             while (last is null || (!last.Lost && last.Next <= written))
             {
                 var before = last?.Next ?? -1;
-                var hasMoved = await Until.IsAsync(_bound, async () =>
-                {
-                    await _nodes.SendAsync("POST", $"{name}/resume");
-                    last = await AskAsync(name) ?? last;
-                    return last?.Next > before;
-                });
+                var hasMoved = await Until.IsAsync(
+                    _bound,
+                    async () =>
+                    {
+                        await _nodes.SendAsync("POST", $"{name}/resume");
+                        last = await AskAsync(name) ?? last;
+                        return last?.Next > before;
+                    }
+                );
                 if (!hasMoved)
                 {
                     break;
                 }
             }
 
-            world.Journal.Add(last is not null
-                ? last with { Awaited = written }
-                : throw new HarnessException($"no node tells the progress of {name}: {_nodes.LastFailure}"));
+            world.Journal.Add(
+                last is not null
+                    ? last with
+                    {
+                        Awaited = written,
+                    }
+                    : throw new HarnessException($"no node tells the progress of {name}: {_nodes.LastFailure}")
+            );
         }
 
         await EndAsync();
@@ -89,8 +98,13 @@ internal sealed class Subscribers(ClientWorld world, Random chance, bool pushes)
     public async Task LeaveBacklogAsync()
     {
         // The retries of a push would write progress while the nodes are compared.
-        if (_names.Contains(Receiver.Subscription) && !await Until.IsAsync(
-            _bound, async () => await _nodes.SendAsync("POST", $"{Receiver.Subscription}/pause") is { Status: < 300 }))
+        if (
+            _names.Contains(Receiver.Subscription)
+            && !await Until.IsAsync(
+                _bound,
+                async () => await _nodes.SendAsync("POST", $"{Receiver.Subscription}/pause") is { Status: < 300 }
+            )
+        )
         {
             throw new HarnessException($"{Receiver.Subscription} can't be paused: {_nodes.LastFailure}");
         }
@@ -118,8 +132,12 @@ internal sealed class Subscribers(ClientWorld world, Random chance, bool pushes)
 
     private async Task DefineAsync(string name, string definition)
     {
-        if (!await Until.IsAsync(
-            _bound, async () => await _nodes.SendAsync("PUT", name, definition) is { Status: < 300 }))
+        if (
+            !await Until.IsAsync(
+                _bound,
+                async () => await _nodes.SendAsync("PUT", name, definition) is { Status: < 300 }
+            )
+        )
         {
             throw new HarnessException($"the subscription {name} can't be defined: {_nodes.LastFailure}");
         }

@@ -45,17 +45,22 @@ internal sealed class Worker(ClientWorld world, Random chance, TimeSpan hold)
 
         await Until.PassedAsync(hold, calm);
         var isAbandoned = !calm.IsCancellationRequested && chance.Next(300) == 0;
-        List<DeliveryRecord> records = [.. events.EnumerateArray().Select(one => new DeliveryRecord
-        {
-            Subscription = Subscription,
-            Id = one.GetProperty("id").GetString()!,
-            Key = one.GetProperty("key").GetString()!,
-            Revision = one.GetProperty("revision").GetInt64(),
-            Begin = got,
-            End = world.Journal.Now,
-            ClaimedUntil = asked + (ClaimSeconds * 1_000_000),
-            Done = !isAbandoned && (calm.IsCancellationRequested || chance.Next(20) > 0),
-        })];
+        List<DeliveryRecord> records =
+        [
+            .. events
+                .EnumerateArray()
+                .Select(one => new DeliveryRecord
+                {
+                    Subscription = Subscription,
+                    Id = one.GetProperty("id").GetString()!,
+                    Key = one.GetProperty("key").GetString()!,
+                    Revision = one.GetProperty("revision").GetInt64(),
+                    Begin = got,
+                    End = world.Journal.Now,
+                    ClaimedUntil = asked + (ClaimSeconds * 1_000_000),
+                    Done = !isAbandoned && (calm.IsCancellationRequested || chance.Next(20) > 0),
+                }),
+        ];
         records.ForEach(world.Journal.Add);
         var done = string.Join(',', records.Where(one => one.Done).Select(one => $"\"{one.Id}\""));
         var again = string.Join(',', records.Where(one => !one.Done).Select(one => $"{{\"id\":\"{one.Id}\"}}"));

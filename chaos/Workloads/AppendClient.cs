@@ -4,8 +4,12 @@ using RaftCluster.Chaos.History;
 
 namespace RaftCluster.Chaos.Workloads;
 
-/// <summary>Puts elements at the end of a list that it shares: by a read, and a write on the condition that nothing came between.</summary>
-internal sealed class AppendClient(ClientWorld world, Random chance, Generation keys) : Client(world, chance, Workload.List)
+/// <summary>
+/// Puts elements at the end of a list that it shares: by a read, and a write on the condition that nothing came
+/// between.
+/// </summary>
+internal sealed class AppendClient(ClientWorld world, Random chance, Generation keys)
+    : Client(world, chance, Workload.List)
 {
     /// <inheritdoc/>
     protected override async Task StepAsync(CancellationToken stop)

@@ -24,10 +24,18 @@ internal sealed class BankClient(ClientWorld world, Random chance) : Client(worl
         for (var number = 0; number < Accounts; number++)
         {
             var account = $"{Prefix}{number}";
-            if (!await Until.IsAsync(
-                _timeLimit, async () => (await WriteAsync(Ask(OperationKind.Write, account) with { Value = "100" })).Done.Outcome == Outcome.Ok))
+            if (
+                !await Until.IsAsync(
+                    _timeLimit,
+                    async () =>
+                        (await WriteAsync(Ask(OperationKind.Write, account) with { Value = "100" })).Done.Outcome
+                        == Outcome.Ok
+                )
+            )
             {
-                throw new HarnessException($"{account} could not be opened within {_timeLimit.TotalSeconds} s, before anything was broken");
+                throw new HarnessException(
+                    $"{account} could not be opened within {_timeLimit.TotalSeconds} s, before anything was broken"
+                );
             }
         }
     }
@@ -49,12 +57,19 @@ internal sealed class BankClient(ClientWorld world, Random chance) : Client(worl
         var held = long.Parse(from.Value, CultureInfo.InvariantCulture);
         var amount = Chance.NextInt64(held + 1);
         var sum = long.Parse(to.Value, CultureInfo.InvariantCulture) + amount;
-        var body = string.Create(CultureInfo.InvariantCulture, $$"""
+        var body = string.Create(
+            CultureInfo.InvariantCulture,
+            $$"""
             {"if":[{"key":"{{from.Key}}","revision":{{from.Revision}}},{"key":"{{to.Key}}","revision":{{to.Revision}}}],
-             "then":[{"op":"put","key":"{{from.Key}}","value":"{{held - amount}}"},{"op":"put","key":"{{to.Key}}","value":"{{sum}}"}]}
-            """);
+             "then":[{"op":"put","key":"{{from.Key}}","value":"{{held
+                - amount}}"},{"op":"put","key":"{{to.Key}}","value":"{{sum}}"}]}
+            """
+        );
         await DoAsync(
-            Ask(OperationKind.Transfer, $"{from.Key}>{to.Key}") with { Value = amount.ToString(CultureInfo.InvariantCulture) },
+            Ask(OperationKind.Transfer, $"{from.Key}>{to.Key}") with
+            {
+                Value = amount.ToString(CultureInfo.InvariantCulture),
+            },
             "POST",
             "/v1/txn",
             body,
@@ -67,9 +82,18 @@ internal sealed class BankClient(ClientWorld world, Random chance) : Client(worl
 
                 using var json = JsonDocument.Parse(answer.Body);
                 return json.RootElement.GetProperty("succeeded").GetBoolean()
-                    ? asked with { Outcome = Outcome.Ok, Revision = json.RootElement.GetProperty("revision").GetInt64() }
-                    : asked with { Outcome = Outcome.Failed, Error = "an account had changed" };
+                    ? asked with
+                    {
+                        Outcome = Outcome.Ok,
+                        Revision = json.RootElement.GetProperty("revision").GetInt64(),
+                    }
+                    : asked with
+                    {
+                        Outcome = Outcome.Failed,
+                        Error = "an account had changed",
+                    };
             },
-            ("Content-Type", "application/json"));
+            ("Content-Type", "application/json")
+        );
     }
 }

@@ -93,34 +93,50 @@ internal abstract class Client : IDisposable
     protected string NewValue() => string.Create(CultureInfo.InvariantCulture, $"{Process}.{Now}");
 
     /// <summary>What is about to be done.</summary>
-    protected Operation Ask(OperationKind kind, string key) => new()
-    {
-        Workload = WorkloadName,
-        Process = Process,
-        Session = Session,
-        Node = "",
-        Kind = kind,
-        Key = key,
-        Begin = 0,
-        End = 0,
-        Outcome = Outcome.Unknown,
-    };
+    protected Operation Ask(OperationKind kind, string key) =>
+        new()
+        {
+            Workload = WorkloadName,
+            Process = Process,
+            Session = Session,
+            Node = "",
+            Kind = kind,
+            Key = key,
+            Begin = 0,
+            End = 0,
+            Outcome = Outcome.Unknown,
+        };
 
     /// <summary>Does it, at any node, and writes down what came of it.</summary>
     /// <param name="asked">What.</param>
     /// <param name="method">The method.</param>
     /// <param name="target">The target.</param>
     /// <param name="body">The body; null for none.</param>
-    /// <param name="read">Takes what an answer says; null when it says that it was not done, as its problem does.</param>
+    /// <param name="read">
+    /// Takes what an answer says; null when it says that it was not done, as its problem does.
+    /// </param>
     /// <param name="headers">Further headers.</param>
     /// <returns>What was written down, and the answer; null when there was none.</returns>
     protected async Task<(Operation Done, HttpAnswer? Answer)> DoAsync(
-        Operation asked, string method, string target, string? body, Func<HttpAnswer, Operation, Operation?> read,
-        params IEnumerable<(string Name, string Value)> headers)
+        Operation asked,
+        string method,
+        string target,
+        string? body,
+        Func<HttpAnswer, Operation, Operation?> read,
+        params IEnumerable<(string Name, string Value)> headers
+    )
     {
         var at = Only ?? Chance.Next(_connections.Length);
         asked = asked with { Process = Process, Node = _world.Nodes[at].Id, Begin = Now };
-        var (answer, done) = await SendAsync(_connections[at], asked, method, target, body, read, [.. WaitOf(target), .. headers]);
+        var (answer, done) = await SendAsync(
+            _connections[at],
+            asked,
+            method,
+            target,
+            body,
+            read,
+            [.. WaitOf(target), .. headers]
+        );
         _world.Journal.Add(done);
         if (done.IsOpen)
         {
@@ -151,49 +167,74 @@ internal abstract class Client : IDisposable
 
     /// <summary>Reads one row.</summary>
     protected async Task<(Operation Done, HttpAnswer? Answer)> ReadAsync(
-        string key, Consistency consistency, params IEnumerable<(string Name, string Value)> headers) =>
-        await ReadAtAsync($"/v1/kv/{key}", key, consistency, headers);
+        string key,
+        Consistency consistency,
+        params IEnumerable<(string Name, string Value)> headers
+    ) => await ReadAtAsync($"/v1/kv/{key}", key, consistency, headers);
 
     /// <summary>Reads one row, wherever it is.</summary>
     protected async Task<(Operation Done, HttpAnswer? Answer)> ReadAtAsync(
-        string target, string key, Consistency consistency, params IEnumerable<(string Name, string Value)> headers) => await DoAsync(
-        Ask(OperationKind.Read, key) with { Consistency = consistency },
-        "GET",
-        target,
-        body: null,
-        (answer, asked) => answer.Status is 200 or 404
-            ? asked with
+        string target,
+        string key,
+        Consistency consistency,
+        params IEnumerable<(string Name, string Value)> headers
+    ) =>
+        await DoAsync(
+            Ask(OperationKind.Read, key) with
             {
-                Outcome = Outcome.Ok,
-                Result = answer.Status == 200 ? answer.Text : null,
-                Revision = RevisionOf(answer),
-                RowRevision = RowRevisionOf(answer),
-            }
-            : null,
-        [("Raft-Consistency", NameOf(consistency)), .. headers]);
+                Consistency = consistency,
+            },
+            "GET",
+            target,
+            body: null,
+            (answer, asked) =>
+                answer.Status is 200 or 404
+                    ? asked with
+                    {
+                        Outcome = Outcome.Ok,
+                        Result = answer.Status == 200 ? answer.Text : null,
+                        Revision = RevisionOf(answer),
+                        RowRevision = RowRevisionOf(answer),
+                    }
+                    : null,
+            [("Raft-Consistency", NameOf(consistency)), .. headers]
+        );
 
     /// <summary>Puts one row, or deletes it when there is no value.</summary>
     protected async Task<(Operation Done, HttpAnswer? Answer)> WriteAsync(
-        Operation asked, params IEnumerable<(string Name, string Value)> headers) => await DoAsync(
-        asked,
-        asked.Value is null ? "DELETE" : "PUT",
-        $"/v1/kv/{asked.Key}",
-        asked.Value,
-        (answer, question) => answer.Status switch
-        {
-            200 or 201 => question with { Outcome = Outcome.Ok, Revision = NumberOf(answer, "revision") },
-            404 when question.Value is null => question with { Outcome = Outcome.Ok },
-            412 when question.Kind == OperationKind.CompareAndSet =>
-                question with { Outcome = Outcome.Failed, Revision = RevisionOf(answer), Error = "412" },
-            _ => null,
-        },
-        headers);
+        Operation asked,
+        params IEnumerable<(string Name, string Value)> headers
+    ) =>
+        await DoAsync(
+            asked,
+            asked.Value is null ? "DELETE" : "PUT",
+            $"/v1/kv/{asked.Key}",
+            asked.Value,
+            (answer, question) =>
+                answer.Status switch
+                {
+                    200 or 201 => question with { Outcome = Outcome.Ok, Revision = NumberOf(answer, "revision") },
+                    404 when question.Value is null => question with { Outcome = Outcome.Ok },
+                    412 when question.Kind == OperationKind.CompareAndSet => question with
+                    {
+                        Outcome = Outcome.Failed,
+                        Revision = RevisionOf(answer),
+                        Error = "412",
+                    },
+                    _ => null,
+                },
+            headers
+        );
 
     /// <summary>Does it as one item of a batch, among puts that nobody reads.</summary>
     /// <param name="asked">What.</param>
     /// <param name="item">The item.</param>
     /// <param name="read">Takes what the item's own answer says, when it says that it was done.</param>
-    protected async Task<Operation> DoInBatchAsync(Operation asked, string item, Func<JsonElement, Operation, Operation> read)
+    protected async Task<Operation> DoInBatchAsync(
+        Operation asked,
+        string item,
+        Func<JsonElement, Operation, Operation> read
+    )
     {
         var filler = $$"""{"op":"put","key":"beside/{{WorkloadName}}","value":"{{Now}}"}""";
         var (before, after) = (Chance.Next(3), Chance.Next(3));
@@ -213,29 +254,60 @@ internal abstract class Client : IDisposable
                 using var json = JsonDocument.Parse(answer.Body);
                 var own = json.RootElement.GetProperty("items")[before];
                 return own.TryGetProperty("problem", out var problem)
-                    ? question with { Outcome = OutcomeOf(problem.GetProperty("outcome").GetString()), Error = own.GetRawText() }
-                    : read(own, question) with { Outcome = Outcome.Ok, Revision = own.GetProperty("revision").GetInt64() };
+                    ? question with
+                    {
+                        Outcome = OutcomeOf(problem.GetProperty("outcome").GetString()),
+                        Error = own.GetRawText(),
+                    }
+                    : read(own, question) with
+                    {
+                        Outcome = Outcome.Ok,
+                        Revision = own.GetProperty("revision").GetInt64(),
+                    };
             },
-            ("Content-Type", "application/json"));
+            ("Content-Type", "application/json")
+        );
         return done;
     }
 
     /// <summary>Reads all rows of a prefix.</summary>
-    protected Task<Operation> ListAsync(string prefix, Consistency consistency, params IEnumerable<(string Name, string Value)> headers) =>
-        ListAtAsync($"/v1/kv?prefix={prefix}&limit=1000", Ask(OperationKind.List, prefix) with { Consistency = consistency }, headers);
+    protected Task<Operation> ListAsync(
+        string prefix,
+        Consistency consistency,
+        params IEnumerable<(string Name, string Value)> headers
+    ) =>
+        ListAtAsync(
+            $"/v1/kv?prefix={prefix}&limit=1000",
+            Ask(OperationKind.List, prefix) with
+            {
+                Consistency = consistency,
+            },
+            headers
+        );
 
     /// <summary>Reads the rows of a list, wherever they are.</summary>
-    protected async Task<Operation> ListAtAsync(string target, Operation list, params IEnumerable<(string Name, string Value)> headers)
+    protected async Task<Operation> ListAtAsync(
+        string target,
+        Operation list,
+        params IEnumerable<(string Name, string Value)> headers
+    )
     {
         var (done, _) = await DoAsync(
             list,
             "GET",
             target,
             body: null,
-            (answer, asked) => answer.Status == 200
-                ? asked with { Outcome = Outcome.Ok, Revision = NumberOf(answer, "revision"), Rows = RowsOf(answer) }
-                : null,
-            [("Raft-Consistency", NameOf(list.Consistency!.Value)), .. headers]);
+            (answer, asked) =>
+                answer.Status == 200
+                    ? asked with
+                    {
+                        Outcome = Outcome.Ok,
+                        Revision = NumberOf(answer, "revision"),
+                        Rows = RowsOf(answer),
+                    }
+                    : null,
+            [("Raft-Consistency", NameOf(list.Consistency!.Value)), .. headers]
+        );
         return done;
     }
 
@@ -243,16 +315,32 @@ internal abstract class Client : IDisposable
     public static IReadOnlyList<ListedRow> RowsOf(HttpAnswer answer)
     {
         using var json = JsonDocument.Parse(answer.Body);
-        return [.. json.RootElement.GetProperty("items").EnumerateArray().Select(item => new ListedRow(
-            item.GetProperty("key").GetString()!, Text(item.GetProperty("value")), item.GetProperty("revision").GetInt64()))];
+        return
+        [
+            .. json
+                .RootElement.GetProperty("items")
+                .EnumerateArray()
+                .Select(item => new ListedRow(
+                    item.GetProperty("key").GetString()!,
+                    Text(item.GetProperty("value")),
+                    item.GetProperty("revision").GetInt64()
+                )),
+        ];
     }
 
     /// <summary>A value that is text, or the JSON of a table's row as it came.</summary>
-    private static string Text(JsonElement value) => value.ValueKind == JsonValueKind.String ? value.GetString()! : value.GetRawText();
+    private static string Text(JsonElement value) =>
+        value.ValueKind == JsonValueKind.String ? value.GetString()! : value.GetRawText();
 
     private async Task<(HttpAnswer? Answer, Operation Done)> SendAsync(
-        HttpConnection connection, Operation asked, string method, string target, string? body,
-        Func<HttpAnswer, Operation, Operation?> read, (string, string)[] headers)
+        HttpConnection connection,
+        Operation asked,
+        string method,
+        string target,
+        string? body,
+        Func<HttpAnswer, Operation, Operation?> read,
+        (string, string)[] headers
+    )
     {
         // Without an answer a read says nothing, and a write may have been done.
         var lost = asked.Consistency is null ? Outcome.Unknown : Outcome.Failed;
@@ -271,27 +359,30 @@ internal abstract class Client : IDisposable
         }
     }
 
-    private static Operation Refused(HttpAnswer answer, Operation asked) => asked with
-    {
-        Outcome = asked.Consistency is not null ? Outcome.Failed : OutcomeOf(answer.Outcome),
-        Error = $"{answer.Status} {answer.Text}",
-    };
+    private static Operation Refused(HttpAnswer answer, Operation asked) =>
+        asked with
+        {
+            Outcome = asked.Consistency is not null ? Outcome.Failed : OutcomeOf(answer.Outcome),
+            Error = $"{answer.Status} {answer.Text}",
+        };
 
     /// <summary>What became of a write that was refused, by what its problem says.</summary>
-    private static Outcome OutcomeOf(string? said) => said switch
-    {
-        "not-applied" => Outcome.Failed,
-        "unknown" => Outcome.Unknown,
-        _ => Outcome.Dishonest,
-    };
+    private static Outcome OutcomeOf(string? said) =>
+        said switch
+        {
+            "not-applied" => Outcome.Failed,
+            "unknown" => Outcome.Unknown,
+            _ => Outcome.Dishonest,
+        };
 
     /// <summary>A freshness as the header has it.</summary>
-    protected static string NameOf(Consistency consistency) => consistency switch
-    {
-        Consistency.Linearizable => "linearizable",
-        Consistency.Session => "session",
-        _ => "local",
-    };
+    protected static string NameOf(Consistency consistency) =>
+        consistency switch
+        {
+            Consistency.Linearizable => "linearizable",
+            Consistency.Session => "session",
+            _ => "local",
+        };
 
     private static long Number(string text) => long.Parse(text, CultureInfo.InvariantCulture);
 }

@@ -3,8 +3,12 @@ using RaftCluster.Chaos.History;
 
 namespace RaftCluster.Chaos.Workloads;
 
-/// <summary>Adds one to a counter under a name, again and again under the same name until it is answered, and sometimes after that.</summary>
-internal sealed class CounterClient(ClientWorld world, Random chance, string key) : Client(world, chance, Workload.Counter)
+/// <summary>
+/// Adds one to a counter under a name, again and again under the same name until it is answered, and sometimes after
+/// that.
+/// </summary>
+internal sealed class CounterClient(ClientWorld world, Random chance, string key)
+    : Client(world, chance, Workload.Counter)
 {
     private readonly List<string> _done = [];
 
@@ -43,14 +47,18 @@ internal sealed class CounterClient(ClientWorld world, Random chance, string key
         if (name[^1] % 2 == 0)
         {
             // The same name, the same request: half of the names are of batches.
-            return (await DoInBatchAsync(
-                add,
-                $$"""{"op":"add","key":"{{key}}","by":1,"idempotencyKey":"{{name}}"}""",
-                static (own, asked) => asked with
-                {
-                    Result = own.GetProperty("value").GetRawText(),
-                    Replayed = own.TryGetProperty("replayed", out _) ? true : null,
-                })).Outcome;
+            return (
+                await DoInBatchAsync(
+                    add,
+                    $$"""{"op":"add","key":"{{key}}","by":1,"idempotencyKey":"{{name}}"}""",
+                    static (own, asked) =>
+                        asked with
+                        {
+                            Result = own.GetProperty("value").GetRawText(),
+                            Replayed = own.TryGetProperty("replayed", out _) ? true : null,
+                        }
+                )
+            ).Outcome;
         }
 
         var (done, _) = await DoAsync(
@@ -75,7 +83,8 @@ internal sealed class CounterClient(ClientWorld world, Random chance, string key
                 };
             },
             ("Content-Type", "application/json"),
-            ("Idempotency-Key", name));
+            ("Idempotency-Key", name)
+        );
         return done.Outcome;
     }
 }

@@ -6,7 +6,9 @@ using RaftCluster.Chaos.History;
 
 namespace RaftCluster.Chaos.Workloads;
 
-/// <summary>Follows the change feed from the beginning, a batch at a time, each from any node, and goes on where it was.</summary>
+/// <summary>
+/// Follows the change feed from the beginning, a batch at a time, each from any node, and goes on where it was.
+/// </summary>
 internal sealed class FeedConsumer : IDisposable
 {
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(5);
@@ -37,7 +39,8 @@ internal sealed class FeedConsumer : IDisposable
             var target = string.Create(CultureInfo.InvariantCulture, $"/v1/changes?from={Next}&wait=1s");
             try
             {
-                var answer = await _connections[at].SendAsync("GET", target, body: null, ("Accept", "application/json"));
+                var answer = await _connections[at]
+                    .SendAsync("GET", target, body: null, ("Accept", "application/json"));
                 if (answer.Status is not (200 or 204))
                 {
                     Refused(answer);
@@ -73,15 +76,19 @@ internal sealed class FeedConsumer : IDisposable
         using var json = JsonDocument.Parse(answer.Body);
         foreach (var change in json.RootElement.GetProperty("events").EnumerateArray())
         {
-            _world.Journal.Add(new FeedRecord
-            {
-                Consumer = _number,
-                Node = node,
-                At = _world.Journal.Now,
-                Revision = change.GetProperty("revision").GetInt64(),
-                Hash = Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(change.GetRawText())).AsSpan(0, 8)),
-                Changes = [.. change.GetProperty("changes").EnumerateArray().Select(Of)],
-            });
+            _world.Journal.Add(
+                new FeedRecord
+                {
+                    Consumer = _number,
+                    Node = node,
+                    At = _world.Journal.Now,
+                    Revision = change.GetProperty("revision").GetInt64(),
+                    Hash = Convert.ToHexStringLower(
+                        SHA256.HashData(Encoding.UTF8.GetBytes(change.GetRawText())).AsSpan(0, 8)
+                    ),
+                    Changes = [.. change.GetProperty("changes").EnumerateArray().Select(Of)],
+                }
+            );
         }
 
         Next = json.RootElement.GetProperty("next").GetInt64();
@@ -90,9 +97,19 @@ internal sealed class FeedConsumer : IDisposable
     private static FeedChange Of(JsonElement change)
     {
         var (table, key) = (change.GetProperty("table").GetString()!, change.GetProperty("key").GetString()!);
-        var value = change.TryGetProperty("after", out var after) && after.ValueKind == JsonValueKind.Object && after.TryGetProperty("value", out var held)
-            && held.ValueKind == JsonValueKind.String ? held.GetString() : null;
+        var value =
+            change.TryGetProperty("after", out var after)
+            && after.ValueKind == JsonValueKind.Object
+            && after.TryGetProperty("value", out var held)
+            && held.ValueKind == JsonValueKind.String
+                ? held.GetString()
+                : null;
         var isLong = value is not null && key.StartsWith(LedgerClient.FillerPrefix, StringComparison.Ordinal);
-        return new FeedChange(change.GetProperty("op").GetString()!, table, key, isLong ? LedgerClient.Short(value!) : value);
+        return new FeedChange(
+            change.GetProperty("op").GetString()!,
+            table,
+            key,
+            isLong ? LedgerClient.Short(value!) : value
+        );
     }
 }

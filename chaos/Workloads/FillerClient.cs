@@ -18,8 +18,14 @@ internal sealed class FillerClient(ClientWorld world, Random chance) : Client(wo
             "PUT",
             $"/v1/kv/{Key}",
             LedgerClient.Long(asked.Value, Chance, Chance.Next(LeastBytes, MostBytes)),
-            (answer, question) => answer.Status is 200 or 201
-                ? question with { Outcome = Outcome.Ok, Revision = NumberOf(answer, "revision") }
-                : null);
+            (answer, question) =>
+                answer.Status is 200 or 201
+                    ? question with
+                    {
+                        Outcome = Outcome.Ok,
+                        Revision = NumberOf(answer, "revision"),
+                    }
+                    : null
+        );
     }
 }

@@ -17,7 +17,11 @@ internal sealed record HttpAnswer(int Status, IReadOnlyDictionary<string, string
     {
         get
         {
-            if (Headers.GetValueOrDefault("Content-Type")?.StartsWith("application/problem+json", StringComparison.Ordinal) != true)
+            if (
+                Headers
+                    .GetValueOrDefault("Content-Type")
+                    ?.StartsWith("application/problem+json", StringComparison.Ordinal) != true
+            )
             {
                 return null;
             }

@@ -25,15 +25,24 @@ internal sealed class HttpConnection(Uri url, TimeSpan? timeLimit = null) : IDis
     private int _from;
     private int _to;
 
-    /// <summary>Sends a request and reads the answer. After any exception the next request has a new connection.</summary>
+    /// <summary>
+    /// Sends a request and reads the answer. After any exception the next request has a new connection.
+    /// </summary>
     /// <param name="method">The method.</param>
     /// <param name="target">The target, encoded.</param>
     /// <param name="body">The body, as text; null for none.</param>
     /// <param name="headers">Further headers.</param>
     /// <exception cref="NotSentException">No connection came about.</exception>
-    /// <exception cref="IOException">The connection broke, or what came is no answer: what became of the request is unknown.</exception>
+    /// <exception cref="IOException">
+    /// The connection broke, or what came is no answer: what became of the request is unknown.
+    /// </exception>
     /// <exception cref="TimeoutException">No answer came: likewise.</exception>
-    public async Task<HttpAnswer> SendAsync(string method, string target, string? body, params (string Name, string Value)[] headers)
+    public async Task<HttpAnswer> SendAsync(
+        string method,
+        string target,
+        string? body,
+        params (string Name, string Value)[] headers
+    )
     {
         using var expiry = new CancellationTokenSource(_timeLimit);
         try
@@ -151,7 +160,11 @@ internal sealed class HttpConnection(Uri url, TimeSpan? timeLimit = null) : IDis
         }
 
         using var body = new MemoryStream();
-        while (int.Parse(await LineAsync(cancellation), NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture) is var size and > 0)
+        while (
+            int.Parse(await LineAsync(cancellation), NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture)
+                is var size
+                    and > 0
+        )
         {
             body.Write(await ExactlyAsync(size, cancellation));
             await LineAsync(cancellation);
@@ -180,7 +193,7 @@ internal sealed class HttpConnection(Uri url, TimeSpan? timeLimit = null) : IDis
     private async Task<byte[]> ExactlyAsync(int count, CancellationToken cancellation)
     {
         var bytes = new byte[count];
-        for (var at = 0; at < count;)
+        for (var at = 0; at < count; )
         {
             if (_from == _to)
             {

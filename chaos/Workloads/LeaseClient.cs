@@ -4,7 +4,9 @@ using RaftCluster.Chaos.History;
 
 namespace RaftCluster.Chaos.Workloads;
 
-/// <summary>Puts a row on a lease, keeps it alive for a while, looks whether the row is there, and lets the lease end.</summary>
+/// <summary>
+/// Puts a row on a lease, keeps it alive for a while, looks whether the row is there, and lets the lease end.
+/// </summary>
 internal sealed class LeaseClient(ClientWorld world, Random chance, int number) : Client(world, chance, Workload.Lease)
 {
     /// <summary>How every row's name begins.</summary>
@@ -26,9 +28,16 @@ internal sealed class LeaseClient(ClientWorld world, Random chance, int number) 
             "PUT",
             $"/v1/kv/{key}?ttl={TtlMs}ms",
             asked.Value,
-            (answer, question) => answer.Status is 200 or 201
-                ? question with { Outcome = Outcome.Ok, Revision = NumberOf(answer, "revision"), Lease = lease = NumberOf(answer, "lease") }
-                : null);
+            (answer, question) =>
+                answer.Status is 200 or 201
+                    ? question with
+                    {
+                        Outcome = Outcome.Ok,
+                        Revision = NumberOf(answer, "revision"),
+                        Lease = lease = NumberOf(answer, "lease"),
+                    }
+                    : null
+        );
         if (put.Outcome != Outcome.Ok)
         {
             return;
@@ -38,11 +47,16 @@ internal sealed class LeaseClient(ClientWorld world, Random chance, int number) 
         {
             await Until.PassedAsync(TimeSpan.FromMilliseconds(Chance.Next(TtlMs / 2)), stop);
             await DoAsync(
-                Ask(OperationKind.KeepAlive, key) with { TtlMs = TtlMs, Lease = lease },
+                Ask(OperationKind.KeepAlive, key) with
+                {
+                    TtlMs = TtlMs,
+                    Lease = lease,
+                },
                 "PUT",
                 string.Create(CultureInfo.InvariantCulture, $"/v1/leases/{lease}"),
                 body: null,
-                (answer, question) => answer.Status == 200 ? question with { Outcome = Outcome.Ok } : null);
+                (answer, question) => answer.Status == 200 ? question with { Outcome = Outcome.Ok } : null
+            );
             await ReadAsync(key, Consistency.Linearizable);
         }
 

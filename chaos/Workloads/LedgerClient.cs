@@ -4,7 +4,8 @@ using RaftCluster.Chaos.History;
 namespace RaftCluster.Chaos.Workloads;
 
 /// <summary>Writes rows that nobody wrote before, and long ones over and over, so that logs grow.</summary>
-internal sealed class LedgerClient(ClientWorld world, Random chance, int number) : Client(world, chance, Workload.Ledger)
+internal sealed class LedgerClient(ClientWorld world, Random chance, int number)
+    : Client(world, chance, Workload.Ledger)
 {
     /// <summary>How every row's name begins.</summary>
     public const string Prefix = "ledger/";
@@ -39,12 +40,19 @@ internal sealed class LedgerClient(ClientWorld world, Random chance, int number)
         }
     }
 
-    private async Task PutAsync(Operation asked, string body) => await DoAsync(
-        asked,
-        "PUT",
-        $"/v1/kv/{asked.Key}",
-        body,
-        (answer, question) => answer.Status is 200 or 201
-            ? question with { Outcome = Outcome.Ok, Revision = NumberOf(answer, "revision") }
-            : null);
+    private async Task PutAsync(Operation asked, string body) =>
+        await DoAsync(
+            asked,
+            "PUT",
+            $"/v1/kv/{asked.Key}",
+            body,
+            (answer, question) =>
+                answer.Status is 200 or 201
+                    ? question with
+                    {
+                        Outcome = Outcome.Ok,
+                        Revision = NumberOf(answer, "revision"),
+                    }
+                    : null
+        );
 }

@@ -5,8 +5,8 @@ using RaftCluster.Chaos.History;
 namespace RaftCluster.Chaos.Workloads;
 
 /// <summary>
-/// Takes a lock, reads a counter and writes it under the lock's fence, and gives the lock back; sometimes it forgets to, or
-/// goes on after its time.
+/// Takes a lock, reads a counter and writes it under the lock's fence, and gives the lock back; sometimes it forgets
+/// to, or goes on after its time.
 /// </summary>
 internal sealed class LockClient(ClientWorld world, Random chance, int number) : Client(world, chance, Workload.Lock)
 {
@@ -45,8 +45,13 @@ internal sealed class LockClient(ClientWorld world, Random chance, int number) :
 
             var next = read.Result is null ? 1 : long.Parse(read.Result, CultureInfo.InvariantCulture) + 1;
             var (done, _) = await WriteAsync(
-                Ask(OperationKind.FencedWrite, Counter) with { Value = next.ToString(CultureInfo.InvariantCulture), Fence = fence },
-                ("Raft-Fence", shown));
+                Ask(OperationKind.FencedWrite, Counter) with
+                {
+                    Value = next.ToString(CultureInfo.InvariantCulture),
+                    Fence = fence,
+                },
+                ("Raft-Fence", shown)
+            );
             if (done.Outcome != Outcome.Ok)
             {
                 break;
@@ -56,24 +61,39 @@ internal sealed class LockClient(ClientWorld world, Random chance, int number) :
         if (Chance.Next(10) != 0)
         {
             await DoAsync(
-                Ask(OperationKind.Release, Lock) with { Value = _owner, Fence = fence },
+                Ask(OperationKind.Release, Lock) with
+                {
+                    Value = _owner,
+                    Fence = fence,
+                },
                 "DELETE",
                 $"/v1/locks/{Lock}?owner={_owner}",
                 body: null,
-                (answer, asked) => answer.Status is 200 or 204 ? asked with { Outcome = Outcome.Ok } : null);
+                (answer, asked) => answer.Status is 200 or 204 ? asked with { Outcome = Outcome.Ok } : null
+            );
         }
     }
 
     private async Task<long?> AcquireAsync()
     {
         var (done, _) = await DoAsync(
-            Ask(OperationKind.Acquire, Lock) with { Value = _owner },
+            Ask(OperationKind.Acquire, Lock) with
+            {
+                Value = _owner,
+            },
             "PUT",
             $"/v1/locks/{Lock}?ttl=3s&owner={_owner}&wait=2s",
             body: null,
-            (answer, asked) => answer.Status is 200 or 201
-                ? asked with { Outcome = Outcome.Ok, Fence = NumberOf(answer, "fence"), Revision = NumberOf(answer, "revision") }
-                : null);
+            (answer, asked) =>
+                answer.Status is 200 or 201
+                    ? asked with
+                    {
+                        Outcome = Outcome.Ok,
+                        Fence = NumberOf(answer, "fence"),
+                        Revision = NumberOf(answer, "revision"),
+                    }
+                    : null
+        );
         return done.Outcome == Outcome.Ok ? done.Fence : null;
     }
 }

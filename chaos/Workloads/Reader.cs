@@ -10,7 +10,11 @@ namespace RaftCluster.Chaos.Workloads;
 /// <param name="node">The node.</param>
 internal sealed class Reader(NodeProcess node) : IDisposable
 {
-    private static readonly (string, string)[] _linearizable = [("Raft-Consistency", "linearizable"), ("Raft-Wait", "20s")];
+    private static readonly (string, string)[] _linearizable =
+    [
+        ("Raft-Consistency", "linearizable"),
+        ("Raft-Wait", "20s"),
+    ];
 
     private readonly HttpConnection _connection = new(node.Http);
 
@@ -20,7 +24,7 @@ internal sealed class Reader(NodeProcess node) : IDisposable
     {
         var rows = new Dictionary<string, Row>();
         var revision = 0L;
-        for (string? next = ""; next is not null;)
+        for (string? next = ""; next is not null; )
         {
             var after = next.Length == 0 ? "" : $"&after={Uri.EscapeDataString(next)}";
             var answer = await GetAsync($"/v1/kv?prefix=&limit=2000{after}", 200);
@@ -28,17 +32,22 @@ internal sealed class Reader(NodeProcess node) : IDisposable
             revision = json.RootElement.GetProperty("revision").GetInt64();
             foreach (var item in json.RootElement.GetProperty("items").EnumerateArray())
             {
-                rows.Add(item.GetProperty("key").GetString()!, new Row(
-                    item.TryGetProperty("value", out var text)
-                        ? text.GetString()!
-                        : Encoding.UTF8.GetString(item.GetProperty("value64").GetBytesFromBase64()),
-                    item.GetProperty("revision").GetInt64(),
-                    item.GetProperty("version").GetInt64()));
+                rows.Add(
+                    item.GetProperty("key").GetString()!,
+                    new Row(
+                        item.TryGetProperty("value", out var text)
+                            ? text.GetString()!
+                            : Encoding.UTF8.GetString(item.GetProperty("value64").GetBytesFromBase64()),
+                        item.GetProperty("revision").GetInt64(),
+                        item.GetProperty("version").GetInt64()
+                    )
+                );
             }
 
-            next = json.RootElement.TryGetProperty("next", out var token) && token.ValueKind == JsonValueKind.String
-                ? token.GetString()
-                : null;
+            next =
+                json.RootElement.TryGetProperty("next", out var token) && token.ValueKind == JsonValueKind.String
+                    ? token.GetString()
+                    : null;
         }
 
         return new Picture(revision, rows);
@@ -58,7 +67,8 @@ internal sealed class Reader(NodeProcess node) : IDisposable
             : new Row(
                 answer.Text,
                 long.Parse(answer.Headers["ETag"].Trim('"'), CultureInfo.InvariantCulture),
-                long.Parse(answer.Headers["Raft-Version"], CultureInfo.InvariantCulture));
+                long.Parse(answer.Headers["Raft-Version"], CultureInfo.InvariantCulture)
+            );
     }
 
     /// <inheritdoc/>

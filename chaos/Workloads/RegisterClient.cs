@@ -35,15 +35,30 @@ internal sealed class RegisterClient(ClientWorld world, Random chance, IReadOnly
     private Task<Operation> PutInBatchAsync(string key)
     {
         var asked = Ask(OperationKind.Write, key) with { Value = NewValue() };
-        return DoInBatchAsync(asked, $$"""{"op":"put","key":"{{key}}","value":"{{asked.Value}}"}""", static (_, question) => question);
+        return DoInBatchAsync(
+            asked,
+            $$"""{"op":"put","key":"{{key}}","value":"{{asked.Value}}"}""",
+            static (_, question) => question
+        );
     }
 
-    /// <summary>By the entity tag that was seen: no two writes have the same value, so that it stands for the value.</summary>
+    /// <summary>
+    /// By the entity tag that was seen: no two writes have the same value, so that it stands for the value.
+    /// </summary>
     private async Task<Operation> CompareAsync(string key)
     {
         var (value, revision) = _seen.GetValueOrDefault(key);
-        var condition = value is null ? ("If-None-Match", "*") : ("If-Match", string.Create(CultureInfo.InvariantCulture, $"\"{revision}\""));
-        var (done, _) = await WriteAsync(Ask(OperationKind.CompareAndSet, key) with { Expected = value, Value = NewValue() }, condition);
+        var condition = value is null
+            ? ("If-None-Match", "*")
+            : ("If-Match", string.Create(CultureInfo.InvariantCulture, $"\"{revision}\""));
+        var (done, _) = await WriteAsync(
+            Ask(OperationKind.CompareAndSet, key) with
+            {
+                Expected = value,
+                Value = NewValue(),
+            },
+            condition
+        );
         return done;
     }
 
@@ -52,7 +67,9 @@ internal sealed class RegisterClient(ClientWorld world, Random chance, IReadOnly
     {
         var (expected, _) = _seen.GetValueOrDefault(key);
         var asked = Ask(OperationKind.CompareAndSet, key) with { Expected = expected, Value = NewValue() };
-        var condition = expected is null ? $$"""{"key":"{{key}}","exists":false}""" : $$"""{"key":"{{key}}","value":"{{expected}}"}""";
+        var condition = expected is null
+            ? $$"""{"key":"{{key}}","exists":false}"""
+            : $$"""{"key":"{{key}}","value":"{{expected}}"}""";
         var body = $$"""{"if":[{{condition}}],"then":[{"op":"put","key":"{{key}}","value":"{{asked.Value}}"}]}""";
         var (done, _) = await DoAsync(
             asked,
@@ -73,7 +90,8 @@ internal sealed class RegisterClient(ClientWorld world, Random chance, IReadOnly
                     Revision = json.RootElement.GetProperty("revision").GetInt64(),
                 };
             },
-            ("Content-Type", "application/json"));
+            ("Content-Type", "application/json")
+        );
         return done;
     }
 }

@@ -2,7 +2,9 @@ using RaftCluster.Chaos.History;
 
 namespace RaftCluster.Chaos.Workloads;
 
-/// <summary>Goes from node to node with the token of its last answer, writing and reading rows that it shares.</summary>
+/// <summary>
+/// Goes from node to node with the token of its last answer, writing and reading rows that it shares.
+/// </summary>
 internal sealed class SessionClient : Client
 {
     private readonly Generation _keys;

@@ -4,14 +4,15 @@ using RaftCluster.Chaos.History;
 namespace RaftCluster.Chaos.Workloads;
 
 /// <summary>
-/// Rows of a table with typed columns, shared by a few clients, each of which patches one column and nobody else does: so every
-/// column is known by itself, and a patch that takes another's with it shows.
+/// Rows of a table with typed columns, shared by a few clients, each of which patches one column and nobody else does:
+/// so every column is known by itself, and a patch that takes another's with it shows.
 /// </summary>
 /// <param name="world">What all clients share.</param>
 /// <param name="chance">Decides what it does.</param>
 /// <param name="rows">The row that is shared now.</param>
 /// <param name="column">The column that is its own.</param>
-internal sealed class TableClient(ClientWorld world, Random chance, Generation rows, string column) : Client(world, chance, Workload.Table)
+internal sealed class TableClient(ClientWorld world, Random chance, Generation rows, string column)
+    : Client(world, chance, Workload.Table)
 {
     /// <summary>The columns that are patched; each is 0 in a new row.</summary>
     public static readonly IReadOnlyList<string> Columns = ["a", "b", "c"];
@@ -43,10 +44,18 @@ internal sealed class TableClient(ClientWorld world, Random chance, Generation r
     public static async Task<bool> DefineAsync(ClientWorld world, string path, string definition)
     {
         using var connection = new HttpConnection(world.Nodes[0].Http, _timeLimit);
-        var answer = await connection.SendAsync("PUT", path, definition, ("Content-Type", "application/json"), ("Raft-Wait", "20s"));
+        var answer = await connection.SendAsync(
+            "PUT",
+            path,
+            definition,
+            ("Content-Type", "application/json"),
+            ("Raft-Wait", "20s")
+        );
         if (answer.Status is not (200 or 201 or 400))
         {
-            throw new HarnessException($"the table could not be defined before anything was broken: {answer.Status} {answer.Text}");
+            throw new HarnessException(
+                $"the table could not be defined before anything was broken: {answer.Status} {answer.Text}"
+            );
         }
 
         return answer.Status != 400;
@@ -84,12 +93,18 @@ internal sealed class TableClient(ClientWorld world, Random chance, Generation r
             isInsert ? "PUT" : "PATCH",
             $"{Path}/rows/{asked.Key}",
             asked.Value,
-            (answer, question) => answer.Status is 200 or 201
-                ? question with { Outcome = Outcome.Ok, Revision = NumberOf(answer, "revision") }
-                : null,
+            (answer, question) =>
+                answer.Status is 200 or 201
+                    ? question with
+                    {
+                        Outcome = Outcome.Ok,
+                        Revision = NumberOf(answer, "revision"),
+                    }
+                    : null,
             isInsert
                 ? [("Content-Type", "application/json"), ("If-None-Match", "*")]
-                : [("Content-Type", "application/merge-patch+json")]);
+                : [("Content-Type", "application/merge-patch+json")]
+        );
         return done;
     }
 
@@ -106,6 +121,11 @@ internal sealed class TableClient(ClientWorld world, Random chance, Generation r
         var filter = string.Create(CultureInfo.InvariantCulture, $"{named}:ge:{least}");
         return ListAtAsync(
             $"{Path}/rows?where={filter}&limit=1000",
-            Ask(OperationKind.List, "table/") with { Consistency = Consistency.Linearizable, Filter = filter });
+            Ask(OperationKind.List, "table/") with
+            {
+                Consistency = Consistency.Linearizable,
+                Filter = filter,
+            }
+        );
     }
 }

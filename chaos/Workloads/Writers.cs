@@ -7,8 +7,8 @@ using RaftCluster.Chaos.History;
 namespace RaftCluster.Chaos.Workloads;
 
 /// <summary>
-/// Clients that write through all nodes for as long as they are let: most of them new keys, some of them a few keys over
-/// and over. No write is ever repeated, and no two have the same value.
+/// Clients that write through all nodes for as long as they are let: most of them new keys, some of them a few keys
+/// over and over. No write is ever repeated, and no two have the same value.
 /// </summary>
 internal sealed class Writers : IAsyncDisposable
 {
@@ -16,7 +16,9 @@ internal sealed class Writers : IAsyncDisposable
     private const double SharedPart = 0.3;
     private const int FillerBytes = 1 << 16;
 
-    /// <summary>What a client does before it goes on to another node, so that nodes that are down don't fill the history.</summary>
+    /// <summary>
+    /// What a client does before it goes on to another node, so that nodes that are down don't fill the history.
+    /// </summary>
     private static readonly TimeSpan _afterRefusal = TimeSpan.FromMilliseconds(25);
 
     private readonly IReadOnlyList<NodeProcess> _nodes;
@@ -27,12 +29,29 @@ internal sealed class Writers : IAsyncDisposable
     private readonly CancellationTokenSource _end = new();
     private readonly Task[] _clients;
 
-    private Writers(IReadOnlyList<NodeProcess> nodes, Recorder recorder, string prefix, int count, int mostBytes, Random chance)
+    private Writers(
+        IReadOnlyList<NodeProcess> nodes,
+        Recorder recorder,
+        string prefix,
+        int count,
+        int mostBytes,
+        Random chance
+    )
     {
         (_nodes, _recorder, _prefix, _mostBytes) = (nodes, recorder, prefix, mostBytes);
-        _filler = string.Create(FillerBytes, chance, static (text, chance) => chance.GetItems("abcdefghijklmnopqrstuvwxyz234567", text));
-        _clients = [.. Enumerable.Range(0, count).Select(number => (number, new Random(chance.Next())))
-            .ToArray().Select(client => Task.Run(() => WriteAsync(client.number, client.Item2)))];
+        _filler = string.Create(
+            FillerBytes,
+            chance,
+            static (text, chance) => chance.GetItems("abcdefghijklmnopqrstuvwxyz234567", text)
+        );
+        _clients =
+        [
+            .. Enumerable
+                .Range(0, count)
+                .Select(number => (number, new Random(chance.Next())))
+                .ToArray()
+                .Select(client => Task.Run(() => WriteAsync(client.number, client.Item2))),
+        ];
     }
 
     /// <summary>Starts them.</summary>
@@ -43,8 +62,13 @@ internal sealed class Writers : IAsyncDisposable
     /// <param name="mostBytes">The most bytes of a value.</param>
     /// <param name="chance">Decides what they write, and through whom.</param>
     public static Writers Start(
-        IReadOnlyList<NodeProcess> nodes, Recorder recorder, string prefix, int count, int mostBytes, Random chance) =>
-        new(nodes, recorder, prefix, count, mostBytes, chance);
+        IReadOnlyList<NodeProcess> nodes,
+        Recorder recorder,
+        string prefix,
+        int count,
+        int mostBytes,
+        Random chance
+    ) => new(nodes, recorder, prefix, count, mostBytes, chance);
 
     /// <summary>Waits for so many more acknowledged writes.</summary>
     /// <returns>Whether they came.</returns>
@@ -52,7 +76,11 @@ internal sealed class Writers : IAsyncDisposable
     {
         var wanted = _recorder.Acknowledged + more;
         return await Until.HasAsync(
-            bound, () => Task.FromResult(_recorder.Acknowledged >= wanted ? _recorder : null), stop) is not null;
+            bound,
+            () => Task.FromResult(_recorder.Acknowledged >= wanted ? _recorder : null),
+            stop
+        )
+            is not null;
     }
 
     /// <summary>Lets them finish what they are at, and no more.</summary>
@@ -82,14 +110,18 @@ internal sealed class Writers : IAsyncDisposable
                 var at = chance.Next(_nodes.Count);
                 var isShared = chance.NextDouble() < SharedPart;
                 var name = string.Create(CultureInfo.InvariantCulture, $"{_prefix}{number}/{i}");
-                var key = isShared ? string.Create(CultureInfo.InvariantCulture, $"shared/{chance.Next(SharedKeys)}") : $"own/{name}";
+                var key = isShared
+                    ? string.Create(CultureInfo.InvariantCulture, $"shared/{chance.Next(SharedKeys)}")
+                    : $"own/{name}";
                 var length = chance.Next(_mostBytes);
 
                 // Nothing that a store could make small.
                 var value = string.Concat(name, "/", _filler.AsSpan(chance.Next(FillerBytes - length), length));
                 var begun = Stopwatch.GetTimestamp();
                 var outcome = await OutcomeAsync(connections[at], key, value);
-                _recorder.Add(new WriteOperation(key, value, !isShared, _nodes[at].Id, begun, Stopwatch.GetTimestamp(), outcome));
+                _recorder.Add(
+                    new WriteOperation(key, value, !isShared, _nodes[at].Id, begun, Stopwatch.GetTimestamp(), outcome)
+                );
                 if (outcome is not WriteOutcome.Acknowledged)
                 {
                     await Task.Delay(_afterRefusal, CancellationToken.None);
@@ -128,7 +160,9 @@ internal sealed class Writers : IAsyncDisposable
         {
             using var json = JsonDocument.Parse(answer.Body);
             return new WriteOutcome.Acknowledged(
-                json.RootElement.GetProperty("revision").GetInt64(), json.RootElement.GetProperty("version").GetInt64());
+                json.RootElement.GetProperty("revision").GetInt64(),
+                json.RootElement.GetProperty("version").GetInt64()
+            );
         }
 
         return answer.Outcome switch

@@ -18,30 +18,41 @@ var whileInUse = new DistributedCacheEntryOptions { SlidingExpiration = TimeSpan
 app.MapHealthChecks("/health");
 app.MapGet("/", (IConfiguration configuration) => configuration["Greeting"]);
 
-app.MapPut("/carts/{user}", (string user, string items, IDistributedCache cache, CancellationToken aborted) =>
-    cache.SetStringAsync($"carts/{user}", items, whileInUse, aborted));
-app.MapGet("/carts/{user}", async (string user, IDistributedCache cache, CancellationToken aborted) =>
-    await cache.GetStringAsync($"carts/{user}", aborted) is { } items ? Results.Text(items) : Results.NotFound());
-app.MapDelete("/carts/{user}", (string user, IDistributedCache cache, CancellationToken aborted) =>
-    cache.RemoveAsync($"carts/{user}", aborted));
+app.MapPut(
+    "/carts/{user}",
+    (string user, string items, IDistributedCache cache, CancellationToken aborted) =>
+        cache.SetStringAsync($"carts/{user}", items, whileInUse, aborted)
+);
+app.MapGet(
+    "/carts/{user}",
+    async (string user, IDistributedCache cache, CancellationToken aborted) =>
+        await cache.GetStringAsync($"carts/{user}", aborted) is { } items ? Results.Text(items) : Results.NotFound()
+);
+app.MapDelete(
+    "/carts/{user}",
+    (string user, IDistributedCache cache, CancellationToken aborted) => cache.RemoveAsync($"carts/{user}", aborted)
+);
 
 // Invoice numbers have no gaps and no doubles, whichever instance gives them out.
-app.MapPost("/invoices", async (IDistributedLockProvider locks, RaftClusterClient client, CancellationToken aborted) =>
-{
-    await using var held = await locks.AcquireLockAsync("shop/invoices", cancellationToken: aborted);
-    var last = (await client.GetAsync("shop/invoices", cancellation: aborted)).Row?.Text ?? "0";
-    var next = (long.Parse(last, CultureInfo.InvariantCulture) + 1).ToString(CultureInfo.InvariantCulture);
-    try
+app.MapPost(
+    "/invoices",
+    async (IDistributedLockProvider locks, RaftClusterClient client, CancellationToken aborted) =>
     {
-        var fenced = new WriteOptions { Fences = [held.GetFence()] };
-        await client.PutAsync("shop/invoices", Encoding.UTF8.GetBytes(next), fenced, aborted);
-        return Results.Text(next);
+        await using var held = await locks.AcquireLockAsync("shop/invoices", cancellationToken: aborted);
+        var last = (await client.GetAsync("shop/invoices", cancellation: aborted)).Row?.Text ?? "0";
+        var next = (long.Parse(last, CultureInfo.InvariantCulture) + 1).ToString(CultureInfo.InvariantCulture);
+        try
+        {
+            var fenced = new WriteOptions { Fences = [held.GetFence()] };
+            await client.PutAsync("shop/invoices", Encoding.UTF8.GetBytes(next), fenced, aborted);
+            return Results.Text(next);
+        }
+        catch (FencedException)
+        {
+            // This process stood still for longer than the lock lives. Nothing was written, so the caller may ask again.
+            return Results.Conflict();
+        }
     }
-    catch (FencedException)
-    {
-        // This process stood still for longer than the lock lives. Nothing was written, so the caller may ask again.
-        return Results.Conflict();
-    }
-});
+);
 
 app.Run();

@@ -16,7 +16,6 @@ internal sealed class Reporter(RaftClusterClient client) : SingleInstanceService
             var invoices = (await _client.GetAsync("shop/invoices", cancellation: cancellationToken)).Row?.Text ?? "0";
             var report = Encoding.UTF8.GetBytes($"{invoices} invoices, says process {Environment.ProcessId}");
             await _client.PutAsync("shop/report", report, new() { Fences = [fence] }, cancellationToken);
-        }
-        while (await timer.WaitForNextTickAsync(cancellationToken));
+        } while (await timer.WaitForNextTickAsync(cancellationToken));
     }
 }

@@ -18,11 +18,26 @@ internal static class DemoNode
 
         var built = new DirectoryInfo(AppContext.BaseDirectory);
         var program = Path.Combine(
-            built.FullName, "../../../../../src/Node/bin", built.Parent!.Name, built.Name, "raftcluster-node.dll");
+            built.FullName,
+            "../../../../../src/Node/bin",
+            built.Parent!.Name,
+            built.Name,
+            "raftcluster-node.dll"
+        );
         string[] arguments =
         [
-            program, "--node", "demo", "--data", Path.Combine(folder, "node"), "--http", Url.OriginalString,
-            "--peer", "127.0.0.1:9301", "--log-level", "error", "--exit-with-parent",
+            program,
+            "--node",
+            "demo",
+            "--data",
+            Path.Combine(folder, "node"),
+            "--http",
+            Url.OriginalString,
+            "--peer",
+            "127.0.0.1:9301",
+            "--log-level",
+            "error",
+            "--exit-with-parent",
         ];
         return Process.Start(new ProcessStartInfo("dotnet", arguments) { RedirectStandardInput = true });
     }

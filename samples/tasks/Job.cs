@@ -7,7 +7,8 @@ namespace RaftCluster.Samples.Tasks;
 /// </summary>
 internal sealed record Job(string Title, decimal Hours = 0, bool Done = false)
 {
-    public static readonly byte[] Definition = """
+    public static readonly byte[] Definition =
+        """
         {"conflicts":"merge","columns":[{"name":"title","type":"string"},
          {"name":"hours","type":"number","merge":"sum"},{"name":"done","type":"boolean"}]}
         """u8.ToArray();

@@ -14,11 +14,13 @@ if (endpoints.Any(url => url?.Scheme is not ("http" or "https")) || words.Any(wo
 var file = Path.GetFullPath(words.FirstOrDefault() ?? "data/laptop.db");
 var folder = Directory.CreateDirectory(Path.GetDirectoryName(file)!).FullName;
 using var node = endpoints.Length == 0 ? DemoNode.Start(folder) : null;
-using var client = new RaftClusterClient(new RaftClusterOptions
-{
-    Endpoints = endpoints.Length == 0 ? [DemoNode.Url] : [.. endpoints.OfType<Uri>()],
-    Token = Environment.GetEnvironmentVariable("TASKS_TOKEN"),
-});
+using var client = new RaftClusterClient(
+    new RaftClusterOptions
+    {
+        Endpoints = endpoints.Length == 0 ? [DemoNode.Url] : [.. endpoints.OfType<Uri>()],
+        Token = Environment.GetEnvironmentVariable("TASKS_TOKEN"),
+    }
+);
 await using var list = new TaskList(file, client);
 if (!await TryAsync(() => list.OpenAsync(isOnline)))
 {

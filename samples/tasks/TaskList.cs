@@ -26,29 +26,36 @@ internal sealed class TaskList(string file, RaftClusterClient client) : IAsyncDi
     {
         await DisposeAsync();
         _replica = await LocalReplica.OpenAsync(
-            file, client, new ReplicaOptions { Scopes = [$"tasks/{Prefix}"], AutoSync = isOnline });
+            file,
+            client,
+            new ReplicaOptions { Scopes = [$"tasks/{Prefix}"], AutoSync = isOnline }
+        );
     }
 
-    public Task RunAsync(string line) => line.Split(' ', 3, StringSplitOptions.RemoveEmptyEntries) switch
-    {
-        ["add", var key, var title] => Tasks.InsertAsync(Prefix + key, new Job(title)),
-        ["title", var key, var title] => ChangeAsync(key, job => job with { Title = title }),
-        ["hours", var key, var text] when decimal.TryParse(text, CultureInfo.InvariantCulture, out var hours) =>
-            ChangeAsync(key, job => job with { Hours = job.Hours + hours }),
-        ["done", var key] => ChangeAsync(key, job => job with { Done = true }),
-        ["remove", var key] => RemoveAsync(key),
-        ["list"] => ListAsync(),
-        ["offline"] => OpenAsync(isOnline: false),
-        ["online"] => OpenAsync(isOnline: true),
-        ["sync"] => Replica.SyncAsync(),
-        ["status"] =>
-            Console.Out.WriteLineAsync($"{Replica.Status.PendingWrites} pending {Replica.Status.WaitReason}".Trim()),
-        ["refused"] => EachRefusedAsync(write => Console.Out.WriteLineAsync($"{write.Code}: {write.Rows[0].Value}")),
-        ["retry"] => EachRefusedAsync(write => write.RetryAsync(wins: true)),
-        ["discard"] => EachRefusedAsync(write => write.DiscardAsync()),
-        [] => Task.CompletedTask,
-        _ => Console.Out.WriteLineAsync(Help),
-    };
+    public Task RunAsync(string line) =>
+        line.Split(' ', 3, StringSplitOptions.RemoveEmptyEntries) switch
+        {
+            ["add", var key, var title] => Tasks.InsertAsync(Prefix + key, new Job(title)),
+            ["title", var key, var title] => ChangeAsync(key, job => job with { Title = title }),
+            ["hours", var key, var text] when decimal.TryParse(text, CultureInfo.InvariantCulture, out var hours) =>
+                ChangeAsync(key, job => job with { Hours = job.Hours + hours }),
+            ["done", var key] => ChangeAsync(key, job => job with { Done = true }),
+            ["remove", var key] => RemoveAsync(key),
+            ["list"] => ListAsync(),
+            ["offline"] => OpenAsync(isOnline: false),
+            ["online"] => OpenAsync(isOnline: true),
+            ["sync"] => Replica.SyncAsync(),
+            ["status"] => Console.Out.WriteLineAsync(
+                $"{Replica.Status.PendingWrites} pending {Replica.Status.WaitReason}".Trim()
+            ),
+            ["refused"] => EachRefusedAsync(write =>
+                Console.Out.WriteLineAsync($"{write.Code}: {write.Rows[0].Value}")
+            ),
+            ["retry"] => EachRefusedAsync(write => write.RetryAsync(wins: true)),
+            ["discard"] => EachRefusedAsync(write => write.DiscardAsync()),
+            [] => Task.CompletedTask,
+            _ => Console.Out.WriteLineAsync(Help),
+        };
 
     public async ValueTask DisposeAsync()
     {
@@ -76,7 +83,8 @@ internal sealed class TaskList(string file, RaftClusterClient client) : IAsyncDi
             var (title, hours, done) = row.Value;
             Console.WriteLine(
                 $"[{(done ? 'x' : ' ')}] {row.Key[Prefix.Length..]}: {title}, {hours} "
-                + $"h{(row.IsPending ? " (pending)" : "")}");
+                    + $"h{(row.IsPending ? " (pending)" : "")}"
+            );
         }
     }
 

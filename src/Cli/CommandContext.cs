@@ -8,7 +8,12 @@ namespace RaftCluster.Cli;
 /// The state of a running command: its parsed arguments, terminal and cancellation token. Also wraps command actions in
 /// the common error handling.
 /// </summary>
-internal sealed class CommandContext(ParseResult parsed, Terminal terminal, GlobalOptions globals, CancellationToken cancellation)
+internal sealed class CommandContext(
+    ParseResult parsed,
+    Terminal terminal,
+    GlobalOptions globals,
+    CancellationToken cancellation
+)
 {
     internal ParseResult Parsed => parsed;
 
@@ -37,7 +42,11 @@ internal sealed class CommandContext(ParseResult parsed, Terminal terminal, Glob
 
     /// <summary>Runs a command's action, and turns its failures into lines and exit codes.</summary>
     internal static Func<ParseResult, CancellationToken, Task<int>> Action(
-        Terminal terminal, GlobalOptions globals, Func<CommandContext, Task<int>> action) => async (parsed, cancellation) =>
+        Terminal terminal,
+        GlobalOptions globals,
+        Func<CommandContext, Task<int>> action
+    ) =>
+        async (parsed, cancellation) =>
         {
             var context = new CommandContext(parsed, terminal, globals, cancellation);
             try
@@ -51,7 +60,10 @@ internal sealed class CommandContext(ParseResult parsed, Terminal terminal, Glob
             }
             catch (OutputException unwritten)
             {
-                return new Failure(ExitCodes.Local, "local", unwritten.Message, Hint: null, context.Outcome).Report(terminal, context.Json);
+                return new Failure(ExitCodes.Local, "local", unwritten.Message, Hint: null, context.Outcome).Report(
+                    terminal,
+                    context.Json
+                );
             }
             catch (Exception failed) when (Failure.Of(failed) is not null)
             {
@@ -68,19 +80,24 @@ internal sealed class CommandContext(ParseResult parsed, Terminal terminal, Glob
         Terminal terminal,
         GlobalOptions globals,
         Func<CommandContext, RaftClusterClient, Task<int>> action,
-        Func<RaftClusterOptions, RaftClusterOptions>? tune = null) =>
-        Action(terminal, globals, async context =>
-        {
-            if (globals.EndpointsOf(context.Parsed, terminal) is not { } nodes)
+        Func<RaftClusterOptions, RaftClusterOptions>? tune = null
+    ) =>
+        Action(
+            terminal,
+            globals,
+            async context =>
             {
-                return ExitCodes.Usage;
-            }
+                if (globals.EndpointsOf(context.Parsed, terminal) is not { } nodes)
+                {
+                    return ExitCodes.Usage;
+                }
 
-            context.Nodes = nodes;
-            var options = await OptionsAsync(context, globals);
-            using var client = new RaftClusterClient(tune?.Invoke(options) ?? options);
-            return await action(context, client);
-        });
+                context.Nodes = nodes;
+                var options = await OptionsAsync(context, globals);
+                using var client = new RaftClusterClient(tune?.Invoke(options) ?? options);
+                return await action(context, client);
+            }
+        );
 
     /// <summary>
     /// Builds the client's options on another thread: the token file may be a named pipe, whose read blocks and ignores
@@ -91,7 +108,9 @@ internal sealed class CommandContext(ParseResult parsed, Terminal terminal, Glob
         try
         {
             return await Task.Run(
-                () => globals.ClientOptions(context.Parsed, context.Terminal, context.Nodes), CancellationToken.None)
+                    () => globals.ClientOptions(context.Parsed, context.Terminal, context.Nodes),
+                    CancellationToken.None
+                )
                 .WaitAsync(context.Cancellation);
         }
         catch (OperationCanceledException stopped)

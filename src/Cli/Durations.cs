@@ -4,7 +4,10 @@ using RaftCluster.Shared;
 
 namespace RaftCluster.Cli;
 
-/// <summary>Durations as people write them: <c>500ms</c>, <c>10s</c>, <c>5 min</c>, <c>1h30m</c>, <c>7d</c>; a bare number is seconds.</summary>
+/// <summary>
+/// Durations as people write them: <c>500ms</c>, <c>10s</c>, <c>5 min</c>, <c>1h30m</c>, <c>7d</c>; a bare number is
+/// seconds.
+/// </summary>
 internal static class Durations
 {
     /// <summary>The maximum duration of a timer.</summary>
@@ -40,19 +43,27 @@ internal static class Durations
     /// <summary>
     /// Formats a duration as <see cref="TryParse"/> reads it, in the largest unit that gives a whole number.
     /// </summary>
-    internal static string Typed(TimeSpan time) => time.TotalSeconds switch
-    {
-        >= 3600 and var seconds when seconds % 3600 == 0 => string.Create(CultureInfo.InvariantCulture, $"{seconds / 3600}h"),
-        >= 60 and var seconds when seconds % 60 == 0 => string.Create(CultureInfo.InvariantCulture, $"{seconds / 60}m"),
-        var seconds => string.Create(CultureInfo.InvariantCulture, $"{seconds}s"),
-    };
+    internal static string Typed(TimeSpan time) =>
+        time.TotalSeconds switch
+        {
+            >= 3600 and var seconds when seconds % 3600 == 0 => string.Create(
+                CultureInfo.InvariantCulture,
+                $"{seconds / 3600}h"
+            ),
+            >= 60 and var seconds when seconds % 60 == 0 => string.Create(
+                CultureInfo.InvariantCulture,
+                $"{seconds / 60}m"
+            ),
+            var seconds => string.Create(CultureInfo.InvariantCulture, $"{seconds}s"),
+        };
 
     /// <summary>Formats a duration compactly: <c>42s</c>, <c>3m07s</c>, <c>5h02m</c>, <c>2d05h</c>.</summary>
-    internal static string Short(TimeSpan time) => time switch
-    {
-        { TotalMinutes: < 1 } => string.Create(CultureInfo.InvariantCulture, $"{(int)time.TotalSeconds}s"),
-        { TotalHours: < 1 } => string.Create(CultureInfo.InvariantCulture, $"{time.Minutes}m{time.Seconds:00}s"),
-        { TotalDays: < 1 } => string.Create(CultureInfo.InvariantCulture, $"{time.Hours}h{time.Minutes:00}m"),
-        _ => string.Create(CultureInfo.InvariantCulture, $"{time.Days}d{time.Hours:00}h"),
-    };
+    internal static string Short(TimeSpan time) =>
+        time switch
+        {
+            { TotalMinutes: < 1 } => string.Create(CultureInfo.InvariantCulture, $"{(int)time.TotalSeconds}s"),
+            { TotalHours: < 1 } => string.Create(CultureInfo.InvariantCulture, $"{time.Minutes}m{time.Seconds:00}s"),
+            { TotalDays: < 1 } => string.Create(CultureInfo.InvariantCulture, $"{time.Hours}h{time.Minutes:00}m"),
+            _ => string.Create(CultureInfo.InvariantCulture, $"{time.Days}d{time.Hours:00}h"),
+        };
 }

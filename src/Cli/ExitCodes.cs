@@ -60,12 +60,17 @@ public static class ExitCodes
         (Usage, "the command line is wrong"),
         (PreconditionFailed, "the precondition or the fence does not hold, and nothing changed (txn: 'else' was done)"),
         (Unavailable, "no node could be reached, or there is no leader; nothing changed"),
-        (OutcomeUnknown, "the outcome of the write is unknown; it is safe to retry the command with its --idempotency-key"),
+        (
+            OutcomeUnknown,
+            "the outcome of the write is unknown; it is safe to retry the command with its --idempotency-key"
+        ),
         (Rejected, "the cluster rejected the request"),
         (Local, "there is a problem on this machine: a file, a folder, a port, a node that does not start"),
-        (ReplicasDiffer,
+        (
+            ReplicasDiffer,
             "nodes at the same revision hold different data, replicas or sites differ, "
-            + "or sites were not wholly compared"),
+                + "or sites were not wholly compared"
+        ),
         (NotOnEveryDisk, "the write is applied, but not on every voter's disk yet (--durability all)"),
         (Internal, "raftctl itself failed"),
         (NotAcquired, "another owner holds the lock, and the wait timed out"),

@@ -4,50 +4,106 @@ using RaftCluster.Client;
 namespace RaftCluster.Cli;
 
 /// <summary>A command's failure: its exit code, error code, message, and a hint on what to do next.</summary>
-internal sealed record Failure(int ExitCode, string Code, string Message, string? Hint, Outcome Outcome = Outcome.NotApplied)
+internal sealed record Failure(
+    int ExitCode,
+    string Code,
+    string Message,
+    string? Hint,
+    Outcome Outcome = Outcome.NotApplied
+)
 {
     /// <summary>
     /// Maps an exception to a failure. Returns null for an unexpected exception, which indicates a bug.
     /// </summary>
-    internal static Failure? Of(Exception exception) => exception switch
-    {
-        EtcdException etcd => etcd.Failure,
-        InputStoppedException stopped => new(ExitCodes.Interrupted, "interrupted", stopped.Message, Hint: null),
-        OperationCanceledException => new(
-            ExitCodes.Interrupted, "interrupted", "interrupted", "A write that was under way may have been applied.", Outcome.Unknown),
-        OutcomeUnknownException unknown => new(
-            ExitCodes.OutcomeUnknown, unknown.Code ?? "outcome-unknown", unknown.Message,
-            "Read the row before writing again. In a table with a leader, --if-match or --if-none-match does that.",
-            Outcome.Unknown),
-        LockHeldException held => new(ExitCodes.NotAcquired, "held", FirstLine(held.Message), "'--wait 1m' waits for it."),
-        FencedException fenced => new(
-            ExitCodes.PreconditionFailed, fenced.Code ?? "fenced", fenced.Message,
-            "'raftctl lock status' shows the holder. Work that started under an earlier fence must stop."),
-        ClusterUnavailableException { Problem: not null } unavailable => new(
-            ExitCodes.Unavailable, unavailable.Code ?? "unavailable", unavailable.Message,
-            "A majority of the nodes must run; 'raftctl status' shows which do."),
-        ClusterUnavailableException unreachable => new(ExitCodes.Unavailable, "unreachable", unreachable.Message, UnreachableHint(unreachable)),
-        RaftClusterException { Code: "compacted", Problem.OldestRevision: { } oldest } compacted => new(
-            ExitCodes.Rejected, "compacted", compacted.Message, $"The oldest revision that can still be read is {oldest}."),
-        RaftClusterException { Code: "unauthenticated" or "forbidden" } denied => new(
-            ExitCodes.Rejected, denied.Code!, denied.Message, "Give a token with --token-file, RAFT_TOKEN_FILE or RAFT_TOKEN; 'raftctl token create' makes one."),
-        RaftClusterException { Code: "durability-timeout", Outcome: Outcome.Applied } late => new(
-            ExitCodes.NotOnEveryDisk, "durability-timeout", late.Message,
-            late.Message.Contains("at the site", StringComparison.Ordinal)
-                ? "Don't write it again; 'raftctl site list' shows how far this site lags."
-                : "It is applied, and on the disks of a majority; 'raftctl status' shows which voter lags, or is away.",
-            late.Outcome),
-        RaftClusterException { Problem.Status: 404 } absent => new(
-            ExitCodes.NotFound, absent.Code ?? "absent", absent.Message, Hint: null, absent.Outcome),
-        RaftClusterException rejected => new(
-            ExitCodes.Rejected, rejected.Code ?? "refused", rejected.Message, Hint: null, rejected.Outcome),
-        TooLargeException tooLarge => new(ExitCodes.Rejected, "too-large", tooLarge.Message, Hint: null),
-        ArgumentException wrong => new(ExitCodes.Usage, "usage", FirstLine(wrong.Message), "See 'raftctl --help'."),
-        InvalidDataException wrong => new(ExitCodes.Usage, "malformed", FirstLine(wrong.Message), Hint: null),
-        IOException or UnauthorizedAccessException => new(
-            ExitCodes.Local, "local", FirstLine(exception.Message), Hint: null),
-        _ => null,
-    };
+    internal static Failure? Of(Exception exception) =>
+        exception switch
+        {
+            EtcdException etcd => etcd.Failure,
+            InputStoppedException stopped => new(ExitCodes.Interrupted, "interrupted", stopped.Message, Hint: null),
+            OperationCanceledException => new(
+                ExitCodes.Interrupted,
+                "interrupted",
+                "interrupted",
+                "A write that was under way may have been applied.",
+                Outcome.Unknown
+            ),
+            OutcomeUnknownException unknown => new(
+                ExitCodes.OutcomeUnknown,
+                unknown.Code ?? "outcome-unknown",
+                unknown.Message,
+                "Read the row before writing again. In a table with a leader, --if-match or --if-none-match does that.",
+                Outcome.Unknown
+            ),
+            LockHeldException held => new(
+                ExitCodes.NotAcquired,
+                "held",
+                FirstLine(held.Message),
+                "'--wait 1m' waits for it."
+            ),
+            FencedException fenced => new(
+                ExitCodes.PreconditionFailed,
+                fenced.Code ?? "fenced",
+                fenced.Message,
+                "'raftctl lock status' shows the holder. Work that started under an earlier fence must stop."
+            ),
+            ClusterUnavailableException { Problem: not null } unavailable => new(
+                ExitCodes.Unavailable,
+                unavailable.Code ?? "unavailable",
+                unavailable.Message,
+                "A majority of the nodes must run; 'raftctl status' shows which do."
+            ),
+            ClusterUnavailableException unreachable => new(
+                ExitCodes.Unavailable,
+                "unreachable",
+                unreachable.Message,
+                UnreachableHint(unreachable)
+            ),
+            RaftClusterException { Code: "compacted", Problem.OldestRevision: { } oldest } compacted => new(
+                ExitCodes.Rejected,
+                "compacted",
+                compacted.Message,
+                $"The oldest revision that can still be read is {oldest}."
+            ),
+            RaftClusterException { Code: "unauthenticated" or "forbidden" } denied => new(
+                ExitCodes.Rejected,
+                denied.Code!,
+                denied.Message,
+                "Give a token with --token-file, RAFT_TOKEN_FILE or RAFT_TOKEN; 'raftctl token create' makes one."
+            ),
+            RaftClusterException { Code: "durability-timeout", Outcome: Outcome.Applied } late => new(
+                ExitCodes.NotOnEveryDisk,
+                "durability-timeout",
+                late.Message,
+                late.Message.Contains("at the site", StringComparison.Ordinal)
+                    ? "Don't write it again; 'raftctl site list' shows how far this site lags."
+                    : "It is applied, and on the disks of a majority; 'raftctl status' shows which voter lags, or is away.",
+                late.Outcome
+            ),
+            RaftClusterException { Problem.Status: 404 } absent => new(
+                ExitCodes.NotFound,
+                absent.Code ?? "absent",
+                absent.Message,
+                Hint: null,
+                absent.Outcome
+            ),
+            RaftClusterException rejected => new(
+                ExitCodes.Rejected,
+                rejected.Code ?? "refused",
+                rejected.Message,
+                Hint: null,
+                rejected.Outcome
+            ),
+            TooLargeException tooLarge => new(ExitCodes.Rejected, "too-large", tooLarge.Message, Hint: null),
+            ArgumentException wrong => new(ExitCodes.Usage, "usage", FirstLine(wrong.Message), "See 'raftctl --help'."),
+            InvalidDataException wrong => new(ExitCodes.Usage, "malformed", FirstLine(wrong.Message), Hint: null),
+            IOException or UnauthorizedAccessException => new(
+                ExitCodes.Local,
+                "local",
+                FirstLine(exception.Message),
+                Hint: null
+            ),
+            _ => null,
+        };
 
     /// <summary>
     /// Returns advice for a port that responds with the wrong protocol or certificate; null for any other failure.
@@ -56,20 +112,26 @@ internal sealed record Failure(int ExitCode, string Code, string Message, string
     /// <param name="addresses">The option that specified the addresses, for the advice.</param>
     /// <param name="authorities">The option that specifies the CAs, for the advice.</param>
     internal static string? OfMismatch(
-        RaftClusterException unreachable, string addresses = "--endpoints", string authorities = "--ca or RAFT_CA")
+        RaftClusterException unreachable,
+        string addresses = "--endpoints",
+        string authorities = "--ca or RAFT_CA"
+    )
     {
         for (var cause = unreachable.InnerException; cause is not null; cause = cause.InnerException)
         {
             switch (cause)
             {
                 // .NET distinguishes this case only by its message.
-                case System.Security.Authentication.AuthenticationException { Message: var said } when said.Contains("corrupted frame", StringComparison.Ordinal):
+                case System.Security.Authentication.AuthenticationException { Message: var said }
+                    when said.Contains("corrupted frame", StringComparison.Ordinal):
                     return $"That port speaks no TLS. If the nodes have no certificates, {addresses} begin with http://.";
-                case System.Security.Authentication.AuthenticationException { Message: var said } when said.Contains("does not name", StringComparison.Ordinal):
+                case System.Security.Authentication.AuthenticationException { Message: var said }
+                    when said.Contains("does not name", StringComparison.Ordinal):
                     return $"{addresses} must have an address that the node's certificate names.";
                 case System.Security.Authentication.AuthenticationException:
                     return $"{authorities} names the file of the CA that signs the nodes' certificates.";
-                case HttpIOException { HttpRequestError: HttpRequestError.ResponseEnded } when unreachable.Endpoint?.Scheme == Uri.UriSchemeHttp:
+                case HttpIOException { HttpRequestError: HttpRequestError.ResponseEnded }
+                    when unreachable.Endpoint?.Scheme == Uri.UriSchemeHttp:
                     return $"That port speaks no plain HTTP; it may be a node's --peer port. If the nodes have certificates, {addresses} begin with https://.";
             }
         }
@@ -96,13 +158,14 @@ internal sealed record Failure(int ExitCode, string Code, string Message, string
     /// <remarks>A table without a leader stores no idempotency keys, so its failures keep their own hint.</remarks>
     internal Failure WithIdempotencyKey(string? key) =>
         key is null || Outcome is not Outcome.Unknown || Code is "copies-timeout" or "absent"
-        ? this
-        : this with
-        {
-            Key = key,
-            Hint = $"The same command with --idempotency-key {key} is safe: it happens once. "
-                + "Only in a table without a leader it is a new write, so there read the row first.",
-        };
+            ? this
+            : this with
+            {
+                Key = key,
+                Hint =
+                    $"The same command with --idempotency-key {key} is safe: it happens once. "
+                    + "Only in a table without a leader it is a new write, so there read the row first.",
+            };
 
     private string? Key { get; init; }
 

@@ -12,68 +12,79 @@ internal sealed class GlobalOptions
     /// <summary>The default endpoints of <c>raftctl up</c>.</summary>
     private const string DefaultEndpoints = "http://127.0.0.1:8001,http://127.0.0.1:8002,http://127.0.0.1:8003";
 
-    internal Option<string?> Endpoints { get; } = new("--endpoints", "-e")
-    {
-        Description = "Base URLs of the nodes, comma separated. Default: RAFT_ENDPOINTS, or ports 8001 to 8003 of this machine, which 'raftctl up' uses.",
-        HelpName = "urls",
-        Recursive = true,
-    };
+    internal Option<string?> Endpoints { get; } =
+        new("--endpoints", "-e")
+        {
+            Description =
+                "Base URLs of the nodes, comma separated. Default: RAFT_ENDPOINTS, or ports 8001 to 8003 of this machine, which 'raftctl up' uses.",
+            HelpName = "urls",
+            Recursive = true,
+        };
 
-    internal Option<string?> TokenFile { get; } = new("--token-file")
-    {
-        Description = "The file with the token, if the nodes require one. Default: RAFT_TOKEN_FILE, or the token in RAFT_TOKEN.",
-        HelpName = "file",
-        Recursive = true,
-    };
+    internal Option<string?> TokenFile { get; } =
+        new("--token-file")
+        {
+            Description =
+                "The file with the token, if the nodes require one. Default: RAFT_TOKEN_FILE, or the token in RAFT_TOKEN.",
+            HelpName = "file",
+            Recursive = true,
+        };
 
-    internal Option<string?> Authorities { get; } = new("--ca")
-    {
-        Description = "The file with the CAs that signed the nodes' certificates (PEM). Default: RAFT_CA, or the CAs that this machine trusts.",
-        HelpName = "file",
-        Recursive = true,
-    };
+    internal Option<string?> Authorities { get; } =
+        new("--ca")
+        {
+            Description =
+                "The file with the CAs that signed the nodes' certificates (PEM). Default: RAFT_CA, or the CAs that this machine trusts.",
+            HelpName = "file",
+            Recursive = true,
+        };
 
-    internal Option<string?> Certificate { get; } = new("--cert")
-    {
-        Description = "The file with your certificate (PEM), if the nodes know clients by one. Default: RAFT_CERT.",
-        HelpName = "file",
-        Recursive = true,
-    };
+    internal Option<string?> Certificate { get; } =
+        new("--cert")
+        {
+            Description = "The file with your certificate (PEM), if the nodes know clients by one. Default: RAFT_CERT.",
+            HelpName = "file",
+            Recursive = true,
+        };
 
-    internal Option<string?> Key { get; } = new("--cert-key")
-    {
-        Description = "The file with its key (PEM). Default: RAFT_CERT_KEY, or the file of the certificate.",
-        HelpName = "file",
-        Recursive = true,
-    };
+    internal Option<string?> Key { get; } =
+        new("--cert-key")
+        {
+            Description = "The file with its key (PEM). Default: RAFT_CERT_KEY, or the file of the certificate.",
+            HelpName = "file",
+            Recursive = true,
+        };
 
-    internal Option<bool> Json { get; } = new("--json")
-    {
-        Description = "Prints JSON, for programs.",
-        Recursive = true,
-    };
+    internal Option<bool> Json { get; } =
+        new("--json") { Description = "Prints JSON, for programs.", Recursive = true };
 
-    internal Option<TimeSpan> Timeout { get; } = new("--timeout")
-    {
-        Description = "How long to try, as 500ms, 10s or 1m.",
-        HelpName = "time",
-        Recursive = true,
-        CustomParser = Durations.Parse,
-        DefaultValueFactory = _ => TimeSpan.FromSeconds(10),
-    };
+    internal Option<TimeSpan> Timeout { get; } =
+        new("--timeout")
+        {
+            Description = "How long to try, as 500ms, 10s or 1m.",
+            HelpName = "time",
+            Recursive = true,
+            CustomParser = Durations.Parse,
+            DefaultValueFactory = _ => TimeSpan.FromSeconds(10),
+        };
 
     /// <summary>Returns the specified endpoints. If one is invalid, prints the error and returns null.</summary>
     internal ImmutableArray<Uri>? EndpointsOf(ParseResult parsed, Terminal terminal)
     {
         var text = parsed.GetValue(Endpoints) ?? terminal.Environment("RAFT_ENDPOINTS");
-        var names = (string.IsNullOrWhiteSpace(text) ? DefaultEndpoints : text)
-            .Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries);
+        var names = (string.IsNullOrWhiteSpace(text) ? DefaultEndpoints : text).Split(
+            ',',
+            StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries
+        );
         var endpoints = ImmutableArray.CreateBuilder<Uri>();
         foreach (var name in names)
         {
             var url = name.Contains("://", StringComparison.Ordinal) ? name : $"http://{name}";
-            if (!Uri.TryCreate(url, UriKind.Absolute, out var endpoint)
-                || endpoint.Scheme is not ("http" or "https") || endpoint.Query.Length > 0)
+            if (
+                !Uri.TryCreate(url, UriKind.Absolute, out var endpoint)
+                || endpoint.Scheme is not ("http" or "https")
+                || endpoint.Query.Length > 0
+            )
             {
                 terminal.Error.WriteLine($"raftctl: '{name}' is not an endpoint; write http://host:port.");
                 return null;
@@ -100,7 +111,13 @@ internal sealed class GlobalOptions
     /// <summary>Builds the client's options.</summary>
     /// <exception cref="IOException">The token file or the CA file can't be read, or is invalid.</exception>
     /// <exception cref="ArgumentException">The token can't be sent in a header.</exception>
-    internal RaftClusterOptions ClientOptions(ParseResult parsed, Terminal terminal, ImmutableArray<Uri> endpoints, string? tokenFile = null, string? caFile = null)
+    internal RaftClusterOptions ClientOptions(
+        ParseResult parsed,
+        Terminal terminal,
+        ImmutableArray<Uri> endpoints,
+        string? tokenFile = null,
+        string? caFile = null
+    )
     {
         var file = tokenFile ?? parsed.GetValue(TokenFile) ?? terminal.Environment("RAFT_TOKEN_FILE") ?? "";
         var other = terminal.Environment("RAFT_TOKEN");
@@ -109,7 +126,8 @@ internal sealed class GlobalOptions
         if (file.Length > 0 && !isSpecified && !string.IsNullOrWhiteSpace(other) && other.Trim() != token)
         {
             terminal.Error.WriteLine(
-                $"raftctl: RAFT_TOKEN is ignored, because RAFT_TOKEN_FILE names {file}. Unset one of them.");
+                $"raftctl: RAFT_TOKEN is ignored, because RAFT_TOKEN_FILE names {file}. Unset one of them."
+            );
         }
 
         var options = new RaftClusterOptions
@@ -118,7 +136,10 @@ internal sealed class GlobalOptions
             // Reread the file, because a lock may be held for months while tokens rotate. A pipe, which has no length,
             // can be read only once.
             TokenFile = File.Exists(file) && new FileInfo(file).Length > 0 ? file : null,
-            Authorities = (caFile ?? parsed.GetValue(Authorities) ?? terminal.Environment("RAFT_CA")) is { Length: > 0 } authorities ? ReadAuthorities(authorities, terminal) : null,
+            Authorities = (caFile ?? parsed.GetValue(Authorities) ?? terminal.Environment("RAFT_CA"))
+                is { Length: > 0 } authorities
+                ? ReadAuthorities(authorities, terminal)
+                : null,
             CertificateFile = FileOf(parsed.GetValue(Certificate) ?? terminal.Environment("RAFT_CERT")),
             KeyFile = FileOf(parsed.GetValue(Key) ?? terminal.Environment("RAFT_CERT_KEY")),
             Time = terminal.Time,
@@ -149,16 +170,18 @@ internal sealed class GlobalOptions
         }
 
         if (string.IsNullOrEmpty(token))
-{
-return null;
-}
+        {
+            return null;
+        }
 
-if (token.AsSpan().ContainsAnyExceptInRange('!', '~'))
-{
-throw new ArgumentException($"{source} holds no token: one is of printable ASCII characters, without spaces and line ends in it.");
-}
+        if (token.AsSpan().ContainsAnyExceptInRange('!', '~'))
+        {
+            throw new ArgumentException(
+                $"{source} holds no token: one is of printable ASCII characters, without spaces and line ends in it."
+            );
+        }
 
-return token;
+        return token;
     }
 
     /// <summary>The CAs of a file.</summary>
@@ -168,7 +191,9 @@ return token;
         var read = PemFile.Read(TextFile.ReadBytes(file));
         if (read.Certificates.Count == 0)
         {
-            throw new IOException($"{file} holds no certificate that can be read{(read.Unreadable is [var fault, ..] ? $": {fault}" : "")}.");
+            throw new IOException(
+                $"{file} holds no certificate that can be read{(read.Unreadable is [var fault, ..] ? $": {fault}" : "")}."
+            );
         }
 
         foreach (var unreadable in read.Unreadable)

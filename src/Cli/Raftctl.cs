@@ -11,7 +11,10 @@ internal static class Raftctl
     internal static async Task<int> RunAsync(string[] args, Terminal terminal, CancellationToken cancellation)
     {
         // Accept the common forms 'raftctl help put' and 'raftctl version'.
-        args = args is ["help", .. var about] ? [.. about, "--help"] : args is ["version"] ? ["--version"] : args;
+        args =
+            args is ["help", .. var about] ? [.. about, "--help"]
+            : args is ["version"] ? ["--version"]
+            : args;
         var parsed = Root(terminal).Parse(args, Grammar);
         if (LockCommand.MeansList(parsed))
         {
@@ -19,9 +22,13 @@ internal static class Raftctl
         }
 
         // Report misread arguments first, because other errors follow from them.
-        var error = RunningCommand.Validate(parsed)
+        var error =
+            RunningCommand.Validate(parsed)
             ?? (parsed.Errors.Count > 0 ? null : ParseErrors.OfValue(parsed, terminal.IsPiped));
-        string[] errors = error is not null ? [error] : parsed.Errors.Count > 0 ? [.. ParseErrors.Of(parsed)] : [];
+        string[] errors =
+            error is not null ? [error]
+            : parsed.Errors.Count > 0 ? [.. ParseErrors.Of(parsed)]
+            : [];
         if (errors.Length > 0)
         {
             foreach (var message in errors)
@@ -46,7 +53,8 @@ internal static class Raftctl
         if (Pattern(parsed) is { } pattern && !args.Contains("--json"))
         {
             await terminal.Error.WriteLineAsync(
-                $"raftctl: --prefix is a key prefix, not a pattern: write '{pattern.TrimEnd('*')}'. '{pattern}' means keys that have a * there.");
+                $"raftctl: --prefix is a key prefix, not a pattern: write '{pattern.TrimEnd('*')}'. '{pattern}' means keys that have a * there."
+            );
         }
 
         var configuration = new InvocationConfiguration
@@ -119,9 +127,13 @@ internal static class Raftctl
     }
 
     /// <summary>A prefix that was most likely meant as a pattern; null for none.</summary>
-    private static string? Pattern(ParseResult parsed) => parsed.CommandResult.Children.OfType<System.CommandLine.Parsing.OptionResult>()
-        .Where(option => option.Option.Name == "--prefix").SelectMany(option => option.Tokens)
-        .Select(word => word.Value).FirstOrDefault(value => value.EndsWith('*'));
+    private static string? Pattern(ParseResult parsed) =>
+        parsed
+            .CommandResult.Children.OfType<System.CommandLine.Parsing.OptionResult>()
+            .Where(option => option.Option.Name == "--prefix")
+            .SelectMany(option => option.Tokens)
+            .Select(word => word.Value)
+            .FirstOrDefault(value => value.EndsWith('*'));
 
     private static string Path(System.CommandLine.Parsing.CommandResult command) =>
         ExampleHelp.PathOf(command) is { Length: > 0 } path ? $"raftctl {path}" : "raftctl";

@@ -11,12 +11,12 @@ internal sealed class Signals : IDisposable
     private readonly CancellationTokenSource _hurry = new();
     private readonly PosixSignalRegistration[] _registrations;
 
-    internal Signals() => _registrations =
-    [
-        PosixSignalRegistration.Create(PosixSignal.SIGINT, On),
-        PosixSignalRegistration.Create(PosixSignal.SIGTERM, On),
-        PosixSignalRegistration.Create(PosixSignal.SIGHUP, On),
-    ];
+    internal Signals() =>
+        _registrations = [
+            PosixSignalRegistration.Create(PosixSignal.SIGINT, On),
+            PosixSignalRegistration.Create(PosixSignal.SIGTERM, On),
+            PosixSignalRegistration.Create(PosixSignal.SIGHUP, On),
+        ];
 
     internal CancellationToken Stop => _stop.Token;
 

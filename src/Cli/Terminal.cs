@@ -47,13 +47,16 @@ internal sealed class Terminal
     internal SignalRelay Signals { get; init; } = new();
 
     /// <summary>Draws tables on <see cref="Out"/>.</summary>
-    internal IAnsiConsole Canvas => field ??= AnsiConsole.Create(new AnsiConsoleSettings
-    {
-        Out = IsInteractive ? new AnsiConsoleOutput(Out) : new PlainOutput(Out),
-        Ansi = IsInteractive ? AnsiSupport.Detect : AnsiSupport.No,
-        ColorSystem = IsInteractive ? ColorSystemSupport.Detect : ColorSystemSupport.NoColors,
-        Interactive = IsInteractive ? InteractionSupport.Detect : InteractionSupport.No,
-    });
+    internal IAnsiConsole Canvas =>
+        field ??= AnsiConsole.Create(
+            new AnsiConsoleSettings
+            {
+                Out = IsInteractive ? new AnsiConsoleOutput(Out) : new PlainOutput(Out),
+                Ansi = IsInteractive ? AnsiSupport.Detect : AnsiSupport.No,
+                ColorSystem = IsInteractive ? ColorSystemSupport.Detect : ColorSystemSupport.NoColors,
+                Interactive = IsInteractive ? InteractionSupport.Detect : InteractionSupport.No,
+            }
+        );
 
     /// <summary>Creates the terminal of this process.</summary>
     internal static Terminal OfProcess(Signals signals)
@@ -65,7 +68,10 @@ internal sealed class Terminal
             // The drawing library recognizes a terminal only by the runtime's own writer.
             Out = isInteractive ? Console.Out : output.AsText(),
             OutBytes = StandardOutput.Open(Descriptors.Output, OutputLossPolicy.Fatal),
-            Error = Console.IsErrorRedirected || !Descriptors.IsInherited(Descriptors.Error) ? StandardOutput.Open(Descriptors.Error, OutputLossPolicy.Ignored).AsText() : Console.Error,
+            Error =
+                Console.IsErrorRedirected || !Descriptors.IsInherited(Descriptors.Error)
+                    ? StandardOutput.Open(Descriptors.Error, OutputLossPolicy.Ignored).AsText()
+                    : Console.Error,
             In = new StandardInput(Descriptors.IsInherited(Descriptors.Input) ? Console.OpenStandardInput() : null),
             IsInteractive = isInteractive,
             IsTyped = !Console.IsInputRedirected,
@@ -94,8 +100,6 @@ internal sealed class Terminal
 
         public int Height => 25;
 
-        public void SetEncoding(System.Text.Encoding encoding)
-        {
-        }
+        public void SetEncoding(System.Text.Encoding encoding) { }
     }
 }

@@ -97,7 +97,10 @@ public sealed record WriteOptions
     /// </summary>
     public bool? Sloppy { get; init; }
 
-    /// <summary>In a table that records conflicts: the context of the versions that the write replaces, as <see cref="Row.Context"/>; null for none.</summary>
+    /// <summary>
+    /// In a table that records conflicts: the context of the versions that the write replaces, as
+    /// <see cref="Row.Context"/>; null for none.
+    /// </summary>
     /// <remarks>In a merged table without a leader a put then changes only what differs from that read.</remarks>
     public string? Resolve { get; init; }
 

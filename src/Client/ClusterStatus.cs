@@ -93,7 +93,15 @@ public sealed record ClusterStatus
 /// <param name="Next">When the next one is due.</param>
 /// <param name="Error">Why the last attempt failed; null if it succeeded.</param>
 public sealed record BackupStatus(
-    string Folder, string? File, string? Kind, DateTimeOffset? At, long? Revision, long? Bytes, DateTimeOffset? Next, string? Error);
+    string Folder,
+    string? File,
+    string? Kind,
+    DateTimeOffset? At,
+    long? Revision,
+    long? Bytes,
+    DateTimeOffset? Next,
+    string? Error
+);
 
 /// <summary>The id and address of a cluster's leader.</summary>
 /// <param name="Id">Its id.</param>

@@ -10,12 +10,12 @@ public class RaftClusterException : Exception
     /// <param name="problem">The node's error response.</param>
     /// <param name="endpoint">The node.</param>
     public RaftClusterException(Problem problem, Uri? endpoint)
-        : base((problem ?? throw new ArgumentNullException(nameof(problem))).ToString()) 
-{
-Problem = problem;
-Endpoint = endpoint;
-Outcome = problem.Outcome;
-}
+        : base((problem ?? throw new ArgumentNullException(nameof(problem))).ToString())
+    {
+        Problem = problem;
+        Endpoint = endpoint;
+        Outcome = problem.Outcome;
+    }
 
     /// <summary>Creates an exception for a failure that the client detected.</summary>
     /// <param name="message">The error message.</param>
@@ -23,11 +23,11 @@ Outcome = problem.Outcome;
     /// <param name="endpoint">The node that was contacted last.</param>
     /// <param name="inner">The cause.</param>
     public RaftClusterException(string message, Outcome outcome, Uri? endpoint, Exception? inner)
-        : base(message, inner) 
-{
-Outcome = outcome;
-Endpoint = endpoint;
-}
+        : base(message, inner)
+    {
+        Outcome = outcome;
+        Endpoint = endpoint;
+    }
 
     /// <summary>The node's error response; null if there was none.</summary>
     public Problem? Problem { get; }
@@ -48,25 +48,24 @@ Endpoint = endpoint;
     public Uri? Endpoint { get; }
 }
 
-/// <summary>No node served the request in time: none could be reached, or there was no leader. A write was certainly not applied.</summary>
+/// <summary>
+/// No node served the request in time: none could be reached, or there was no leader. A write was certainly not
+/// applied.
+/// </summary>
 public sealed class ClusterUnavailableException : RaftClusterException
 {
     /// <summary>Creates an exception from a node's error response.</summary>
     /// <param name="problem">The last node's error response.</param>
     /// <param name="endpoint">That node.</param>
     public ClusterUnavailableException(Problem problem, Uri? endpoint)
-        : base(problem, endpoint)
-    {
-    }
+        : base(problem, endpoint) { }
 
     /// <summary>Creates an exception for a request to which no node responded.</summary>
     /// <param name="message">The error message.</param>
     /// <param name="endpoint">The node that was contacted last.</param>
     /// <param name="inner">The cause.</param>
     public ClusterUnavailableException(string message, Uri? endpoint, Exception? inner)
-        : base(message, Outcome.NotApplied, endpoint, inner)
-    {
-    }
+        : base(message, Outcome.NotApplied, endpoint, inner) { }
 }
 
 /// <summary>
@@ -80,18 +79,14 @@ public sealed class OutcomeUnknownException : RaftClusterException
     /// <param name="problem">The node's error response.</param>
     /// <param name="endpoint">The node.</param>
     public OutcomeUnknownException(Problem problem, Uri? endpoint)
-        : base(problem with { Outcome = Outcome.Unknown }, endpoint)
-    {
-    }
+        : base(problem with { Outcome = Outcome.Unknown }, endpoint) { }
 
     /// <summary>Creates an exception for a response that did not arrive.</summary>
     /// <param name="message">The error message.</param>
     /// <param name="endpoint">The node.</param>
     /// <param name="inner">The cause.</param>
     public OutcomeUnknownException(string message, Uri? endpoint, Exception? inner)
-        : base(message, Outcome.Unknown, endpoint, inner)
-    {
-    }
+        : base(message, Outcome.Unknown, endpoint, inner) { }
 }
 
 /// <summary>
@@ -104,9 +99,7 @@ public sealed class FencedException : RaftClusterException
     /// <param name="problem">The node's error response.</param>
     /// <param name="endpoint">The node.</param>
     public FencedException(Problem problem, Uri? endpoint)
-        : base(problem, endpoint)
-    {
-    }
+        : base(problem, endpoint) { }
 }
 
 /// <summary>Another owner holds the lock, and the wait has timed out. Nothing was changed.</summary>
@@ -116,11 +109,11 @@ public sealed class LockHeldException : RaftClusterException
     /// <param name="name">The lock.</param>
     /// <param name="held">The current holder.</param>
     public LockHeldException(string name, LockResult.Held held)
-        : base($"The lock '{name}' is held{held?.By}.", Outcome.NotApplied, endpoint: null, inner: null) 
-{
-Lock = name;
-Holder = held!;
-}
+        : base($"The lock '{name}' is held{held?.By}.", Outcome.NotApplied, endpoint: null, inner: null)
+    {
+        Lock = name;
+        Holder = held!;
+    }
 
     /// <summary>The lock.</summary>
     public string Lock { get; }

@@ -19,9 +19,10 @@ public readonly record struct Fence(string Lock, long Number)
     /// <summary>Reads <c>name;N</c>.</summary>
     /// <param name="text">The text.</param>
     /// <exception cref="FormatException">The text is not a fence.</exception>
-    public static Fence Parse(string text) => TryParse(text, out var fence)
-        ? fence
-        : throw new FormatException($"'{text}' is not a fence; it is written name;N, with N from 1.");
+    public static Fence Parse(string text) =>
+        TryParse(text, out var fence)
+            ? fence
+            : throw new FormatException($"'{text}' is not a fence; it is written name;N, with N from 1.");
 
     /// <summary>
     /// Tries to parse <c>name;N</c>. In the name, <c>, ; %</c> and characters not allowed in a header are
@@ -34,9 +35,11 @@ public readonly record struct Fence(string Lock, long Number)
     {
         fence = default;
         var part = text?.IndexOf(';', StringComparison.Ordinal) ?? -1;
-        if (part < 1
+        if (
+            part < 1
             || !long.TryParse(text.AsSpan(part + 1), NumberStyles.None, CultureInfo.InvariantCulture, out var number)
-            || number < 1)
+            || number < 1
+        )
         {
             return false;
         }
@@ -53,7 +56,8 @@ public readonly record struct Fence(string Lock, long Number)
     public override int GetHashCode() => HashCode.Combine(Lock, Number);
 
     /// <summary><c>name;N</c>, as the header <c>Raft-Fence</c> and the variable <c>RAFT_FENCE</c> hold it.</summary>
-    public override string ToString() => Lock is { Length: > 0 } && Number > 0
-        ? string.Create(CultureInfo.InvariantCulture, $"{KeyPath.Encode(Lock)};{Number}")
-        : "";
+    public override string ToString() =>
+        Lock is { Length: > 0 } && Number > 0
+            ? string.Create(CultureInfo.InvariantCulture, $"{KeyPath.Encode(Lock)};{Number}")
+            : "";
 }

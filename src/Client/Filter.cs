@@ -39,7 +39,11 @@ public readonly record struct Filter(string Column, Comparison Comparison, strin
     /// <param name="column">The column's name.</param>
     /// <param name="value">The text.</param>
     public static Filter Equal(string column, string value) =>
-        new(column, Comparison.Equal, $"\"{JsonEncodedText.Encode(value, JavaScriptEncoder.UnsafeRelaxedJsonEscaping)}\"");
+        new(
+            column,
+            Comparison.Equal,
+            $"\"{JsonEncodedText.Encode(value, JavaScriptEncoder.UnsafeRelaxedJsonEscaping)}\""
+        );
 
     /// <summary>Creates a filter that compares a column with a number.</summary>
     /// <param name="column">The column's name.</param>
@@ -48,15 +52,21 @@ public readonly record struct Filter(string Column, Comparison Comparison, strin
     public static Filter Number(string column, Comparison comparison, decimal value) =>
         new(column, comparison, value.ToString(CultureInfo.InvariantCulture));
 
-    /// <summary>Reads <c>column:op:value</c>, with <c>op</c> one of <c>eq ne lt le gt ge</c>; the value may hold colons.</summary>
+    /// <summary>
+    /// Reads <c>column:op:value</c>, with <c>op</c> one of <c>eq ne lt le gt ge</c>; the value may hold colons.
+    /// </summary>
     /// <param name="text">The text.</param>
     /// <exception cref="FormatException">The text is not a filter.</exception>
     public static Filter Parse(string text)
     {
         ArgumentNullException.ThrowIfNull(text);
-        return text.Split(':', 3) is [{ Length: > 0 } column, var op, var value] && WireNames.ComparisonOf(op) is { } comparison
+        return
+            text.Split(':', 3) is [{ Length: > 0 } column, var op, var value]
+            && WireNames.ComparisonOf(op) is { } comparison
             ? new Filter(column, comparison, value)
-            : throw new FormatException($"'{text}' is no filter; it is written column:op:value, with op one of eq, ne, lt, le, gt, ge.");
+            : throw new FormatException(
+                $"'{text}' is no filter; it is written column:op:value, with op one of eq, ne, lt, le, gt, ge."
+            );
     }
 
     /// <summary><c>column:op:value</c>.</summary>

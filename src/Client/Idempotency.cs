@@ -12,11 +12,11 @@ public readonly record struct Idempotency
     private readonly string? _key;
     private readonly bool _off;
 
-    private Idempotency(string? key, bool off) 
-{
-_key = key;
-_off = off;
-}
+    private Idempotency(string? key, bool off)
+    {
+        _key = key;
+        _off = off;
+    }
 
     /// <summary>
     /// The client generates a key for each call, unless <see cref="RaftClusterOptions.Idempotent"/> is off.
@@ -36,11 +36,17 @@ _off = off;
         ArgumentException.ThrowIfNullOrEmpty(key);
         if (key.Length > LongestKey)
         {
-            throw new ArgumentException($"An idempotency key has at most {LongestKey} characters: this one has {key.Length}.", nameof(key));
+            throw new ArgumentException(
+                $"An idempotency key has at most {LongestKey} characters: this one has {key.Length}.",
+                nameof(key)
+            );
         }
 
         return key.AsSpan().ContainsAnyExceptInRange('!', '~')
-            ? throw new ArgumentException("An idempotency key is of printable ASCII characters without spaces.", nameof(key))
+            ? throw new ArgumentException(
+                "An idempotency key is of printable ASCII characters without spaces.",
+                nameof(key)
+            )
             : new Idempotency(key, off: false);
     }
 

@@ -14,7 +14,10 @@ public static class KeyText
 {
     private const char OfByte0 = '\uDC00';
 
-    private static readonly UTF8Encoding _strict = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
+    private static readonly UTF8Encoding _strict = new(
+        encoderShouldEmitUTF8Identifier: false,
+        throwOnInvalidBytes: true
+    );
 
     /// <summary>Converts a key's bytes to a string.</summary>
     /// <param name="key">The key's bytes.</param>
@@ -106,7 +109,9 @@ public static class KeyText
 
     /// <summary>Percent-encodes text for a query parameter.</summary>
     internal static string Escape(string text) =>
-        HasBytes(text) ? string.Concat(ToBytes(text).Select(static octet => $"%{octet:X2}")) : Uri.EscapeDataString(text);
+        HasBytes(text)
+            ? string.Concat(ToBytes(text).Select(static octet => $"%{octet:X2}"))
+            : Uri.EscapeDataString(text);
 
     /// <summary>Writes a key as <c>key</c>, or as <c>key64</c> if it is not valid UTF-8.</summary>
     internal static void Write(Utf8JsonWriter json, string key)

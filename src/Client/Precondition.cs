@@ -7,11 +7,11 @@ namespace RaftCluster.Client;
 /// </summary>
 public readonly record struct Precondition
 {
-    private Precondition(string header, string value) 
-{
-Header = header;
-Value = value;
-}
+    private Precondition(string header, string value)
+    {
+        Header = header;
+        Value = value;
+    }
 
     /// <summary>No condition.</summary>
     public static Precondition None => default;

@@ -68,19 +68,23 @@ public sealed record Problem
     public DateTimeOffset? Since { get; init; }
 
     /// <inheritdoc/>
-    public override string ToString() => (Detail ?? Title, Code) switch
-    {
-        (null, null) => $"HTTP {Status}",
-        (null, var code) => $"{code} (HTTP {Status})",
-        (var text, null) => $"{text} (HTTP {Status})",
-        (var text, var code) => $"{text} ({code}, HTTP {Status})",
-    };
+    public override string ToString() =>
+        (Detail ?? Title, Code) switch
+        {
+            (null, null) => $"HTTP {Status}",
+            (null, var code) => $"{code} (HTTP {Status})",
+            (var text, null) => $"{text} (HTTP {Status})",
+            (var text, var code) => $"{text} ({code}, HTTP {Status})",
+        };
 }
 
 internal sealed class OutcomeConverter : JsonConverter<Outcome>
 {
     public override Outcome Read(
-        ref System.Text.Json.Utf8JsonReader reader, Type typeToConvert, System.Text.Json.JsonSerializerOptions options)
+        ref System.Text.Json.Utf8JsonReader reader,
+        Type typeToConvert,
+        System.Text.Json.JsonSerializerOptions options
+    )
     {
         if (reader.TokenType != System.Text.Json.JsonTokenType.String)
         {
@@ -98,12 +102,17 @@ internal sealed class OutcomeConverter : JsonConverter<Outcome>
     }
 
     public override void Write(
-        System.Text.Json.Utf8JsonWriter writer, Outcome value, System.Text.Json.JsonSerializerOptions options) =>
-        writer.WriteStringValue(value switch
-        {
-            Outcome.NotApplied => "not-applied",
-            Outcome.Applied => "applied",
-            Outcome.Unknown => "unknown",
-            _ => "unspecified",
-        });
+        System.Text.Json.Utf8JsonWriter writer,
+        Outcome value,
+        System.Text.Json.JsonSerializerOptions options
+    ) =>
+        writer.WriteStringValue(
+            value switch
+            {
+                Outcome.NotApplied => "not-applied",
+                Outcome.Applied => "applied",
+                Outcome.Unknown => "unknown",
+                _ => "unspecified",
+            }
+        );
 }

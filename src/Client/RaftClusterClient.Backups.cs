@@ -31,7 +31,8 @@ public partial class RaftClusterClient
         Stream target,
         BackupOptions? options = null,
         IProgress<BackupProgress>? progress = null,
-        CancellationToken cancellation = default)
+        CancellationToken cancellation = default
+    )
     {
         ArgumentNullException.ThrowIfNull(endpoint);
         ArgumentNullException.ThrowIfNull(target);
@@ -47,7 +48,12 @@ public partial class RaftClusterClient
             if (response.StatusCode != HttpStatusCode.OK)
             {
                 var answer = await ResponseReader.ReadAsync(
-                    response, _dispatcher.Options.Time, timer: null, max: null, either.Token);
+                    response,
+                    _dispatcher.Options.Time,
+                    timer: null,
+                    max: null,
+                    either.Token
+                );
                 throw RetryPolicy.IsUnavailable(answer.Status)
                     ? new ClusterUnavailableException(answer.Failure, endpoint)
                     : new RaftClusterException(answer.Failure, endpoint);
@@ -72,14 +78,24 @@ public partial class RaftClusterClient
         catch (Exception failed) when (failed is HttpRequestException or SocketException or OperationCanceledException)
         {
             cancellation.ThrowIfCancellationRequested();
-            var what = failed is not OperationCanceledException ? failed.GetBaseException().Message
+            var what =
+                failed is not OperationCanceledException ? failed.GetBaseException().Message
                 : hasStarted ? "it fell silent"
                 : "it did not start in time";
-            throw new ClusterUnavailableException($"No complete backup came from {endpoint.Authority}: {what}.", endpoint, failed);
+            throw new ClusterUnavailableException(
+                $"No complete backup came from {endpoint.Authority}: {what}.",
+                endpoint,
+                failed
+            );
         }
     }
 
-    private static async ValueTask<int> ReadAsync(Stream body, byte[] chunk, CancellationTokenSource silence, CancellationToken cancellation)
+    private static async ValueTask<int> ReadAsync(
+        Stream body,
+        byte[] chunk,
+        CancellationTokenSource silence,
+        CancellationToken cancellation
+    )
     {
         silence.CancelAfter(_backupIdleTimeout);
         try
@@ -105,7 +121,10 @@ public partial class RaftClusterClient
         request.Headers.Put(
             "Accept",
             string.Create(
-                CultureInfo.InvariantCulture, $"application/vnd.raftcluster.backup; format={BackupInfo.Format}"));
+                CultureInfo.InvariantCulture,
+                $"application/vnd.raftcluster.backup; format={BackupInfo.Format}"
+            )
+        );
         if (options.Consistency is Consistency.Local)
         {
             request.Headers.Put("Raft-Consistency", "local");
@@ -121,8 +140,11 @@ public partial class RaftClusterClient
     private static byte[]? DigestOf(HttpResponseMessage response)
     {
         const string begin = "sha-256=:";
-        return response.TrailingHeaders.TryGetValues("Content-Digest", out var values)
-            && values.First() is var text && text.StartsWith(begin, StringComparison.Ordinal) && text.EndsWith(':')
+        return
+            response.TrailingHeaders.TryGetValues("Content-Digest", out var values)
+            && values.First() is var text
+            && text.StartsWith(begin, StringComparison.Ordinal)
+            && text.EndsWith(':')
             ? Convert.FromBase64String(text[begin.Length..^1])
             : null;
     }

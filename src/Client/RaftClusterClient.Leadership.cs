@@ -36,7 +36,12 @@ public partial class RaftClusterClient
         return ChangeAsync(drained ? "/v1/cluster/drain" : "/v1/cluster/undrain", "node", node, cancellation);
     }
 
-    private async Task<LeaderInfo?> ChangeAsync(string target, string name, string? node, CancellationToken cancellation)
+    private async Task<LeaderInfo?> ChangeAsync(
+        string target,
+        string name,
+        string? node,
+        CancellationToken cancellation
+    )
     {
         var body = node is null ? "{}" : $"{{\"{name}\":\"{JsonEncodedText.Encode(node)}\"}}";
         return (await PostAsync(target, body, ClientJson.Default.LeadershipBody, cancellation)).Leader;

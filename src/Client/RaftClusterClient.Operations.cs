@@ -21,7 +21,10 @@ public partial class RaftClusterClient
     /// <param name="cancellation">Cancels the call.</param>
     /// <returns>The range of revisions that remain readable.</returns>
     public Task<CompactResult> CompactAsync(TimeSpan age, CancellationToken cancellation = default) =>
-        CompactAsync(string.Create(CultureInfo.InvariantCulture, $$"""{"olderThan":"{{(long)age.TotalMilliseconds}}ms"}"""), cancellation);
+        CompactAsync(
+            string.Create(CultureInfo.InvariantCulture, $$"""{"olderThan":"{{(long)age.TotalMilliseconds}}ms"}"""),
+            cancellation
+        );
 
     /// <summary>
     /// Drops history below a revision, even if subscriptions have yet to deliver it. Those subscriptions become lost.
@@ -31,7 +34,9 @@ public partial class RaftClusterClient
     /// <returns>The range of revisions that remain readable.</returns>
     public Task<CompactResult> ForceCompactAsync(long revision, CancellationToken cancellation = default) =>
         CompactAsync(
-            string.Create(CultureInfo.InvariantCulture, $$"""{"revision":{{revision}},"force":true}"""), cancellation);
+            string.Create(CultureInfo.InvariantCulture, $$"""{"revision":{{revision}},"force":true}"""),
+            cancellation
+        );
 
     /// <summary>
     /// Drops history older than an age, even if subscriptions have yet to deliver it. Those subscriptions become lost.
@@ -42,8 +47,11 @@ public partial class RaftClusterClient
     public Task<CompactResult> ForceCompactAsync(TimeSpan age, CancellationToken cancellation = default) =>
         CompactAsync(
             string.Create(
-                CultureInfo.InvariantCulture, $$"""{"olderThan":"{{(long)age.TotalMilliseconds}}ms","force":true}"""),
-            cancellation);
+                CultureInfo.InvariantCulture,
+                $$"""{"olderThan":"{{(long)age.TotalMilliseconds}}ms","force":true}"""
+            ),
+            cancellation
+        );
 
     /// <summary>
     /// Advances the cluster to a revision and drops the history below it. A client that resumes from an earlier
@@ -54,13 +62,20 @@ public partial class RaftClusterClient
     /// <param name="cancellation">Cancels the call.</param>
     /// <returns>The range of revisions that remain readable.</returns>
     public Task<CompactResult> RaiseRevisionAsync(long revision, CancellationToken cancellation = default) =>
-        CompactAsync(string.Create(CultureInfo.InvariantCulture, $$"""{"revision":{{revision}},"raise":true}"""), cancellation);
+        CompactAsync(
+            string.Create(CultureInfo.InvariantCulture, $$"""{"revision":{{revision}},"raise":true}"""),
+            cancellation
+        );
 
     /// <summary>Returns one node's diagnostic report, without retries.</summary>
     /// <param name="endpoint">The node.</param>
     /// <param name="patience">The timeout.</param>
     /// <param name="cancellation">Cancels the call.</param>
-    public async Task<NodeReport> GetNodeReportAsync(Uri endpoint, TimeSpan patience, CancellationToken cancellation = default)
+    public async Task<NodeReport> GetNodeReportAsync(
+        Uri endpoint,
+        TimeSpan patience,
+        CancellationToken cancellation = default
+    )
     {
         var response = await SendOnceAsync(new Call(HttpMethod.Get, "/v1/node"), endpoint, patience, cancellation);
         return Requests.Body(response, ClientJson.Default.NodeReport, expected: "a node's report");
@@ -71,7 +86,12 @@ public partial class RaftClusterClient
     /// <param name="lines">The maximum number of lines, up to 2,000.</param>
     /// <param name="patience">The timeout.</param>
     /// <param name="cancellation">Cancels the call.</param>
-    public async Task<string> GetNodeLogAsync(Uri endpoint, int lines, TimeSpan patience, CancellationToken cancellation = default)
+    public async Task<string> GetNodeLogAsync(
+        Uri endpoint,
+        int lines,
+        TimeSpan patience,
+        CancellationToken cancellation = default
+    )
     {
         var call = new Call(HttpMethod.Get, string.Create(CultureInfo.InvariantCulture, $"/v1/node/log?lines={lines}"));
         return Encoding.UTF8.GetString((await SendOnceAsync(call, endpoint, patience, cancellation)).Body);
@@ -79,11 +99,18 @@ public partial class RaftClusterClient
 
     /// <summary>Sends a call once to one node.</summary>
     /// <exception cref="RaftClusterException">The node did not respond, or returned an error.</exception>
-    private async Task<Attempt.Answered> SendOnceAsync(Call call, Uri endpoint, TimeSpan timeout, CancellationToken cancellation)
+    private async Task<Attempt.Answered> SendOnceAsync(
+        Call call,
+        Uri endpoint,
+        TimeSpan timeout,
+        CancellationToken cancellation
+    )
     {
         ArgumentNullException.ThrowIfNull(endpoint);
         var response = await _dispatcher.SendOnceAsync(call with { Timeout = timeout }, endpoint, cancellation);
-        return response.Status is HttpStatusCode.OK ? response : throw new RaftClusterException(response.Failure, endpoint);
+        return response.Status is HttpStatusCode.OK
+            ? response
+            : throw new RaftClusterException(response.Failure, endpoint);
     }
 
     // No idempotency key is needed, because compacting twice changes nothing. The client does not retry once a node may
@@ -94,7 +121,11 @@ public partial class RaftClusterClient
     /// <summary>Posts a JSON command, and retries only if it was certainly not applied.</summary>
     private async Task<T> PostAsync<T>(string target, string body, JsonTypeInfo<T> type, CancellationToken cancellation)
     {
-        var call = new Call(HttpMethod.Post, target) { Body = Encoding.UTF8.GetBytes(body), ContentType = "application/json" };
+        var call = new Call(HttpMethod.Post, target)
+        {
+            Body = Encoding.UTF8.GetBytes(body),
+            ContentType = "application/json",
+        };
         var response = await _dispatcher.SendAsync(call, cancellation);
         return response.Status is HttpStatusCode.OK
             ? Requests.Body(response, type, Outcome.Applied)

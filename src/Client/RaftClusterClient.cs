@@ -40,7 +40,10 @@ public partial class RaftClusterClient : IDisposable
         }
 
         // Validate the token up front: a line break in it would truncate requests.
-        options = options with { Token = HeaderText.OrNone(options.Token, "The token") };
+        options = options with
+        {
+            Token = HeaderText.OrNone(options.Token, "The token"),
+        };
         if (Timeouts.Of(options.SilenceTimeout) <= TimeSpan.Zero)
         {
             throw new ArgumentException("SilenceTimeout is a time above zero.", nameof(options));
@@ -62,24 +65,22 @@ public partial class RaftClusterClient : IDisposable
     /// <summary>Creates a client for the given nodes, with default options.</summary>
     /// <param name="endpoints">Base URLs of one or more nodes.</param>
     public RaftClusterClient(params ReadOnlySpan<Uri> endpoints)
-        : this(new RaftClusterOptions { Endpoints = [.. endpoints] })
-    {
-    }
+        : this(new RaftClusterOptions { Endpoints = [.. endpoints] }) { }
 
     /// <summary>Creates an instance for mocking. A test double must override the members that the test calls.</summary>
     protected RaftClusterClient()
     {
         _transport = null!;
-_dispatcher = null!;
-_requests = null!;
-_kv = null!;
+        _dispatcher = null!;
+        _requests = null!;
+        _kv = null!;
         Tables = null!;
-Tokens = null!;
-Sites = null!;
-Conflicts = null!;
+        Tokens = null!;
+        Sites = null!;
+        Conflicts = null!;
         Leases = null!;
-Locks = null!;
-Elections = null!;
+        Locks = null!;
+        Elections = null!;
     }
 
     /// <summary>
@@ -141,8 +142,10 @@ Elections = null!;
     /// <param name="options">The durability, the fences and the idempotency key.</param>
     /// <param name="cancellation">Cancels the call.</param>
     public virtual Task<TransactionResult> CommitAsync(
-        ReadOnlyMemory<byte> json, WriteOptions? options = null, CancellationToken cancellation = default) =>
-        Client.Transaction.SendAsync(_dispatcher, _requests, json, [], [], options, cancellation);
+        ReadOnlyMemory<byte> json,
+        WriteOptions? options = null,
+        CancellationToken cancellation = default
+    ) => Client.Transaction.SendAsync(_dispatcher, _requests, json, [], [], options, cancellation);
 
     /// <summary>Reads one row.</summary>
     /// <param name="key">
@@ -151,8 +154,10 @@ Elections = null!;
     /// <param name="options">The consistency of the read, and the revision to read at.</param>
     /// <param name="cancellation">Cancels the call.</param>
     public virtual Task<GetResult> GetAsync(
-        string key, ReadOptions? options = null, CancellationToken cancellation = default) =>
-        _kv.GetAsync(key, options, cancellation);
+        string key,
+        ReadOptions? options = null,
+        CancellationToken cancellation = default
+    ) => _kv.GetAsync(key, options, cancellation);
 
     /// <summary>Writes one row.</summary>
     /// <param name="key">
@@ -162,8 +167,11 @@ Elections = null!;
     /// <param name="options">The precondition, durability, expiry and content type.</param>
     /// <param name="cancellation">Cancels the call.</param>
     public virtual Task<PutResult> PutAsync(
-        string key, ReadOnlyMemory<byte> value, WriteOptions? options = null, CancellationToken cancellation = default) =>
-        _kv.PutAsync(key, value, options, cancellation);
+        string key,
+        ReadOnlyMemory<byte> value,
+        WriteOptions? options = null,
+        CancellationToken cancellation = default
+    ) => _kv.PutAsync(key, value, options, cancellation);
 
     /// <summary>
     /// Reads a row, changes it and writes it back, retrying if another client changed it in the meantime. The row keeps
@@ -177,9 +185,11 @@ Elections = null!;
     /// <param name="cancellationToken">Cancels the call.</param>
     /// <returns>The row as it was written.</returns>
     public virtual Task<Row> UpdateAsync(
-        string key, Func<Row?, ReadOnlyMemory<byte>> change, WriteOptions? options = null,
-        CancellationToken cancellationToken = default) =>
-        RowUpdate.RunAsync(GetAsync, PutAsync, key, change, options, cancellationToken);
+        string key,
+        Func<Row?, ReadOnlyMemory<byte>> change,
+        WriteOptions? options = null,
+        CancellationToken cancellationToken = default
+    ) => RowUpdate.RunAsync(GetAsync, PutAsync, key, change, options, cancellationToken);
 
     /// <summary>Atomically adds to a row that holds a number as text. An absent row counts as 0.</summary>
     /// <param name="key">
@@ -192,8 +202,11 @@ Elections = null!;
     /// The row does not hold a number, or the sum does not fit. Nothing was changed.
     /// </exception>
     public virtual Task<AddResult> AddAsync(
-        string key, decimal by, WriteOptions? options = null, CancellationToken cancellation = default) =>
-        Transaction().AddAsync(RowAddress.Kv(key).Add(by), options, cancellation);
+        string key,
+        decimal by,
+        WriteOptions? options = null,
+        CancellationToken cancellation = default
+    ) => Transaction().AddAsync(RowAddress.Kv(key).Add(by), options, cancellation);
 
     /// <summary>Atomically appends bytes to a row's value, creating the row if it is absent.</summary>
     /// <param name="key">
@@ -205,9 +218,15 @@ Elections = null!;
     /// <see cref="Transaction()"/>.
     /// </param>
     /// <param name="cancellation">Cancels the call.</param>
-    /// <exception cref="RaftClusterException">The value would be longer than the cluster allows: nothing changed.</exception>
+    /// <exception cref="RaftClusterException">
+    /// The value would be longer than the cluster allows: nothing changed.
+    /// </exception>
     public virtual async Task<PutResult> AppendAsync(
-        string key, ReadOnlyMemory<byte> value, WriteOptions? options = null, CancellationToken cancellation = default)
+        string key,
+        ReadOnlyMemory<byte> value,
+        WriteOptions? options = null,
+        CancellationToken cancellation = default
+    )
     {
         var append = RowAddress.Kv(key).Append(value, options?.ContentType);
         var result = await Transaction().Then(append).CommitAsync(options, cancellation);
@@ -227,24 +246,30 @@ Elections = null!;
     /// <param name="options">The precondition and the durability.</param>
     /// <param name="cancellation">Cancels the call.</param>
     public virtual Task<DeleteResult> DeleteAsync(
-        string key, WriteOptions? options = null, CancellationToken cancellation = default) =>
-        _kv.DeleteAsync(key, options, cancellation);
+        string key,
+        WriteOptions? options = null,
+        CancellationToken cancellation = default
+    ) => _kv.DeleteAsync(key, options, cancellation);
 
     /// <summary>Deletes all rows with a key prefix, in one transaction.</summary>
     /// <param name="prefix">The key prefix; empty for all rows.</param>
     /// <param name="options">The durability. The node rejects a precondition.</param>
     /// <param name="cancellation">Cancels the call.</param>
     public virtual Task<DeleteResult> DeletePrefixAsync(
-        string prefix, WriteOptions? options = null, CancellationToken cancellation = default) =>
-        _kv.DeletePrefixAsync(prefix, options, cancellation);
+        string prefix,
+        WriteOptions? options = null,
+        CancellationToken cancellation = default
+    ) => _kv.DeletePrefixAsync(prefix, options, cancellation);
 
     /// <summary>Lists rows in key order, page by page, all at the revision of the first page.</summary>
     /// <param name="query">The rows to select.</param>
     /// <param name="options">The consistency of the read, and the revision to read at.</param>
     /// <param name="cancellation">Cancels the call.</param>
     public virtual IAsyncEnumerable<Row> ListAsync(
-        RangeQuery query, ReadOptions? options = null, CancellationToken cancellation = default) =>
-        _kv.ListAsync(query, options, cancellation);
+        RangeQuery query,
+        ReadOptions? options = null,
+        CancellationToken cancellation = default
+    ) => _kv.ListAsync(query, options, cancellation);
 
     /// <summary>Returns one page of a listing.</summary>
     /// <param name="query">The rows to select. Must be the same for all pages.</param>
@@ -252,16 +277,21 @@ Elections = null!;
     /// <param name="options">The consistency of the read, and the revision to read at.</param>
     /// <param name="cancellation">Cancels the call.</param>
     public virtual Task<RangePage> ListPageAsync(
-        RangeQuery query, string? after = null, ReadOptions? options = null, CancellationToken cancellation = default) =>
-        _kv.ListPageAsync(query, after, options, cancellation);
+        RangeQuery query,
+        string? after = null,
+        ReadOptions? options = null,
+        CancellationToken cancellation = default
+    ) => _kv.ListPageAsync(query, after, options, cancellation);
 
     /// <summary>Counts the rows that match a query.</summary>
     /// <param name="query">The rows to select.</param>
     /// <param name="options">The consistency of the read, and the revision to read at.</param>
     /// <param name="cancellation">Cancels the call.</param>
     public virtual Task<long> CountAsync(
-        RangeQuery query, ReadOptions? options = null, CancellationToken cancellation = default) =>
-        _kv.CountAsync(query, options, cancellation);
+        RangeQuery query,
+        ReadOptions? options = null,
+        CancellationToken cancellation = default
+    ) => _kv.CountAsync(query, options, cancellation);
 
     /// <summary>Creates a feed of the cluster's changes, transaction by transaction.</summary>
     /// <param name="query">The changes to deliver, and where to start.</param>
@@ -300,19 +330,30 @@ Elections = null!;
     /// <param name="endpoint">The node.</param>
     /// <param name="patience">The timeout.</param>
     /// <param name="cancellation">Cancels the call.</param>
-    public async Task<ClusterStatus> GetNodeStatusAsync(Uri endpoint, TimeSpan patience, CancellationToken cancellation = default) =>
-        ReadStatus(await SendOnceAsync(ClusterCall.View, endpoint, patience, cancellation));
+    public async Task<ClusterStatus> GetNodeStatusAsync(
+        Uri endpoint,
+        TimeSpan patience,
+        CancellationToken cancellation = default
+    ) => ReadStatus(await SendOnceAsync(ClusterCall.View, endpoint, patience, cancellation));
 
     /// <summary>Returns whether one node is ready to serve, without retries.</summary>
     /// <param name="endpoint">The node.</param>
     /// <param name="patience">The timeout.</param>
     /// <param name="cancellation">Cancels the call.</param>
-    public async Task<NodeHealth> GetHealthAsync(Uri endpoint, TimeSpan patience, CancellationToken cancellation = default)
+    public async Task<NodeHealth> GetHealthAsync(
+        Uri endpoint,
+        TimeSpan patience,
+        CancellationToken cancellation = default
+    )
     {
         ArgumentNullException.ThrowIfNull(endpoint);
         var call = new Call(HttpMethod.Get, "/readyz?verbose") { Timeout = patience };
         var response = await _dispatcher.SendOnceAsync(call, endpoint, cancellation);
-        return new NodeHealth(endpoint, response.Status is HttpStatusCode.OK, System.Text.Encoding.UTF8.GetString(response.Body));
+        return new NodeHealth(
+            endpoint,
+            response.Status is HttpStatusCode.OK,
+            System.Text.Encoding.UTF8.GetString(response.Body)
+        );
     }
 
     /// <inheritdoc/>

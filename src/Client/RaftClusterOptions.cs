@@ -33,7 +33,10 @@ public sealed record RaftClusterOptions
     /// </summary>
     public X509Certificate2Collection? Authorities { get; init; }
 
-    /// <summary>The file of those CAs (PEM), read again for each new connection, so that they can be replaced. Null for <see cref="Authorities"/>.</summary>
+    /// <summary>
+    /// The file of those CAs (PEM), read again for each new connection, so that they can be replaced. Null for
+    /// <see cref="Authorities"/>.
+    /// </summary>
     public string? AuthoritiesFile { get; init; }
 
     /// <summary>
@@ -106,7 +109,9 @@ public sealed record RaftClusterOptions
     /// </summary>
     public bool Http2 { get; init; }
 
-    /// <summary>The first pause between two attempts; each further one is twice as long, up to <see cref="LongestBackoff"/>.</summary>
+    /// <summary>
+    /// The first pause between two attempts; each further one is twice as long, up to <see cref="LongestBackoff"/>.
+    /// </summary>
     public TimeSpan FirstBackoff { get; init; } = TimeSpan.FromMilliseconds(25);
 
     /// <summary>The maximum delay between two attempts.</summary>

@@ -20,7 +20,8 @@ public sealed record Row(
     string? ContentType,
     long Revision,
     long Version,
-    long? Created)
+    long? Created
+)
 {
     /// <summary>The lease that the row is attached to; null for none.</summary>
     public long? Lease { get; init; }
@@ -31,7 +32,10 @@ public sealed record Row(
     /// </summary>
     public TimeSpan? TimeLeft { get; init; }
 
-    /// <summary>The <see cref="WriteOptions.Resolve"/> that replaces this version. Null in a list, while other versions are open, or if the table needs none.</summary>
+    /// <summary>
+    /// The <see cref="WriteOptions.Resolve"/> that replaces this version. Null in a list, while other versions are
+    /// open, or if the table needs none.
+    /// </summary>
     public string? Context { get; init; }
 
     /// <summary>
@@ -80,7 +84,10 @@ public sealed record Row<T>(string Key, T Value, long Revision, long Version, lo
     /// </summary>
     public TimeSpan? TimeLeft { get; init; }
 
-    /// <summary>The <see cref="WriteOptions.Resolve"/> that replaces this version. Null in a list, while other versions are open, or if the table needs none.</summary>
+    /// <summary>
+    /// The <see cref="WriteOptions.Resolve"/> that replaces this version. Null in a list, while other versions are
+    /// open, or if the table needs none.
+    /// </summary>
     public string? Context { get; init; }
 
     /// <summary>

@@ -6,9 +6,7 @@ namespace RaftCluster.Client;
 /// </summary>
 public abstract record PutResult
 {
-    private PutResult()
-    {
-    }
+    private PutResult() { }
 
     /// <summary>Whether this is the stored response to an earlier attempt with the same idempotency key.</summary>
     public bool Replayed { get; init; }
@@ -40,7 +38,9 @@ public abstract record PutResult
         public long? CreatedRevision { get; init; }
     }
 
-    /// <summary>The leader has it on disk and will replicate it (<see cref="Durability.Leader"/>): it may still be lost.</summary>
+    /// <summary>
+    /// The leader has it on disk and will replicate it (<see cref="Durability.Leader"/>): it may still be lost.
+    /// </summary>
     public sealed record Accepted : PutResult;
 
     /// <summary>The precondition does not hold: nothing changed.</summary>
@@ -70,9 +70,7 @@ public sealed record InsertResult(string Key, long Revision, long Version)
 /// <summary>The result of a delete.</summary>
 public abstract record DeleteResult
 {
-    private DeleteResult()
-    {
-    }
+    private DeleteResult() { }
 
     /// <summary>Whether this is the stored response to an earlier attempt with the same idempotency key.</summary>
     public bool Replayed { get; init; }
@@ -91,7 +89,9 @@ public abstract record DeleteResult
     /// </param>
     public sealed record Deleted(long Revision, long Count) : DeleteResult;
 
-    /// <summary>The leader has it on disk and will replicate it (<see cref="Durability.Leader"/>): it may still be lost.</summary>
+    /// <summary>
+    /// The leader has it on disk and will replicate it (<see cref="Durability.Leader"/>): it may still be lost.
+    /// </summary>
     public sealed record Accepted : DeleteResult;
 
     /// <summary>There was no such row: nothing changed.</summary>

@@ -18,7 +18,10 @@ internal static class Addresses
     private const string InvalidPeerError = "is no HOST:PORT";
     private const string WildcardError = "can't be advertised to other nodes: specify the address of one interface";
 
-    /// <summary>Reads the base URL of a node: <c>http://HOST:PORT</c> or <c>https://HOST:PORT</c>, the host an IP address, <c>localhost</c>, or a DNS name.</summary>
+    /// <summary>
+    /// Reads the base URL of a node: <c>http://HOST:PORT</c> or <c>https://HOST:PORT</c>, the host an IP address,
+    /// <c>localhost</c>, or a DNS name.
+    /// </summary>
     /// <returns>The validation error, or null.</returns>
     public static string? ReadUrl(string text, out Uri url)
     {
@@ -28,16 +31,16 @@ internal static class Addresses
         }
 
         if (IsWildcard(url.Host))
-{
-return WildcardError;
-}
+        {
+            return WildcardError;
+        }
 
-if (AddressOf(url.Host) is null && !IsName(url.Host))
-{
-return "needs an IP address as its host, or a DNS name of at most 230 ASCII characters";
-}
+        if (AddressOf(url.Host) is null && !IsName(url.Host))
+        {
+            return "needs an IP address as its host, or a DNS name of at most 230 ASCII characters";
+        }
 
-return null;
+        return null;
     }
 
     /// <summary>Parses a base URL that is not advertised to other nodes, so any host is allowed.</summary>
@@ -45,7 +48,10 @@ return null;
     public static string? ReadBase(string text, out Uri url)
     {
         url = null!;
-        if (!Uri.TryCreate(text, UriKind.Absolute, out var read) || (read.Scheme != Uri.UriSchemeHttp && read.Scheme != Uri.UriSchemeHttps))
+        if (
+            !Uri.TryCreate(text, UriKind.Absolute, out var read)
+            || (read.Scheme != Uri.UriSchemeHttp && read.Scheme != Uri.UriSchemeHttps)
+        )
         {
             return "is no http://HOST:PORT";
         }
@@ -70,7 +76,11 @@ return null;
     {
         peer = null!;
         var colon = text.LastIndexOf(':');
-        if (colon < 1 || !ushort.TryParse(text.AsSpan(colon + 1), NumberStyles.None, CultureInfo.InvariantCulture, out var port) || port == 0)
+        if (
+            colon < 1
+            || !ushort.TryParse(text.AsSpan(colon + 1), NumberStyles.None, CultureInfo.InvariantCulture, out var port)
+            || port == 0
+        )
         {
             return InvalidPeerError;
         }
@@ -102,7 +112,12 @@ return null;
     /// <param name="port">The port.</param>
     /// <param name="listen">The address to listen on; null for the advertised one.</param>
     public static IPEndPoint ListenEndPoint(string advertisedHost, int port, IPAddress? listen) =>
-        new(listen ?? AddressOf(advertisedHost) ?? throw new ArgumentException("a name, and no address to listen on", nameof(advertisedHost)), port);
+        new(
+            listen
+                ?? AddressOf(advertisedHost)
+                ?? throw new ArgumentException("a name, and no address to listen on", nameof(advertisedHost)),
+            port
+        );
 
     /// <summary>
     /// Checks that the address to listen on is known. If an advertised host is a DNS name, <c>--listen</c> is required.
@@ -121,25 +136,27 @@ return null;
         string.Create(CultureInfo.InvariantCulture, $"{member.Id}={Format(member.Url)}/{member.Peer}");
 
     /// <summary>Whether a host is a DNS name. A host whose last label is a number is a mistyped IP address.</summary>
-    private static bool IsName(string host) => host.Length <= MaxNameLength && Ascii.IsValid(host)
+    private static bool IsName(string host) =>
+        host.Length <= MaxNameLength
+        && Ascii.IsValid(host)
         && Uri.CheckHostName(host) == UriHostNameType.Dns
         && !host[(host.TrimEnd('.').LastIndexOf('.') + 1)..].All(char.IsAsciiDigit);
 
     private static bool IsWildcard(string host) =>
         AddressOf(host) is { } address && (address.Equals(IPAddress.Any) || address.Equals(IPAddress.IPv6Any));
 
-    private static IPAddress? AddressOf(string host) 
-{
-if (host == "localhost")
-{
-return IPAddress.Loopback;
-}
+    private static IPAddress? AddressOf(string host)
+    {
+        if (host == "localhost")
+        {
+            return IPAddress.Loopback;
+        }
 
-if (IPAddress.TryParse(host, out var address))
-{
-return address;
-}
+        if (IPAddress.TryParse(host, out var address))
+        {
+            return address;
+        }
 
-return null;
-}
+        return null;
+    }
 }

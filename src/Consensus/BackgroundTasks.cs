@@ -32,7 +32,11 @@ internal static class BackgroundTasks
     /// <param name="stop">Ends the work, and any pause before a restart.</param>
     /// <returns>A task that the owner awaits before it disposes of what the work uses.</returns>
     public static async Task RunAsync(
-        string name, OnFailure onFailure, Func<CancellationToken, Task> work, CancellationToken stop)
+        string name,
+        OnFailure onFailure,
+        Func<CancellationToken, Task> work,
+        CancellationToken stop
+    )
     {
         var failures = TaskFailures.Current;
         var pause = _firstPause;
@@ -64,8 +68,7 @@ internal static class BackgroundTasks
 
             await Task.Delay(pause, failures.Time, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             pause = Backoff.Next(pause, _maximumPause);
-        }
-        while (!stop.IsCancellationRequested);
+        } while (!stop.IsCancellationRequested);
     }
 
     /// <summary>Starts a loop that restarts after a failure, and whose end nobody awaits.</summary>
@@ -112,8 +115,9 @@ internal static class BackgroundTasks
     {
         try
         {
-            await (TaskFailures.Current.Starting is { } starting ? InjectAsync(starting, name, task) : task)
-                .ConfigureAwait(false);
+            await (
+                TaskFailures.Current.Starting is { } starting ? InjectAsync(starting, name, task) : task
+            ).ConfigureAwait(false);
         }
         catch (Exception ended) when (IsShutdown(ended))
         {

@@ -129,7 +129,8 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
         }
 
         // Within the uncertainty of the round trip, choose the offset closest to this node's.
-        Heard ToSample(DateTimeOffset readings) => new(Math.Clamp(_offset, readings.UtcTicks - now, readings.UtcTicks - requested), now);
+        Heard ToSample(DateTimeOffset readings) =>
+            new(Math.Clamp(_offset, readings.UtcTicks - now, readings.UtcTicks - requested), now);
     }
 
     /// <summary>How many other nodes' clocks agree with this machine's wall clock.</summary>
@@ -160,7 +161,10 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
     private long ChooseOffset(long wall, long now)
     {
         var median = MedianOffset(wall, now);
-        var target = median is { } medianOffset && Distance(wall, medianOffset) > Math.Min(NearMedianTicks, _limit) ? medianOffset : wall;
+        var target =
+            median is { } medianOffset && Distance(wall, medianOffset) > Math.Min(NearMedianTicks, _limit)
+                ? medianOffset
+                : wall;
         if (Distance(target, _offset) <= _limit)
         {
             _jump = null;
@@ -227,7 +231,7 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
         readings[count++] = wall;
         readings[..count].Sort();
         var earlier = readings[(count - 1) / 2];
-var later = readings[count / 2];
+        var later = readings[count / 2];
         return Math.Clamp(BreakTie(earlier, later, now), earlier, later);
     }
 

@@ -62,11 +62,11 @@ public sealed class ClusterConfiguration : IEquatable<ClusterConfiguration>
     /// <summary>A configuration of these members.</summary>
     /// <param name="members">The members.</param>
     /// <param name="stateVersion">The newest entry format that may be proposed; 0 if it was never set.</param>
-    public ClusterConfiguration(IEnumerable<ConfiguredMember> members, int stateVersion = 0) 
-{
-Members = [.. members.OrderBy(member => member.Id, StringComparer.Ordinal)];
-StateVersion = stateVersion;
-}
+    public ClusterConfiguration(IEnumerable<ConfiguredMember> members, int stateVersion = 0)
+    {
+        Members = [.. members.OrderBy(member => member.Id, StringComparer.Ordinal)];
+        StateVersion = stateVersion;
+    }
 
     /// <summary>All members.</summary>
     public ImmutableArray<ConfiguredMember> Members { get; }
@@ -129,7 +129,9 @@ StateVersion = stateVersion;
 
     /// <inheritdoc/>
     public bool Equals(ClusterConfiguration? other) =>
-        other is not null && StateVersion == other.StateVersion && Origin == other.Origin
+        other is not null
+        && StateVersion == other.StateVersion
+        && Origin == other.Origin
         && Members.SequenceEqual(other.Members);
 
     /// <inheritdoc/>
@@ -139,8 +141,8 @@ StateVersion = stateVersion;
     public override int GetHashCode() => Members.Aggregate(StateVersion, HashCode.Combine);
 
     /// <inheritdoc/>
-    public override string ToString() => string.Join(
-        ", ", Members.Select(member => member.IsVoter ? member.Id : $"{member.Id} (learner)"));
+    public override string ToString() =>
+        string.Join(", ", Members.Select(member => member.IsVoter ? member.Id : $"{member.Id} (learner)"));
 }
 
 /// <summary>A configuration and the entry that made it.</summary>
@@ -150,5 +152,6 @@ StateVersion = stateVersion;
 public sealed record ConfigurationAt(long Index, long Term, ClusterConfiguration Configuration)
 {
     /// <summary>The configuration in which a cluster begins.</summary>
-    public static ConfigurationAt Initial(IEnumerable<Member> members) => new(0, 0, ClusterConfiguration.Initial(members));
+    public static ConfigurationAt Initial(IEnumerable<Member> members) =>
+        new(0, 0, ClusterConfiguration.Initial(members));
 }

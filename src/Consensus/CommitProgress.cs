@@ -1,6 +1,8 @@
 namespace RaftCluster.Node.Consensus;
 
-/// <summary>How far the log is committed, and how far it is applied: <c>applied ≤ committed</c>, and neither goes back.</summary>
+/// <summary>
+/// How far the log is committed, and how far it is applied: <c>applied ≤ committed</c>, and neither goes back.
+/// </summary>
 internal sealed class CommitProgress
 {
     private long _committed;

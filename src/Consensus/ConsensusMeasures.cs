@@ -52,17 +52,18 @@ public sealed class ConsensusMeasures
 
     internal void RecordOutcome(Proposal response) => Proposals[(int)EndOf(response)].Add();
 
-    private static ProposalEnd EndOf(Proposal response) => response switch
-    {
-        Proposal.Done => ProposalEnd.Done,
-        Proposal.Accepted => ProposalEnd.Accepted,
-        Proposal.NotLeader => ProposalEnd.NotLeader,
-        Proposal.Overloaded => ProposalEnd.Overloaded,
-        Proposal.TooNew => ProposalEnd.TooNew,
-        Proposal.Unknown => ProposalEnd.Unknown,
-        Proposal.NoRoom => ProposalEnd.NoRoom,
-        _ => throw new StateMachine.InvariantException($"a proposal has no answer like {response}"),
-    };
+    private static ProposalEnd EndOf(Proposal response) =>
+        response switch
+        {
+            Proposal.Done => ProposalEnd.Done,
+            Proposal.Accepted => ProposalEnd.Accepted,
+            Proposal.NotLeader => ProposalEnd.NotLeader,
+            Proposal.Overloaded => ProposalEnd.Overloaded,
+            Proposal.TooNew => ProposalEnd.TooNew,
+            Proposal.Unknown => ProposalEnd.Unknown,
+            Proposal.NoRoom => ProposalEnd.NoRoom,
+            _ => throw new StateMachine.InvariantException($"a proposal has no answer like {response}"),
+        };
 }
 
 /// <summary>The outcome of a proposal. The values mirror the cases of <see cref="Proposal"/>.</summary>

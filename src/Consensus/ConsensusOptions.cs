@@ -43,7 +43,9 @@ public sealed record ConsensusOptions
     /// <summary>How often an idle leader sends a heartbeat: well below <see cref="ElectionTimeout"/>.</summary>
     public TimeSpan HeartbeatInterval { get; init; } = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>How many entries a member may lack and still count as caught up: for a vote, and for a quorum.</summary>
+    /// <summary>
+    /// How many entries a member may lack and still count as caught up: for a vote, and for a quorum.
+    /// </summary>
     public long CaughtUpWithin { get; init; } = 1000;
 
     /// <summary>How long a learner must have been caught up before it is promoted automatically.</summary>
@@ -70,7 +72,9 @@ public sealed record ConsensusOptions
     /// <summary>The value that is used for <see cref="FirstVersion"/>.</summary>
     internal int FirstStateVersion { get; init; } = FirstVersion;
 
-    /// <summary>The protocols that this node speaks with the others; two nodes use the newest that both speak.</summary>
+    /// <summary>
+    /// The protocols that this node speaks with the others; two nodes use the newest that both speak.
+    /// </summary>
     internal ProtocolRange Protocols { get; init; } = ProtocolRange.Local;
 
     /// <summary>Who decides that this node stands for election.</summary>
@@ -144,5 +148,6 @@ public sealed record ConsensusOptions
     public ConsensusMeasures Measures { get; init; } = new();
 
     /// <summary>The newest entry format that may be proposed under a configuration.</summary>
-    internal int StateVersionOf(ClusterConfiguration configuration) => Math.Max(configuration.StateVersion, FirstStateVersion);
+    internal int StateVersionOf(ClusterConfiguration configuration) =>
+        Math.Max(configuration.StateVersion, FirstStateVersion);
 }

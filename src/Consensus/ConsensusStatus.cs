@@ -27,13 +27,21 @@ public sealed record Member(string Id, Uri Url, PeerAddress Peer);
 
 /// <summary>What this node knows of a member.</summary>
 /// <param name="Configured">The member and its role.</param>
-/// <param name="MatchIndex">The last index known to be on its disk; null when this node can't know (it does not lead).</param>
+/// <param name="MatchIndex">
+/// The last index known to be on its disk; null when this node can't know (it does not lead).
+/// </param>
 /// <param name="LastContact">
 /// The time since it last responded to this node (on a follower, since the leader's last message); null for never.
 /// </param>
-/// <param name="Snapshot">How far a snapshot has come that is being sent to it, or is being received when it is this node; null for none.</param>
+/// <param name="Snapshot">
+/// How far a snapshot has come that is being sent to it, or is being received when it is this node; null for none.
+/// </param>
 public sealed record MemberStatus(
-    ConfiguredMember Configured, long? MatchIndex, TimeSpan? LastContact, SnapshotProgress? Snapshot = null)
+    ConfiguredMember Configured,
+    long? MatchIndex,
+    TimeSpan? LastContact,
+    SnapshotProgress? Snapshot = null
+)
 {
     /// <summary>Its name and addresses.</summary>
     public Member Member => Configured.Member;
@@ -93,7 +101,8 @@ public sealed record ConsensusStatus(
     long LastIndex,
     long CommitIndex,
     long AppliedIndex,
-    ImmutableArray<MemberStatus> Members)
+    ImmutableArray<MemberStatus> Members
+)
 {
     /// <summary>The index of the entry with the current configuration; 0 for the initial configuration.</summary>
     public long Configuration { get; init; }
@@ -125,7 +134,10 @@ public sealed record ConsensusStatus(
     /// <summary>Whether it leaves leading to the others, for maintenance.</summary>
     public bool IsDrained { get; init; }
 
-    /// <summary>Whether its folder was empty when it was first started, and it has not caught up with the others since: it gives no vote yet.</summary>
+    /// <summary>
+    /// Whether its folder was empty when it was first started, and it has not caught up with the others since: it gives
+    /// no vote yet.
+    /// </summary>
     public bool IsNew { get; init; }
 
     /// <summary>Why it is being rebuilt from the other nodes; null when it is not.</summary>

@@ -15,7 +15,9 @@ public static class ExitCode
     /// <summary>An option is missing or wrong.</summary>
     public const int Usage = 2;
 
-    /// <summary>The data folder can't be used: unwritable, locked by another process, or of another node or cluster.</summary>
+    /// <summary>
+    /// The data folder can't be used: unwritable, locked by another process, or of another node or cluster.
+    /// </summary>
     public const int DataFolder = 3;
 
     /// <summary>An address can't be listened on.</summary>
@@ -90,13 +92,14 @@ public static partial class FailStop
     /// From now on, a broken invariant ends the process where it is thrown, before any handler can catch it.
     /// <see cref="Invariant.Tolerate"/> allows exceptions to this rule.
     /// </summary>
-    public static void OnBrokenInvariants() => AppDomain.CurrentDomain.FirstChanceException += static (_, thrown) =>
-    {
-        if (thrown.Exception is InvariantException broken && !Invariant.IsTolerated)
+    public static void OnBrokenInvariants() =>
+        AppDomain.CurrentDomain.FirstChanceException += static (_, thrown) =>
         {
-            Now(ExitCode.Internal, $"{broken.Message}\n{Environment.StackTrace}");
-        }
-    };
+            if (thrown.Exception is InvariantException broken && !Invariant.IsTolerated)
+            {
+                Now(ExitCode.Internal, $"{broken.Message}\n{Environment.StackTrace}");
+            }
+        };
 
     [System.Runtime.InteropServices.LibraryImport("libc", EntryPoint = "_exit")]
     private static partial void ExitNow(int code);

@@ -54,7 +54,10 @@ public interface IClusterStatus
     /// </summary>
     TimeProvider Clock => TimeProvider.System;
 
-    /// <summary>Waits until some node, this one or another, is known to lead and to have committed in its own term as far as this node can tell.</summary>
+    /// <summary>
+    /// Waits until some node, this one or another, is known to lead and to have committed in its own term as far as
+    /// this node can tell.
+    /// </summary>
     /// <returns>The leader.</returns>
     /// <exception cref="OperationCanceledException">The call was cancelled first.</exception>
     ValueTask<Member> WaitForLeaderAsync(CancellationToken cancellation);

@@ -29,9 +29,7 @@ public interface ILeadership
 /// <summary>The result of an <see cref="ILeadership"/> command.</summary>
 public abstract record LeadershipResult
 {
-    private LeadershipResult()
-    {
-    }
+    private LeadershipResult() { }
 
     /// <summary>The command succeeded.</summary>
     /// <param name="Leader">The current leader; null when none is known.</param>

@@ -20,7 +20,9 @@ public interface IProposer
     /// Proposes one transaction on this node, which must be the leader. It shares its log entry with whatever else
     /// waits at that moment.
     /// </summary>
-    /// <param name="transaction">The transaction as <see cref="EntryCodec"/> encodes it; must stay unchanged until the call ends.</param>
+    /// <param name="transaction">
+    /// The transaction as <see cref="EntryCodec"/> encodes it; must stay unchanged until the call ends.
+    /// </param>
     /// <param name="durability">When the response may be given.</param>
     /// <param name="cancellation">
     /// Cancelled when the caller waits no longer: the response is then <see cref="Proposal.Unknown"/> unless nothing
@@ -32,7 +34,11 @@ public interface IProposer
     /// </param>
     /// <returns>Done, rejected, or unknown. Never throws for what the cluster does.</returns>
     ValueTask<Proposal> ProposeAsync(
-        ReadOnlyMemory<byte> transaction, Durability durability, CancellationToken cancellation, bool deferred = false);
+        ReadOnlyMemory<byte> transaction,
+        Durability durability,
+        CancellationToken cancellation,
+        bool deferred = false
+    );
 
     /// <summary>
     /// Ensures that transactions of a version may be proposed on this node, which must be the leader. A caller that
@@ -51,7 +57,9 @@ public interface IProposer
     /// Forwards transactions to the leader, which proposes each separately with <see cref="Durability.Quorum"/>.
     /// </summary>
     /// <param name="leader">The leader, as <see cref="IClusterStatus.WaitForLeaderAsync"/> returned it.</param>
-    /// <param name="transactions">The transactions as <see cref="EntryCodec"/> encodes them; must stay unchanged.</param>
+    /// <param name="transactions">
+    /// The transactions as <see cref="EntryCodec"/> encodes them; must stay unchanged.
+    /// </param>
     /// <param name="wait">
     /// How long the leader may take. It should end before the deadline, because any response says more than none.
     /// </param>
@@ -61,8 +69,11 @@ public interface IProposer
     /// this: nothing was then proposed, and the caller may forward the request itself.
     /// </returns>
     ValueTask<Proposal[]?> ProposeToAsync(
-        Member leader, IReadOnlyList<ReadOnlyMemory<byte>> transactions, TimeSpan wait, CancellationToken cancellation) =>
-        ValueTask.FromResult<Proposal[]?>(null);
+        Member leader,
+        IReadOnlyList<ReadOnlyMemory<byte>> transactions,
+        TimeSpan wait,
+        CancellationToken cancellation
+    ) => ValueTask.FromResult<Proposal[]?>(null);
 }
 
 /// <summary>When a write is acknowledged.</summary>
@@ -81,9 +92,7 @@ public enum Durability : byte
 /// <summary>The outcome of a proposal: applied, rejected without any effect, or unknown.</summary>
 public abstract record Proposal
 {
-    private Proposal()
-    {
-    }
+    private Proposal() { }
 
     /// <summary>Committed and applied.</summary>
     /// <param name="Outcome">What it did.</param>

@@ -23,6 +23,8 @@ public interface IReadIndex
 }
 
 /// <summary>The commit index of a leader that a quorum round has confirmed.</summary>
-/// <param name="Index">A read that waits for this index sees every write that was acknowledged before the round began.</param>
+/// <param name="Index">
+/// A read that waits for this index sees every write that was acknowledged before the round began.
+/// </param>
 /// <param name="StartedAt">When the round began: a <see cref="TimeProvider.GetTimestamp"/> of this node.</param>
 public readonly record struct ReadIndex(long Index, long StartedAt);

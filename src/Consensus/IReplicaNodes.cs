@@ -55,7 +55,12 @@ internal interface IReplicaLink
     /// No response came. The request may have been carried out.
     /// </exception>
     ValueTask<TReply> CallReplicaAsync<TReply>(
-        PeerChannel channel, ReadOnlyMemory<byte> frame, Func<ReadOnlyMemory<byte>, TReply> read, TimeSpan limit, CancellationToken token);
+        PeerChannel channel,
+        ReadOnlyMemory<byte> frame,
+        Func<ReadOnlyMemory<byte>, TReply> read,
+        TimeSpan limit,
+        CancellationToken token
+    );
 }
 
 /// <summary>What a node's replica does for the other replicas and for membership changes.</summary>

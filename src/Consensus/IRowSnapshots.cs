@@ -25,7 +25,8 @@ public sealed record RowSnapshot(
     string Folder,
     AppliedPosition Position,
     ImmutableArray<(string Name, long Length)> Files,
-    Action Release) : IDisposable
+    Action Release
+) : IDisposable
 {
     /// <inheritdoc/>
     public void Dispose() => Release();

@@ -37,7 +37,12 @@ internal sealed partial class LowPriorityThread(string name, Action run) : IDisp
 
             if (_thread is null)
             {
-                _thread = new Thread(Loop) { Name = name, IsBackground = true, Priority = ThreadPriority.BelowNormal };
+                _thread = new Thread(Loop)
+                {
+                    Name = name,
+                    IsBackground = true,
+                    Priority = ThreadPriority.BelowNormal,
+                };
                 _thread.Start();
             }
 
@@ -80,7 +85,11 @@ internal sealed partial class LowPriorityThread(string name, Action run) : IDisp
 
         for (long? ended = null; _woken.WaitOne() && !_isDisposed; ended = Stopwatch.GetTimestamp())
         {
-            if (ended is { } last && Stopwatch.GetElapsedTime(last) < _coalescingDelay && _ended.WaitOne(_coalescingDelay))
+            if (
+                ended is { } last
+                && Stopwatch.GetElapsedTime(last) < _coalescingDelay
+                && _ended.WaitOne(_coalescingDelay)
+            )
             {
                 break;
             }

@@ -39,7 +39,9 @@ public abstract record MemberChange(string Id)
     /// <summary>Removes a member.</summary>
     public sealed record Remove(string Id) : MemberChange(Id)
     {
-        /// <summary>Whether the member counts as dead at once if it does not respond. It then hands no rows over.</summary>
+        /// <summary>
+        /// Whether the member counts as dead at once if it does not respond. It then hands no rows over.
+        /// </summary>
         public bool IsDead { get; init; }
     }
 }
@@ -78,9 +80,7 @@ public enum MembershipRejection : byte
 /// <summary>The result of a <see cref="MemberChange"/>.</summary>
 public abstract record MembershipAnswer
 {
-    private MembershipAnswer()
-    {
-    }
+    private MembershipAnswer() { }
 
     /// <summary>The change is committed, or was already in effect.</summary>
     /// <param name="Now">The current configuration.</param>

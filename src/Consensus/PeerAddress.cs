@@ -28,9 +28,10 @@ public sealed record PeerAddress(string Host, int Port)
     public EndPoint ToEndPoint() => Ip is { } ip ? new IPEndPoint(ip, Port) : new NamedEndPoint(Host, Port);
 
     /// <summary><c>HOST:PORT</c>, an IPv6 address in brackets.</summary>
-    public override string ToString() => Ip is { } ip
-        ? new IPEndPoint(ip, Port).ToString()
-        : string.Create(CultureInfo.InvariantCulture, $"{Host}:{Port}");
+    public override string ToString() =>
+        Ip is { } ip
+            ? new IPEndPoint(ip, Port).ToString()
+            : string.Create(CultureInfo.InvariantCulture, $"{Host}:{Port}");
 
     /// <summary>A DNS endpoint that is formatted as HOST:PORT in logs.</summary>
     private sealed class NamedEndPoint(string host, int port) : DnsEndPoint(host, port)

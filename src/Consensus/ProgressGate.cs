@@ -68,7 +68,9 @@ internal sealed class ProgressGate(long reached)
             return ValueTask.CompletedTask;
         }
 
-        return cancellation.IsCancellationRequested ? ValueTask.FromCanceled(cancellation) : WaitSlowlyAsync(target, cancellation);
+        return cancellation.IsCancellationRequested
+            ? ValueTask.FromCanceled(cancellation)
+            : WaitSlowlyAsync(target, cancellation);
     }
 
     private async ValueTask WaitSlowlyAsync(long target, CancellationToken cancellation)
@@ -88,7 +90,9 @@ internal sealed class ProgressGate(long reached)
         OnWait?.Invoke();
 
         await using var registration = cancellation.UnsafeRegister(
-            static (state, token) => ((Waiter)state!).TrySetCanceled(token), waiter);
+            static (state, token) => ((Waiter)state!).TrySetCanceled(token),
+            waiter
+        );
         try
         {
             await waiter.Task.ConfigureAwait(false);

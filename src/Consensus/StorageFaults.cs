@@ -6,12 +6,13 @@ namespace RaftCluster.Node;
 internal static class StorageFaults
 {
     /// <summary>The exit code for a failure.</summary>
-    public static int ExitCodeOf(StorageFault fault) => fault switch
-    {
-        StorageFault.DiskFull => ExitCode.DiskFull,
-        StorageFault.OpenFiles => ExitCode.OpenFiles,
-        StorageFault.Corrupt => ExitCode.Corrupt,
-        StorageFault.Locked or StorageFault.NewerFormat => ExitCode.DataFolder,
-        _ => ExitCode.Disk,
-    };
+    public static int ExitCodeOf(StorageFault fault) =>
+        fault switch
+        {
+            StorageFault.DiskFull => ExitCode.DiskFull,
+            StorageFault.OpenFiles => ExitCode.OpenFiles,
+            StorageFault.Corrupt => ExitCode.Corrupt,
+            StorageFault.Locked or StorageFault.NewerFormat => ExitCode.DataFolder,
+            _ => ExitCode.Disk,
+        };
 }

@@ -28,7 +28,11 @@ internal static class SystemUptime
     {
         try
         {
-            return double.TryParse(System.IO.File.ReadAllText(File).Split(' ')[0], CultureInfo.InvariantCulture, out var seconds)
+            return double.TryParse(
+                System.IO.File.ReadAllText(File).Split(' ')[0],
+                CultureInfo.InvariantCulture,
+                out var seconds
+            )
                 ? TimeSpan.FromSeconds(seconds)
                 : null;
         }

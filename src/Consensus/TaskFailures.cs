@@ -61,12 +61,13 @@ internal sealed partial class TaskFailures(ILogger logger, Action<int, string> s
         return outcome;
     }
 
-    private static string Describe(OnFailure outcome) => outcome switch
-    {
-        OnFailure.EndNode => "the node ends",
-        OnFailure.Restart => "it restarts after a pause",
-        _ => "the node continues",
-    };
+    private static string Describe(OnFailure outcome) =>
+        outcome switch
+        {
+            OnFailure.EndNode => "the node ends",
+            OnFailure.Restart => "it restarts after a pause",
+            _ => "the node continues",
+        };
 
     private static void WriteLine(int code, string message) => Console.Error.WriteLine(message);
 

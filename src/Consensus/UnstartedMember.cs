@@ -17,6 +17,7 @@ public static class UnstartedMember
 
     /// <summary>Whether a member is such a placeholder.</summary>
     public static bool Is(ConfiguredMember member) =>
-        !member.IsVoter && member.Id.Length == Prefix.Length + 16
-            && member.Id.StartsWith(Prefix, StringComparison.Ordinal);
+        !member.IsVoter
+        && member.Id.Length == Prefix.Length + 16
+        && member.Id.StartsWith(Prefix, StringComparison.Ordinal);
 }

@@ -19,7 +19,7 @@ public sealed class LocalReplica : IAsyncDisposable
     private LocalReplica(DeviceStore store, RaftClusterClient client, ReplicaOptions options)
     {
         _store = store;
-_wins = options.Wins;
+        _wins = options.Wins;
         _store.Changed = RaiseChanged;
         _sync = new Synchronizer(store, client, options.AutoSync);
     }
@@ -45,7 +45,11 @@ _wins = options.Wins;
     /// The file can't be opened, is in use, or is not a replica of this version.
     /// </exception>
     public static async Task<LocalReplica> OpenAsync(
-        string path, RaftClusterClient client, ReplicaOptions options, CancellationToken cancellation = default)
+        string path,
+        RaftClusterClient client,
+        ReplicaOptions options,
+        CancellationToken cancellation = default
+    )
     {
         ArgumentException.ThrowIfNullOrEmpty(path);
         ArgumentNullException.ThrowIfNull(client);
@@ -82,7 +86,9 @@ _wins = options.Wins;
 
         if (all.Count > 0)
         {
-            await _store.WriteAsync(() => Add(all), () => all.ForEach(RecordWritten), cancellation).ConfigureAwait(false);
+            await _store
+                .WriteAsync(() => Add(all), () => all.ForEach(RecordWritten), cancellation)
+                .ConfigureAwait(false);
             _sync.WakeUploads();
         }
 
@@ -104,7 +110,8 @@ _wins = options.Wins;
     public Task<IReadOnlyList<RefusedWrite>> RefusedAsync(CancellationToken cancellation = default) =>
         _store.ReadAsync<IReadOnlyList<RefusedWrite>>(
             () => _store.Outbox.Rejected().ConvertAll(one => new RefusedWrite(this, one.Write, one.Why, one.Changes)),
-            cancellation);
+            cancellation
+        );
 
     /// <summary>Stops syncing and closes the file. Pending writes stay in it.</summary>
     public async ValueTask DisposeAsync()
@@ -131,7 +138,9 @@ _wins = options.Wins;
         if (rows is not { Length: <= Outbox.MaxWriteLength })
         {
             throw new ArgumentException(
-                "A write has at most 1,000 rows and 4 MiB, bases included. Nothing was stored.", nameof(changes));
+                "A write has at most 1,000 rows and 4 MiB, bases included. Nothing was stored.",
+                nameof(changes)
+            );
         }
 
         if (all.Count > 0)

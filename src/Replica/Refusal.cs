@@ -13,40 +13,45 @@ internal sealed record Refusal(string Code, string? Detail, ReplicaKey? Row, IRe
 
     public static Refusal Undone { get; } = new(OutOfStepCode, UndoneDetail, null, []);
 
-    public static Refusal Uncertain { get; } = new(
-        OutOfStepCode,
-        "the cluster may have this write: it was restored, is another site or has forgotten the device, or the "
-        + "device's file was copied",
-        null,
-        []);
+    public static Refusal Uncertain { get; } =
+        new(
+            OutOfStepCode,
+            "the cluster may have this write: it was restored, is another site or has forgotten the device, or the "
+                + "device's file was copied",
+            null,
+            []
+        );
 
     /// <summary>Files of release 0.3.0 have one text for both cases, which counts as uncertain.</summary>
     public bool MayBeApplied => Code == OutOfStepCode && Detail != UndoneDetail;
 
-    public static Refusal Read(JsonElement json) => new(
-        TextOf(json, "code")!,
-        TextOf(json, "detail"),
-        TextOf(json, "table") is { } table ? new ReplicaKey(table, TextOf(json, "key")!) : null,
-        json.TryGetProperty("columns", out var columns)
-            ? [.. columns.EnumerateArray().Select(static column => column.GetString()!)]
-            : []);
+    public static Refusal Read(JsonElement json) =>
+        new(
+            TextOf(json, "code")!,
+            TextOf(json, "detail"),
+            TextOf(json, "table") is { } table ? new ReplicaKey(table, TextOf(json, "key")!) : null,
+            json.TryGetProperty("columns", out var columns)
+                ? [.. columns.EnumerateArray().Select(static column => column.GetString()!)]
+                : []
+        );
 
-    public byte[] ToBytes() => RowJson.Write(json =>
-    {
-        json.WriteStartObject();
-        json.WriteString("code", Code);
-        json.WriteString("detail", Detail);
-        json.WriteString("table", Row?.Table);
-        json.WriteString("key", Row?.Key);
-        json.WriteStartArray("columns");
-        foreach (var column in Columns)
+    public byte[] ToBytes() =>
+        RowJson.Write(json =>
         {
-            json.WriteStringValue(column);
-        }
+            json.WriteStartObject();
+            json.WriteString("code", Code);
+            json.WriteString("detail", Detail);
+            json.WriteString("table", Row?.Table);
+            json.WriteString("key", Row?.Key);
+            json.WriteStartArray("columns");
+            foreach (var column in Columns)
+            {
+                json.WriteStringValue(column);
+            }
 
-        json.WriteEndArray();
-        json.WriteEndObject();
-    });
+            json.WriteEndArray();
+            json.WriteEndObject();
+        });
 
     private static string? TextOf(JsonElement json, string name) =>
         json.TryGetProperty(name, out var text) ? text.GetString() : null;

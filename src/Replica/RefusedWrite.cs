@@ -11,7 +11,12 @@ namespace RaftCluster.Replica;
 /// With <c>conflict</c>: the columns that another writer has changed, in the first such row.
 /// </param>
 public sealed record RefusedRow(
-    string Table, string Key, JsonElement? Base, JsonElement? Value, IReadOnlyList<string> Columns);
+    string Table,
+    string Key,
+    JsonElement? Base,
+    JsonElement? Value,
+    IReadOnlyList<string> Columns
+);
 
 /// <summary>A write that the cluster rejected. It stays on the device until the app retries or discards it.</summary>
 public sealed class RefusedWrite
@@ -22,16 +27,17 @@ public sealed class RefusedWrite
     internal RefusedWrite(LocalReplica replica, long write, Refusal rejection, List<ReplicaChange> changes)
     {
         _replica = replica;
-_write = write;
-Code = rejection.Code;
-Detail = rejection.Detail;
+        _write = write;
+        Code = rejection.Code;
+        Detail = rejection.Detail;
         MayBeApplied = rejection.MayBeApplied;
         Rows = changes.ConvertAll(change => new RefusedRow(
             change.Table,
             change.Key,
             ElementOf(change.Base),
             ElementOf(change.Value),
-            new ReplicaKey(change.Table, change.Key) == rejection.Row ? rejection.Columns : []));
+            new ReplicaKey(change.Table, change.Key) == rejection.Row ? rejection.Columns : []
+        ));
     }
 
     /// <summary>

@@ -14,13 +14,13 @@ public sealed class ReplicaChange
 
     private static readonly UTF8Encoding _strict = new(false, throwOnInvalidBytes: true);
 
-    internal ReplicaChange(string table, string key, byte[]? seen, byte[]? value) 
-{
-Table = table;
-Key = key;
-Base = seen;
-Value = value;
-}
+    internal ReplicaChange(string table, string key, byte[]? seen, byte[]? value)
+    {
+        Table = table;
+        Key = key;
+        Base = seen;
+        Value = value;
+    }
 
     /// <summary>The row's table.</summary>
     public string Table { get; }
@@ -50,32 +50,39 @@ Value = value;
     }
 
     /// <summary>The changes as the <c>rows</c> of an uploaded write.</summary>
-    internal static byte[] ToJson(IEnumerable<ReplicaChange> changes) => RowJson.Write(json =>
-    {
-        json.WriteStartArray();
-        foreach (var change in changes)
+    internal static byte[] ToJson(IEnumerable<ReplicaChange> changes) =>
+        RowJson.Write(json =>
         {
-            json.WriteStartObject();
-            json.WriteString("table", change.Table);
-            json.WriteString("key", change.Key);
-            json.WritePropertyName("base");
-            json.WriteRawValue(change.Base ?? "null"u8, skipInputValidation: true);
-            json.WritePropertyName("value");
-            json.WriteRawValue(change.Value ?? "null"u8, skipInputValidation: true);
-            json.WriteEndObject();
-        }
+            json.WriteStartArray();
+            foreach (var change in changes)
+            {
+                json.WriteStartObject();
+                json.WriteString("table", change.Table);
+                json.WriteString("key", change.Key);
+                json.WritePropertyName("base");
+                json.WriteRawValue(change.Base ?? "null"u8, skipInputValidation: true);
+                json.WritePropertyName("value");
+                json.WriteRawValue(change.Value ?? "null"u8, skipInputValidation: true);
+                json.WriteEndObject();
+            }
 
-        json.WriteEndArray();
-    });
+            json.WriteEndArray();
+        });
 
     internal static List<ReplicaChange> FromJson(byte[] rows)
     {
         using var json = RowJson.Parse(rows);
-        return [.. json.RootElement.EnumerateArray().Select(static row => new ReplicaChange(
-            row.GetProperty("table").GetString()!,
-            row.GetProperty("key").GetString()!,
-            UnlessNull(row.GetProperty("base")),
-            UnlessNull(row.GetProperty("value"))))];
+        return
+        [
+            .. json
+                .RootElement.EnumerateArray()
+                .Select(static row => new ReplicaChange(
+                    row.GetProperty("table").GetString()!,
+                    row.GetProperty("key").GetString()!,
+                    UnlessNull(row.GetProperty("base")),
+                    UnlessNull(row.GetProperty("value"))
+                )),
+        ];
 
         static byte[]? UnlessNull(JsonElement json) =>
             json.ValueKind == JsonValueKind.Null ? null : JsonMarshal.GetRawUtf8Value(json).ToArray();

@@ -6,14 +6,14 @@ public sealed class ReplicaRow<T>
 {
     private WrittenColumns? _written;
 
-    internal ReplicaRow(string table, string key, T value, bool isPending, byte[] json) 
-{
-Table = table;
-Key = key;
-Value = value;
-IsPending = isPending;
-Json = json;
-}
+    internal ReplicaRow(string table, string key, T value, bool isPending, byte[] json)
+    {
+        Table = table;
+        Key = key;
+        Value = value;
+        IsPending = isPending;
+        Json = json;
+    }
 
     /// <summary>The row's key.</summary>
     public string Key { get; }

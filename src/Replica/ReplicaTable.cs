@@ -15,13 +15,13 @@ public sealed class ReplicaTable<T>
     private readonly DeviceStore _store;
     private readonly JsonTypeInfo<T> _type;
 
-    internal ReplicaTable(LocalReplica replica, DeviceStore store, string name, JsonTypeInfo<T> type) 
-{
-_replica = replica;
-_store = store;
-Name = name;
-_type = type;
-}
+    internal ReplicaTable(LocalReplica replica, DeviceStore store, string name, JsonTypeInfo<T> type)
+    {
+        _replica = replica;
+        _store = store;
+        Name = name;
+        _type = type;
+    }
 
     /// <summary>The table's name.</summary>
     public string Name { get; }
@@ -42,11 +42,14 @@ _type = type;
 
     /// <summary>Reads the rows whose keys begin with a prefix, as they are at one moment.</summary>
     public async IAsyncEnumerable<ReplicaRow<T>> ListAsync(
-        string prefix, [EnumeratorCancellation] CancellationToken cancellation = default)
+        string prefix,
+        [EnumeratorCancellation] CancellationToken cancellation = default
+    )
     {
         ArgumentNullException.ThrowIfNull(prefix);
-        var (page, rest) =
-            await _store.WriteAsync(() => _store.Shown.BeginList(Name, prefix), cancellation).ConfigureAwait(false);
+        var (page, rest) = await _store
+            .WriteAsync(() => _store.Shown.BeginList(Name, prefix), cancellation)
+            .ConfigureAwait(false);
         try
         {
             while (page.Count > 0)
@@ -96,7 +99,7 @@ _type = type;
         // changes. Deserialize again, because the app may have mutated the object it was given.
         var stored = RequireSameTable(read).Json;
         var before = new RowJson(JsonOf(ValueOf(stored)));
-var after = new RowJson(JsonOf(value));
+        var after = new RowJson(JsonOf(value));
         var changed = before.Differences(after);
 
         // The cluster compares a plain column with its base, which must therefore keep the cluster's spelling.

@@ -10,8 +10,10 @@ internal sealed class RowJson
 {
     private static readonly JsonDocumentOptions _reading = new() { MaxDepth = 1024 };
 
-    private static readonly JsonWriterOptions _writing =
-        new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
+    private static readonly JsonWriterOptions _writing = new()
+    {
+        Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping,
+    };
 
     private readonly OrderedDictionary<string, byte[]> _columns = new(StringComparer.Ordinal);
 
@@ -60,8 +62,12 @@ internal sealed class RowJson
     }
 
     /// <summary>The columns whose bytes differ from those in another row, or that only one of the two has.</summary>
-    public List<string> Differences(RowJson other) => [.. Names.Union(other.Names, StringComparer.Ordinal)
-        .Where(name => !this[name].AsSpan().SequenceEqual(other[name]))];
+    public List<string> Differences(RowJson other) =>
+        [
+            .. Names
+                .Union(other.Names, StringComparer.Ordinal)
+                .Where(name => !this[name].AsSpan().SequenceEqual(other[name])),
+        ];
 
     /// <summary>Copies some columns from another row, and removes those of them that the other row lacks.</summary>
     public RowJson CopyColumns(IEnumerable<string> names, RowJson from)
@@ -74,15 +80,16 @@ internal sealed class RowJson
         return this;
     }
 
-    public byte[] ToBytes() => Write(json =>
-    {
-        json.WriteStartObject();
-        foreach (var (name, value) in _columns)
+    public byte[] ToBytes() =>
+        Write(json =>
         {
-            json.WritePropertyName(name);
-            json.WriteRawValue(value, skipInputValidation: true);
-        }
+            json.WriteStartObject();
+            foreach (var (name, value) in _columns)
+            {
+                json.WritePropertyName(name);
+                json.WriteRawValue(value, skipInputValidation: true);
+            }
 
-        json.WriteEndObject();
-    });
+            json.WriteEndObject();
+        });
 }

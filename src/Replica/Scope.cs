@@ -28,11 +28,14 @@ internal sealed record Scope(string Table, string Prefix)
             throw new ArgumentException("kv has no columns to merge: a replica needs a table.", nameof(table));
         }
 
-        return table.Length is >= 1 and <= MaxTableLength
+        return
+            table.Length is >= 1 and <= MaxTableLength
             && table.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter is '_' or '-' or '.')
-                ? table
-                : throw new ArgumentException(
-                    $"'{table}' is no name of a table. A scope is TABLE or TABLE/BEGINNING-OF-KEYS.", nameof(table));
+            ? table
+            : throw new ArgumentException(
+                $"'{table}' is no name of a table. A scope is TABLE or TABLE/BEGINNING-OF-KEYS.",
+                nameof(table)
+            );
     }
 
     public bool Covers(string table, string key) => table == Table && key.StartsWith(Prefix, StringComparison.Ordinal);
@@ -42,6 +45,8 @@ internal sealed record Scope(string Table, string Prefix)
         ArgumentNullException.ThrowIfNull(scope);
         var parts = scope.Split('/', 2);
         return new Scope(
-            CheckedTable(parts[0].Trim()), parts is [_, { Length: > 0 } prefix] ? ReplicaChange.Checked(prefix) : "");
+            CheckedTable(parts[0].Trim()),
+            parts is [_, { Length: > 0 } prefix] ? ReplicaChange.Checked(prefix) : ""
+        );
     }
 }

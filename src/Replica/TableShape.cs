@@ -33,7 +33,8 @@ internal sealed class TableShape
                 column.GetProperty("type").GetString()!,
                 isNullable,
                 column.TryGetProperty("default", out var stated) ? ConstantOf(stated) : NullIf(isNullable),
-                IsMerged: column.TryGetProperty("merge", out _));
+                IsMerged: column.TryGetProperty("merge", out _)
+            );
         }
     }
 
@@ -83,7 +84,7 @@ internal sealed class TableShape
 
         isMismatch = true;
         var before = new RowJson(shown());
-var shaped = new RowJson(null);
+        var shaped = new RowJson(null);
         foreach (var (name, column) in _columns)
         {
             shaped[name] = column.Accepts(row[name]) ? row[name] : before[name] ?? column.Default;
@@ -113,24 +114,27 @@ var shaped = new RowJson(null);
 
     private static byte[]? NullIf(bool isNullable) => isNullable ? _null : null;
 
-    private static byte[]? ConstantOf(JsonElement json) => json.ValueKind switch
-    {
-        JsonValueKind.String when json.ValueEquals("now") || json.ValueEquals("uuid") => null,
-        JsonValueKind.Object when json.GetPropertyCount() == 1 && json.TryGetProperty("constant", out var inner) =>
-            RowJson.BytesOf(inner),
-        _ => RowJson.BytesOf(json),
-    };
+    private static byte[]? ConstantOf(JsonElement json) =>
+        json.ValueKind switch
+        {
+            JsonValueKind.String when json.ValueEquals("now") || json.ValueEquals("uuid") => null,
+            JsonValueKind.Object when json.GetPropertyCount() == 1 && json.TryGetProperty("constant", out var inner) =>
+                RowJson.BytesOf(inner),
+            _ => RowJson.BytesOf(json),
+        };
 
     private sealed record Column(string Type, bool IsNullable, byte[]? Default, bool IsMerged)
     {
-        public bool Accepts(byte[]? json) => json is not null && (char)json[0] switch
-        {
-            'n' => IsNullable,
-            '"' => Type is "string" or "any",
-            '{' => Type is "object" or "any",
-            '[' => Type is "array" or "any",
-            't' or 'f' => Type is "boolean" or "any",
-            _ => Type is "number" or "any",
-        };
+        public bool Accepts(byte[]? json) =>
+            json is not null
+            && (char)json[0] switch
+            {
+                'n' => IsNullable,
+                '"' => Type is "string" or "any",
+                '{' => Type is "object" or "any",
+                '[' => Type is "array" or "any",
+                't' or 'f' => Type is "boolean" or "any",
+                _ => Type is "number" or "any",
+            };
     }
 }

@@ -26,9 +26,10 @@ internal sealed class WrittenColumns
 
         // A set or a map keeps its base, or the second write would remove what the first has added.
         var replaced = _names.Where(name =>
-            shape?.IsMerged(name) != true || _values[name] is not [(byte)'[' or (byte)'{', ..]);
+            shape?.IsMerged(name) != true || _values[name] is not [(byte)'[' or (byte)'{', ..]
+        );
         var seen = new RowJson(change.Base);
-var value = new RowJson(change.Value);
+        var value = new RowJson(change.Value);
         var changed = seen.Differences(value);
         var rebased = seen.CopyColumns(replaced, _values).ToBytes();
         return new ReplicaChange(change.Table, change.Key, rebased, seen.CopyColumns(changed, value).ToBytes());

@@ -45,8 +45,7 @@ internal static partial class FileSync
         do
         {
             error = CallNativeSync(file, dataOnly) == -1 ? Marshal.GetLastPInvokeError() : 0;
-        }
-        while (error == Interrupted);
+        } while (error == Interrupted);
 
         return error;
     }

@@ -25,12 +25,14 @@ internal static class Measures
     /// </summary>
     /// <param name="text">What was written.</param>
     /// <param name="moment">The moment.</param>
-    public static bool TryReadMoment(string text, out DateTimeOffset moment) => DateTimeOffset.TryParseExact(
-        text.Trim().ToUpperInvariant().Replace(' ', 'T').Replace("Z", "+00:00", StringComparison.Ordinal),
-        ["yyyy-MM-dd'T'HH:mm:ss.FFFFFFFzzz", "yyyy-MM-dd'T'HH:mmzzz"],
-        CultureInfo.InvariantCulture,
-        DateTimeStyles.None,
-        out moment);
+    public static bool TryReadMoment(string text, out DateTimeOffset moment) =>
+        DateTimeOffset.TryParseExact(
+            text.Trim().ToUpperInvariant().Replace(' ', 'T').Replace("Z", "+00:00", StringComparison.Ordinal),
+            ["yyyy-MM-dd'T'HH:mm:ss.FFFFFFFzzz", "yyyy-MM-dd'T'HH:mmzzz"],
+            CultureInfo.InvariantCulture,
+            DateTimeStyles.None,
+            out moment
+        );
 
     /// <summary>Parses a duration. The unit is required.</summary>
     /// <param name="text">What was written.</param>
@@ -38,12 +40,16 @@ internal static class Measures
     public static bool TryReadTime(ReadOnlySpan<char> text, out TimeSpan time)
     {
         time = default;
-var ticks = 0m;
-var unitBefore = decimal.MaxValue;
+        var ticks = 0m;
+        var unitBefore = decimal.MaxValue;
         for (text = text.Trim(' '); text.Length > 0; text = text.TrimStart(' '))
         {
             // 1h30m: each unit is smaller than the one before.
-            if (!TryReadNumberAndUnit(ref text, out var number, out var word) || TicksPerUnit(word) is not { } unit || unit >= unitBefore)
+            if (
+                !TryReadNumberAndUnit(ref text, out var number, out var word)
+                || TicksPerUnit(word) is not { } unit
+                || unit >= unitBefore
+            )
             {
                 return false;
             }
@@ -71,8 +77,13 @@ var unitBefore = decimal.MaxValue;
     {
         bytes = 0;
         text = text.Trim(' ');
-        if (!TryReadNumberAndUnit(ref text, out var number, out var word) || text.Length > 0 || BytesPerUnit(word) is not { } unit
-            || number * unit > long.MaxValue || (unit == 1 && number != decimal.Truncate(number)))
+        if (
+            !TryReadNumberAndUnit(ref text, out var number, out var word)
+            || text.Length > 0
+            || BytesPerUnit(word) is not { } unit
+            || number * unit > long.MaxValue
+            || (unit == 1 && number != decimal.Truncate(number))
+        )
         {
             return false;
         }
@@ -86,7 +97,11 @@ var unitBefore = decimal.MaxValue;
     {
         (string Name, long Ticks)[] units =
         [
-            ("d", TimeSpan.TicksPerDay), ("h", TimeSpan.TicksPerHour), ("m", TimeSpan.TicksPerMinute), ("s", TimeSpan.TicksPerSecond), ("ms", TimeSpan.TicksPerMillisecond),
+            ("d", TimeSpan.TicksPerDay),
+            ("h", TimeSpan.TicksPerHour),
+            ("m", TimeSpan.TicksPerMinute),
+            ("s", TimeSpan.TicksPerSecond),
+            ("ms", TimeSpan.TicksPerMillisecond),
         ];
         var rest = time.Ticks;
         var parts = new List<string>();
@@ -103,14 +118,27 @@ var unitBefore = decimal.MaxValue;
     }
 
     /// <summary>Consumes a number and the unit that follows it.</summary>
-    private static bool TryReadNumberAndUnit(ref ReadOnlySpan<char> text, out decimal number, out ReadOnlySpan<char> word)
+    private static bool TryReadNumberAndUnit(
+        ref ReadOnlySpan<char> text,
+        out decimal number,
+        out ReadOnlySpan<char> word
+    )
     {
         var digits = text.IndexOfAnyExcept(_digits);
         digits = digits < 0 ? text.Length : digits;
         number = 0;
         word = default;
-        if (digits is 0 or > 15 || text[0] == '.' || text[digits - 1] == '.'
-            || !decimal.TryParse(text[..digits], NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture, out number))
+        if (
+            digits is 0 or > 15
+            || text[0] == '.'
+            || text[digits - 1] == '.'
+            || !decimal.TryParse(
+                text[..digits],
+                NumberStyles.AllowDecimalPoint,
+                CultureInfo.InvariantCulture,
+                out number
+            )
+        )
         {
             return false;
         }
@@ -131,33 +159,37 @@ var unitBefore = decimal.MaxValue;
         }
 
         Span<char> lowercase = stackalloc char[12];
-        return word.ToLowerInvariant(lowercase) is var length and > 0 ? lowercase[..length] switch
-        {
-            "ms" or "msec" or "millisecond" or "milliseconds" => TimeSpan.TicksPerMillisecond,
-            "s" or "sec" or "secs" or "second" or "seconds" => TimeSpan.TicksPerSecond,
-            "m" or "min" or "mins" or "minute" or "minutes" => TimeSpan.TicksPerMinute,
-            "h" or "hr" or "hrs" or "hour" or "hours" => TimeSpan.TicksPerHour,
-            "d" or "day" or "days" => TimeSpan.TicksPerDay,
-            "w" or "week" or "weeks" => 7 * TimeSpan.TicksPerDay,
-            _ => null,
-        } : null;
+        return word.ToLowerInvariant(lowercase) is var length and > 0
+            ? lowercase[..length] switch
+            {
+                "ms" or "msec" or "millisecond" or "milliseconds" => TimeSpan.TicksPerMillisecond,
+                "s" or "sec" or "secs" or "second" or "seconds" => TimeSpan.TicksPerSecond,
+                "m" or "min" or "mins" or "minute" or "minutes" => TimeSpan.TicksPerMinute,
+                "h" or "hr" or "hrs" or "hour" or "hours" => TimeSpan.TicksPerHour,
+                "d" or "day" or "days" => TimeSpan.TicksPerDay,
+                "w" or "week" or "weeks" => 7 * TimeSpan.TicksPerDay,
+                _ => null,
+            }
+            : null;
     }
 
     private static decimal? BytesPerUnit(ReadOnlySpan<char> word)
     {
         Span<char> lowercase = stackalloc char[8];
-        return word.ToLowerInvariant(lowercase) is var length and >= 0 ? lowercase[..length] switch
-        {
-            "" or "b" or "byte" or "bytes" => 1,
-            "k" or "ki" or "kib" => 1L << 10,
-            "m" or "mi" or "mib" => 1L << 20,
-            "g" or "gi" or "gib" => 1L << 30,
-            "t" or "ti" or "tib" => 1L << 40,
-            "kb" => 1_000,
-            "mb" => 1_000_000,
-            "gb" => 1_000_000_000,
-            "tb" => 1_000_000_000_000,
-            _ => null,
-        } : null;
+        return word.ToLowerInvariant(lowercase) is var length and >= 0
+            ? lowercase[..length] switch
+            {
+                "" or "b" or "byte" or "bytes" => 1,
+                "k" or "ki" or "kib" => 1L << 10,
+                "m" or "mi" or "mib" => 1L << 20,
+                "g" or "gi" or "gib" => 1L << 30,
+                "t" or "ti" or "tib" => 1L << 40,
+                "kb" => 1_000,
+                "mb" => 1_000_000,
+                "gb" => 1_000_000_000,
+                "tb" => 1_000_000_000_000,
+                _ => null,
+            }
+            : null;
     }
 }

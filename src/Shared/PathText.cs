@@ -40,33 +40,44 @@ internal static class PathText
             [.., var last] when char.IsWhiteSpace(last) => "ends with a space: write it without",
             ['~', ..] => "begins with ~, which nothing has replaced by your home folder: write the whole path",
             ['$', ..] or ['%', _, ..] => "begins with a variable that nothing has replaced: write the whole path",
-            _ when path.Contains("/$", StringComparison.Ordinal) || path.Contains("${", StringComparison.Ordinal) => "has a variable in it that nothing has replaced: write the whole path",
+            _ when path.Contains("/$", StringComparison.Ordinal) || path.Contains("${", StringComparison.Ordinal) =>
+                "has a variable in it that nothing has replaced: write the whole path",
             _ when path.StartsWith("file:", StringComparison.OrdinalIgnoreCase) => "is a URL: write the path alone",
-            _ when path.Contains("://", StringComparison.Ordinal) && path is not [_, ':', ..] => "is a URL: write the path of a folder on this machine",
-            [_, ':', '\\' or '/', ..] when !OperatingSystem.IsWindows() => "begins with a drive of Windows: write a path of this machine",
+            _ when path.Contains("://", StringComparison.Ordinal) && path is not [_, ':', ..] =>
+                "is a URL: write the path of a folder on this machine",
+            [_, ':', '\\' or '/', ..] when !OperatingSystem.IsWindows() =>
+                "begins with a drive of Windows: write a path of this machine",
             _ => FindTrailingComment(path),
         };
     }
 
     /// <summary>Escapes invisible characters for a message, such as <c>\r</c> for a carriage return.</summary>
-    public static string Escape(string path) => string.Concat(path.Select(letter => letter switch
-    {
-        '\r' => "\\r",
-        '\n' => "\\n",
-        '\t' => "\\t",
-        _ when char.IsControl(letter) || char.GetUnicodeCategory(letter) is UnicodeCategory.Format => $"\\u{(int)letter:x4}",
-        _ => letter.ToString(),
-    }));
+    public static string Escape(string path) =>
+        string.Concat(
+            path.Select(letter =>
+                letter switch
+                {
+                    '\r' => "\\r",
+                    '\n' => "\\n",
+                    '\t' => "\\t",
+                    _ when char.IsControl(letter) || char.GetUnicodeCategory(letter) is UnicodeCategory.Format =>
+                        $"\\u{(int)letter:x4}",
+                    _ => letter.ToString(),
+                }
+            )
+        );
 
-    private static string DescribeCharacter(char letter) => letter switch
-    {
-        '\r' => @"a carriage return (\r, as files with Windows line ends leave it)",
-        '\n' => @"a line end (\n)",
-        '\t' => @"a tab (\t)",
-        _ => $"an invisible character (U+{(int)letter:X4})",
-    };
+    private static string DescribeCharacter(char letter) =>
+        letter switch
+        {
+            '\r' => @"a carriage return (\r, as files with Windows line ends leave it)",
+            '\n' => @"a line end (\n)",
+            '\t' => @"a tab (\t)",
+            _ => $"an invisible character (U+{(int)letter:X4})",
+        };
 
-    private static string OuterQuoteMessage(char quote) => $"has a quotation mark around it, {quote}, which would be part of the name: write it without";
+    private static string OuterQuoteMessage(char quote) =>
+        $"has a quotation mark around it, {quote}, which would be part of the name: write it without";
 
     /// <summary>
     /// Detects a trailing comment, as in <c>./data # the big disk</c>. An existing parent folder with a name like
@@ -74,7 +85,10 @@ internal static class PathText
     /// </summary>
     private static string? FindTrailingComment(string path) =>
         path.IndexOf(" #", StringComparison.Ordinal) is var at and >= 0
-        && (path.IndexOfAny([Path.DirectorySeparatorChar, Path.AltDirectorySeparatorChar], at) is var end && (end < 0 || !Directory.Exists(path[..end])))
+        && (
+            path.IndexOfAny([Path.DirectorySeparatorChar, Path.AltDirectorySeparatorChar], at) is var end
+            && (end < 0 || !Directory.Exists(path[..end]))
+        )
             ? "has a comment behind it (#), which would be part of the name: write it without"
             : null;
 }

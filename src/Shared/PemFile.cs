@@ -36,7 +36,9 @@ internal sealed record PemFile(X509Certificate2Collection Certificates, IReadOnl
             number++;
             try
             {
-                read.Add(X509CertificateLoader.LoadCertificate(Body(text, at + Begin.Length + label.Length + Dashes.Length)));
+                read.Add(
+                    X509CertificateLoader.LoadCertificate(Body(text, at + Begin.Length + label.Length + Dashes.Length))
+                );
             }
             catch (Exception damaged) when (damaged is CryptographicException or FormatException)
             {
@@ -55,7 +57,8 @@ internal sealed record PemFile(X509Certificate2Collection Certificates, IReadOnl
     }
 
     /// <summary>Normalizes a PEM file for .NET's own methods: each block starts on a new line.</summary>
-    public static string TextOf(ReadOnlySpan<byte> content) => AsciiOf(content).Replace(Begin, '\n' + Begin, StringComparison.Ordinal);
+    public static string TextOf(ReadOnlySpan<byte> content) =>
+        AsciiOf(content).Replace(Begin, '\n' + Begin, StringComparison.Ordinal);
 
     /// <summary>
     /// Drops all non-ASCII and NUL bytes, which only the file's encoding can have added, and blanks commented-out BEGIN
@@ -92,12 +95,17 @@ internal sealed record PemFile(X509Certificate2Collection Certificates, IReadOnl
     }
 
     private static string Label(string text, int from) =>
-        text.IndexOf(Dashes, from, StringComparison.Ordinal) is var end and >= 0 && !text.AsSpan(from, end - from).Contains('\n') ? text[from..end] : "";
+        text.IndexOf(Dashes, from, StringComparison.Ordinal) is var end and >= 0
+        && !text.AsSpan(from, end - from).Contains('\n')
+            ? text[from..end]
+            : "";
 
     private static byte[] Body(string text, int from)
     {
         var end = text.IndexOf(End, from, StringComparison.Ordinal);
         var next = text.IndexOf(Begin, from, StringComparison.Ordinal);
-        return end < 0 || (next >= 0 && next < end) ? throw new FormatException() : Convert.FromBase64String(text[from..end]);
+        return end < 0 || (next >= 0 && next < end)
+            ? throw new FormatException()
+            : Convert.FromBase64String(text[from..end]);
     }
 }

@@ -29,7 +29,9 @@ internal static class TextFile
                 content.Advance(count);
                 if (content.WrittenCount > MaxBytes)
                 {
-                    throw new IOException($"{path} has more than {MaxBytes >> 20} MiB, and a short text file is expected");
+                    throw new IOException(
+                        $"{path} has more than {MaxBytes >> 20} MiB, and a short text file is expected"
+                    );
                 }
             }
 
@@ -90,15 +92,16 @@ internal static class TextFile
 
     /// <summary>Detects the encoding from the first bytes.</summary>
     /// <returns>The encoding (null for UTF-8) and the length of the byte-order mark.</returns>
-    public static (Encoding? Encoding, int Mark) EncodingOf(ReadOnlySpan<byte> content) => content switch
-    {
-        [0xEF, 0xBB, 0xBF, ..] => (null, 3),
-        [0xFF, 0xFE, 0, 0, ..] => (Encoding.UTF32, 4),
-        [0xFF, 0xFE, ..] => (Encoding.Unicode, 2),
-        [0xFE, 0xFF, ..] => (Encoding.BigEndianUnicode, 2),
-        // UTF-16 without a mark: our files start with ASCII and contain no NUL.
-        [not 0, 0, ..] => (Encoding.Unicode, 0),
-        [0, not 0, ..] => (Encoding.BigEndianUnicode, 0),
-        _ => (null, 0),
-    };
+    public static (Encoding? Encoding, int Mark) EncodingOf(ReadOnlySpan<byte> content) =>
+        content switch
+        {
+            [0xEF, 0xBB, 0xBF, ..] => (null, 3),
+            [0xFF, 0xFE, 0, 0, ..] => (Encoding.UTF32, 4),
+            [0xFF, 0xFE, ..] => (Encoding.Unicode, 2),
+            [0xFE, 0xFF, ..] => (Encoding.BigEndianUnicode, 2),
+            // UTF-16 without a mark: our files start with ASCII and contain no NUL.
+            [not 0, 0, ..] => (Encoding.Unicode, 0),
+            [0, not 0, ..] => (Encoding.BigEndianUnicode, 0),
+            _ => (null, 0),
+        };
 }

@@ -24,12 +24,13 @@ internal static class TokenLines
         }
     }
 
-    private static bool IsComment(string line) => line switch
-    {
-        ['#' or ';', ..] or ['[', .., ']'] or ['/', '*', ..] or ['<', '!', '-', '-', ..] => true,
+    private static bool IsComment(string line) =>
+        line switch
+        {
+            ['#' or ';', ..] or ['[', .., ']'] or ['/', '*', ..] or ['<', '!', '-', '-', ..] => true,
 
-        // A token of 32 random bytes in base64 can start like this. It has 43 characters before the padding.
-        ['/', '/', ..] or ['-', '-', ..] => line.TrimEnd('=').Length != 43,
-        _ => false,
-    };
+            // A token of 32 random bytes in base64 can start like this. It has 43 characters before the padding.
+            ['/', '/', ..] or ['-', '-', ..] => line.TrimEnd('=').Length != 43,
+            _ => false,
+        };
 }

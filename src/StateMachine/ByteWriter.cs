@@ -60,7 +60,8 @@ internal sealed class ByteWriter
     }
 
     /// <summary>Length:u16 and UTF-8.</summary>
-    public void Text(string text, int maxLength, string limitMessage) => ShortBytes(Utf8.GetBytes(text), maxLength, limitMessage);
+    public void Text(string text, int maxLength, string limitMessage) =>
+        ShortBytes(Utf8.GetBytes(text), maxLength, limitMessage);
 
     /// <summary>Length:u8 and UTF-8; null is written as an empty text.</summary>
     public void TinyText(string? text, int maxLength, string limitMessage)

@@ -7,7 +7,10 @@ namespace RaftCluster.StateMachine;
 /// <summary>Formats keys and names, which are arbitrary bytes but usually text.</summary>
 public static class BytesText
 {
-    private static readonly UTF8Encoding _strict = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
+    private static readonly UTF8Encoding _strict = new(
+        encoderShouldEmitUTF8Identifier: false,
+        throwOnInvalidBytes: true
+    );
 
     /// <summary>
     /// Writes the bytes as a JSON string if they are UTF-8. Otherwise writes them in base64, and appends <c>64</c> to
@@ -30,7 +33,8 @@ public static class BytesText
         Text(bytes) is { } text ? Format(text) : $"0x{Convert.ToHexStringLower(bytes)}";
 
     /// <inheritdoc cref="Format(ReadOnlySpan{byte})"/>
-    public static string Format(string text) => text.Length == 0
+    public static string Format(string text) =>
+        text.Length == 0
         || text.Any(letter => char.IsWhiteSpace(letter) || char.IsControl(letter) || letter is '"' or '\\')
             ? $"\"{JavaScriptEncoder.UnsafeRelaxedJsonEscaping.Encode(text)}\""
             : text;

@@ -68,7 +68,8 @@ internal sealed class ChangeList
         ReadOnlySpan<byte> key,
         ReadOnlySpan<byte> contentType,
         ReadOnlySpan<byte> value,
-        long lease)
+        long lease
+    )
     {
         Add(before.Exists ? ChangeOperation.Update : ChangeOperation.Insert, table, key, before.Revision);
         Span<byte> lengths = stackalloc byte[1 + 4];
@@ -95,7 +96,14 @@ internal sealed class ChangeList
     public void AddClear(ReadOnlySpan<byte> table, KeyRange range, TableSize size)
     {
         var change = Reserve(
-            1 + 1 + table.Length + SpanWriter.LengthOfKey(range.Start.Length) + SpanWriter.LengthOfKey(range.End.Length) + 8 + 8);
+            1
+                + 1
+                + table.Length
+                + SpanWriter.LengthOfKey(range.Start.Length)
+                + SpanWriter.LengthOfKey(range.End.Length)
+                + 8
+                + 8
+        );
         var writer = new SpanWriter(change);
         writer.U8((byte)ChangeOperation.Clear);
         writer.U8((byte)table.Length);

@@ -12,7 +12,10 @@ internal ref struct ChangeReader
         _record = record;
         _reader = new SpanReader(record, "change record");
         var format = _reader.U8("format");
-        _reader.Require(format is ChangeList.Format or ChangeList.FormatOfClearings, "format is unknown: a newer version wrote it, or it is damaged");
+        _reader.Require(
+            format is ChangeList.Format or ChangeList.FormatOfClearings,
+            "format is unknown: a newer version wrote it, or it is damaged"
+        );
         HasClearing = format == ChangeList.FormatOfClearings;
         Term = _reader.I64("term");
         Index = _reader.I64("index");

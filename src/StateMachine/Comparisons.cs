@@ -8,14 +8,15 @@ public static class Comparisons
     /// Negative if the actual value is less than the operand, 0 if they are equal, otherwise positive.
     /// </param>
     /// <param name="comparison">The comparison.</param>
-    public static bool Holds(int order, Comparison comparison) => comparison switch
-    {
-        Comparison.Equal => order == 0,
-        Comparison.NotEqual => order != 0,
-        Comparison.Less => order < 0,
-        Comparison.LessOrEqual => order <= 0,
-        Comparison.Greater => order > 0,
-        Comparison.GreaterOrEqual => order >= 0,
-        _ => throw new InvariantException($"unknown comparison {comparison}"),
-    };
+    public static bool Holds(int order, Comparison comparison) =>
+        comparison switch
+        {
+            Comparison.Equal => order == 0,
+            Comparison.NotEqual => order != 0,
+            Comparison.Less => order < 0,
+            Comparison.LessOrEqual => order <= 0,
+            Comparison.Greater => order > 0,
+            Comparison.GreaterOrEqual => order >= 0,
+            _ => throw new InvariantException($"unknown comparison {comparison}"),
+        };
 }

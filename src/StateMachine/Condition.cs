@@ -14,7 +14,9 @@ public enum ConditionSubject : byte
     /// <summary>The revision that created the row; 0 when there is no row.</summary>
     Created = 3,
 
-    /// <summary>The value's bytes, compared byte by byte; without a row nothing but <see cref="Comparison.NotEqual"/> holds.</summary>
+    /// <summary>
+    /// The value's bytes, compared byte by byte; without a row nothing but <see cref="Comparison.NotEqual"/> holds.
+    /// </summary>
     Value = 4,
 
     /// <summary>1 when there is a row, 0 when there is none.</summary>
@@ -76,7 +78,8 @@ public enum Comparison : byte
 /// <param name="Subject">The property of the row to test.</param>
 /// <param name="Comparison">How it is compared.</param>
 /// <param name="Operand">
-/// For a value its bytes, for an amount a number as JSON writes it, for a column JSON text, for several revisions 8 bytes each (little-endian); otherwise empty.
+/// For a value its bytes, for an amount a number as JSON writes it, for a column JSON text, for several revisions 8
+/// bytes each (little-endian); otherwise empty.
 /// </param>
 /// <param name="Number">For the subjects that are numbers; otherwise 0.</param>
 /// <param name="Column">The name of a column's member; otherwise null.</param>
@@ -87,7 +90,8 @@ public sealed record Condition(
     Comparison Comparison,
     ReadOnlyMemory<byte> Operand,
     long Number,
-    string? Column)
+    string? Column
+)
 {
     /// <summary>
     /// If set, the condition must hold for every row from <see cref="Key"/> up to this exclusive end (empty for no
@@ -100,21 +104,32 @@ public sealed record Condition(
 
     /// <summary>Compares one of the row's numbers.</summary>
     public static Condition OnNumber(
-        string table, ReadOnlyMemory<byte> key, ConditionSubject subject, Comparison comparison, long number) =>
-        new(table, key, subject, comparison, default, number, null);
+        string table,
+        ReadOnlyMemory<byte> key,
+        ConditionSubject subject,
+        Comparison comparison,
+        long number
+    ) => new(table, key, subject, comparison, default, number, null);
 
     /// <summary>Compares the row's value.</summary>
     public static Condition OnValue(
-        string table, ReadOnlyMemory<byte> key, Comparison comparison, ReadOnlyMemory<byte> value) =>
-        new(table, key, ConditionSubject.Value, comparison, value, 0, null);
+        string table,
+        ReadOnlyMemory<byte> key,
+        Comparison comparison,
+        ReadOnlyMemory<byte> value
+    ) => new(table, key, ConditionSubject.Value, comparison, value, 0, null);
 
     /// <summary>Compares the row's value as a number.</summary>
     /// <param name="table">The table's name.</param>
     /// <param name="key">The row's key.</param>
     /// <param name="comparison">How it is compared.</param>
     /// <param name="amount">A number as JSON writes it.</param>
-    public static Condition OnAmount(string table, ReadOnlyMemory<byte> key, Comparison comparison, ReadOnlyMemory<byte> amount) =>
-        new(table, key, ConditionSubject.Amount, comparison, amount, 0, null);
+    public static Condition OnAmount(
+        string table,
+        ReadOnlyMemory<byte> key,
+        Comparison comparison,
+        ReadOnlyMemory<byte> amount
+    ) => new(table, key, ConditionSubject.Amount, comparison, amount, 0, null);
 
     /// <summary>Compares a member of the row's JSON object.</summary>
     /// <param name="table">The table's name.</param>
@@ -129,25 +144,41 @@ public sealed record Condition(
         string column,
         Comparison comparison,
         ReadOnlyMemory<byte> json,
-        ReadOnlyMemory<byte> missing = default) =>
-        new(table, key, missing.IsEmpty ? ConditionSubject.Column : ConditionSubject.ColumnOr, comparison, json, 0, column)
+        ReadOnlyMemory<byte> missing = default
+    ) =>
+        new(
+            table,
+            key,
+            missing.IsEmpty ? ConditionSubject.Column : ConditionSubject.ColumnOr,
+            comparison,
+            json,
+            0,
+            column
+        )
         {
             Missing = missing,
         };
 
-    /// <summary>The condition that accepts the rows which a precondition accepts; null for one that accepts all.</summary>
-    public static Condition? From(string table, ReadOnlyMemory<byte> key, in Precondition when) => when.Kind switch
-    {
-        PreconditionKind.None => null,
-        PreconditionKind.Exists => OnNumber(table, key, ConditionSubject.Exists, Comparison.Equal, 1),
-        PreconditionKind.Absent => OnNumber(table, key, ConditionSubject.Exists, Comparison.Equal, 0),
-        PreconditionKind.RevisionIn => OnRevisions(table, key, Comparison.Equal, when.Revisions.AsSpan()),
-        PreconditionKind.RevisionNotIn => OnRevisions(table, key, Comparison.NotEqual, when.Revisions.AsSpan()),
-        _ => throw new InvariantException($"unknown precondition {when.Kind}"),
-    };
+    /// <summary>
+    /// The condition that accepts the rows which a precondition accepts; null for one that accepts all.
+    /// </summary>
+    public static Condition? From(string table, ReadOnlyMemory<byte> key, in Precondition when) =>
+        when.Kind switch
+        {
+            PreconditionKind.None => null,
+            PreconditionKind.Exists => OnNumber(table, key, ConditionSubject.Exists, Comparison.Equal, 1),
+            PreconditionKind.Absent => OnNumber(table, key, ConditionSubject.Exists, Comparison.Equal, 0),
+            PreconditionKind.RevisionIn => OnRevisions(table, key, Comparison.Equal, when.Revisions.AsSpan()),
+            PreconditionKind.RevisionNotIn => OnRevisions(table, key, Comparison.NotEqual, when.Revisions.AsSpan()),
+            _ => throw new InvariantException($"unknown precondition {when.Kind}"),
+        };
 
     private static Condition OnRevisions(
-        string table, ReadOnlyMemory<byte> key, Comparison comparison, ReadOnlySpan<long> revisions)
+        string table,
+        ReadOnlyMemory<byte> key,
+        Comparison comparison,
+        ReadOnlySpan<long> revisions
+    )
     {
         var operand = new byte[8 * revisions.Length];
         for (var i = 0; i < revisions.Length; i++)

@@ -9,7 +9,10 @@ public static class EntryFormats
     /// <summary>The oldest format that has <see cref="ConditionSubject.Amount"/>.</summary>
     public const byte OfAmounts = 3;
 
-    /// <summary>The oldest format that has <see cref="Operation.Choose"/>, <see cref="Operation.Rewrite"/> and conditions on ranges.</summary>
+    /// <summary>
+    /// The oldest format that has <see cref="Operation.Choose"/>, <see cref="Operation.Rewrite"/> and conditions on
+    /// ranges.
+    /// </summary>
     public const byte OfChoices = 4;
 
     /// <summary>The oldest format that has <see cref="Clearing"/>.</summary>

@@ -39,11 +39,16 @@ internal static class Fields
     public static void WriteColumn(this ByteWriter writer, string column) =>
         writer.Text(column, FieldLimits.MaximumColumnLength, "a column's name is within its limit");
 
-    public static string ReadColumn(this scoped ref SpanReader reader) => reader.Text(FieldLimits.MaximumColumnLength, "column");
+    public static string ReadColumn(this scoped ref SpanReader reader) =>
+        reader.Text(FieldLimits.MaximumColumnLength, "column");
 
     public static void WriteFlags(
-        this ByteWriter writer, bool first, bool second = false, bool third = false, bool fourth = false) =>
-        writer.U8((byte)((first ? 1 : 0) | (second ? 2 : 0) | (third ? 4 : 0) | (fourth ? 8 : 0)));
+        this ByteWriter writer,
+        bool first,
+        bool second = false,
+        bool third = false,
+        bool fourth = false
+    ) => writer.U8((byte)((first ? 1 : 0) | (second ? 2 : 0) | (third ? 4 : 0) | (fourth ? 8 : 0)));
 
     public static byte ReadFlags(this scoped ref SpanReader reader, int knownBits)
     {
@@ -81,7 +86,8 @@ internal static class Fields
     public static void WriteOwner(this ByteWriter writer, string owner) =>
         writer.Text(owner, FieldLimits.MaximumOwnerLength, "an owner is within its limit");
 
-    public static string ReadOwner(this scoped ref SpanReader reader) => reader.Text(FieldLimits.MaximumOwnerLength, "owner");
+    public static string ReadOwner(this scoped ref SpanReader reader) =>
+        reader.Text(FieldLimits.MaximumOwnerLength, "owner");
 
     public static void WriteRow(this ByteWriter writer, Row row)
     {
@@ -96,17 +102,10 @@ internal static class Fields
         var key = reader.ReadKey();
         var contentType = reader.Utf8Slice(reader.U8("content type length"), "content type");
         var revision = reader.I64("revision");
-var created = reader.I64("created");
+        var created = reader.I64("created");
         var version = reader.I64("version");
-var lease = reader.I64("lease");
-        return new Row(
-            key,
-            reader.LongBytes("value"),
-            Names.OrNull(contentType),
-            revision,
-            created,
-            version,
-            lease);
+        var lease = reader.I64("lease");
+        return new Row(key, reader.LongBytes("value"), Names.OrNull(contentType), revision, created, version, lease);
     }
 
     public static void WriteNumbers(this ByteWriter writer, params ReadOnlySpan<long> numbers)
@@ -118,5 +117,6 @@ var lease = reader.I64("lease");
     }
 
     /// <summary>A key that may be empty is a range bound, which may be one byte longer than the longest key.</summary>
-    private static int MaxLengthFor(int minLength) => minLength == 0 ? FieldLimits.MaximumBoundLength : FieldLimits.MaximumLongKeyLength;
+    private static int MaxLengthFor(int minLength) =>
+        minLength == 0 ? FieldLimits.MaximumBoundLength : FieldLimits.MaximumLongKeyLength;
 }

@@ -59,9 +59,7 @@ public interface IChangeIterator : IDisposable
     bool ShowsRanges
     {
         get => false;
-        set
-        {
-        }
+        set { }
     }
 
     /// <summary>
@@ -79,9 +77,7 @@ public interface IChangeIterator : IDisposable
     /// </summary>
     /// <param name="table">Their table in UTF-8; null for every table.</param>
     /// <param name="keys">Their keys.</param>
-    void Narrow(byte[]? table, KeyRange keys)
-    {
-    }
+    void Narrow(byte[]? table, KeyRange keys) { }
 
     /// <summary>Moves to the next transaction, skipping the rest of the current one; false after the last.</summary>
     bool NextTransaction();
@@ -93,8 +89,8 @@ public interface IChangeIterator : IDisposable
     void Rewind();
 
     /// <summary>
-    /// Reads the version before the change; null for an insert. At the oldest revision of the history it is null too when
-    /// that version was dropped.
+    /// Reads the version before the change; null for an insert. At the oldest revision of the history it is null too
+    /// when that version was dropped.
     /// </summary>
     Row? ReadBefore();
 

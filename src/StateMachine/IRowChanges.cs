@@ -85,7 +85,12 @@ internal interface IRowChanges
     /// </summary>
     /// <returns>How many.</returns>
     long RemoveRange(
-        ReadOnlySpan<byte> table, ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, long revision, ChangeList changes);
+        ReadOnlySpan<byte> table,
+        ReadOnlySpan<byte> start,
+        ReadOnlySpan<byte> end,
+        long revision,
+        ChangeList changes
+    );
 
     /// <summary>Removes at once all rows of a range that were written before this revision.</summary>
     /// <param name="table">The table's name.</param>

@@ -79,7 +79,9 @@ public interface IRowReader : IDisposable
         return size;
     }
 
-    /// <summary>The rows that are on a lease now, in the order of their tables' names' length, names and keys.</summary>
+    /// <summary>
+    /// The rows that are on a lease now, in the order of their tables' names' length, names and keys.
+    /// </summary>
     /// <param name="lease">The lease's id.</param>
     /// <returns>The rows, read lazily; valid until the reader is disposed.</returns>
     IEnumerable<RowName> RowsOfLease(long lease);
@@ -94,7 +96,9 @@ public interface IRowReader : IDisposable
     /// <param name="max">Where to stop counting.</param>
     long MemoryToRemove(string table, KeyRange range, bool isClearing, long max) => 0;
 
-    /// <summary>The names of all tables that have a row or ever had one, in the order of their lengths and then their bytes.</summary>
+    /// <summary>
+    /// The names of all tables that have a row or ever had one, in the order of their lengths and then their bytes.
+    /// </summary>
     IReadOnlyList<string> Tables();
 
     /// <summary>

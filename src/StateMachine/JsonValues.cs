@@ -5,8 +5,8 @@ using RaftCluster.StateMachine.Json;
 namespace RaftCluster.StateMachine;
 
 /// <summary>
-/// Compares JSON values as <see cref="ConditionSubject.Column"/> does: numbers exactly, whatever their length, strings by
-/// their UTF-8 bytes, false is less than true; everything else is equal or not.
+/// Compares JSON values as <see cref="ConditionSubject.Column"/> does: numbers exactly, whatever their length, strings
+/// by their UTF-8 bytes, false is less than true; everything else is equal or not.
 /// </summary>
 public static class JsonValues
 {
@@ -35,22 +35,25 @@ public static class JsonValues
         return Order(left, right) is { } order && Comparisons.Holds(order, comparison);
     }
 
-    private static int? Order(JsonElement left, JsonElement right) => (KindOf(left), KindOf(right)) switch
-    {
-        (JsonValueKind.Number, JsonValueKind.Number) => Number(left).CompareTo(Number(right)),
-        (JsonValueKind.String, JsonValueKind.String) => Utf8(left).AsSpan().SequenceCompareTo(Utf8(right)),
-        (JsonValueKind.True or JsonValueKind.False, JsonValueKind.True or JsonValueKind.False) =>
-            (left.ValueKind == JsonValueKind.True).CompareTo(right.ValueKind == JsonValueKind.True),
-        _ => null,
-    };
+    private static int? Order(JsonElement left, JsonElement right) =>
+        (KindOf(left), KindOf(right)) switch
+        {
+            (JsonValueKind.Number, JsonValueKind.Number) => Number(left).CompareTo(Number(right)),
+            (JsonValueKind.String, JsonValueKind.String) => Utf8(left).AsSpan().SequenceCompareTo(Utf8(right)),
+            (JsonValueKind.True or JsonValueKind.False, JsonValueKind.True or JsonValueKind.False) => (
+                left.ValueKind == JsonValueKind.True
+            ).CompareTo(right.ValueKind == JsonValueKind.True),
+            _ => null,
+        };
 
-    private static bool AreEqual(JsonElement left, JsonElement right) => (KindOf(left), KindOf(right)) switch
-    {
-        (JsonValueKind.Null, JsonValueKind.Null) => true,
-        (JsonValueKind.Array, JsonValueKind.Array) => AreEqualArrays(left, right),
-        (JsonValueKind.Object, JsonValueKind.Object) => AreEqualObjects(left, right),
-        _ => Order(left, right) == 0,
-    };
+    private static bool AreEqual(JsonElement left, JsonElement right) =>
+        (KindOf(left), KindOf(right)) switch
+        {
+            (JsonValueKind.Null, JsonValueKind.Null) => true,
+            (JsonValueKind.Array, JsonValueKind.Array) => AreEqualArrays(left, right),
+            (JsonValueKind.Object, JsonValueKind.Object) => AreEqualObjects(left, right),
+            _ => Order(left, right) == 0,
+        };
 
     private static bool AreEqualArrays(JsonElement left, JsonElement right)
     {
@@ -74,7 +77,7 @@ public static class JsonValues
     private static bool AreEqualObjects(JsonElement left, JsonElement right)
     {
         var members = Members(left);
-var others = Members(right);
+        var others = Members(right);
         return members.Count == others.Count
             && members.All(member => others.TryGetValue(member.Key, out var other) && AreEqual(member.Value, other));
     }
@@ -98,7 +101,8 @@ var others = Members(right);
     {
         Invariant.Holds(
             DecimalText.TryParse(System.Runtime.InteropServices.JsonMarshal.GetRawUtf8Value(json), out var number),
-            "a number in JSON is one");
+            "a number in JSON is one"
+        );
         return number;
     }
 

@@ -48,8 +48,18 @@ public static class PlacementMutants
     /// <summary>All of them.</summary>
     public static readonly IReadOnlyList<string> All =
     [
-        SwitchWithoutJoint, FillFromOne, SkipSilentSource, IgnoreNewerStep, StepBeforeSync, FenceInMemory, ReadOldOnly,
-        ShrinkWithoutFill, DiskByName, StandInCountsStrictly, DropUndelivered, SweepIgnoresHintedRows,
+        SwitchWithoutJoint,
+        FillFromOne,
+        SkipSilentSource,
+        IgnoreNewerStep,
+        StepBeforeSync,
+        FenceInMemory,
+        ReadOldOnly,
+        ShrinkWithoutFill,
+        DiskByName,
+        StandInCountsStrictly,
+        DropUndelivered,
+        SweepIgnoresHintedRows,
         OriginOutlivesPartition,
     ];
 }

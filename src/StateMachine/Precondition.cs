@@ -23,7 +23,9 @@ public enum PreconditionKind : byte
 
 /// <summary>A condition on a row's existence or revision, decided when the write is applied.</summary>
 /// <param name="Kind">The kind of precondition.</param>
-/// <param name="Revisions">The revisions meant, each at least 1; empty unless the kind names revisions. At most 255.</param>
+/// <param name="Revisions">
+/// The revisions meant, each at least 1; empty unless the kind names revisions. At most 255.
+/// </param>
 public readonly record struct Precondition(PreconditionKind Kind, ImmutableArray<long> Revisions)
 {
     /// <summary>Accepts any row, present or absent.</summary>
@@ -45,13 +47,14 @@ public readonly record struct Precondition(PreconditionKind Kind, ImmutableArray
 
     /// <summary>Whether a row may be changed.</summary>
     /// <param name="revision">The revision of the row's last change; 0 when there is no row.</param>
-    public bool Accepts(long revision) => Kind switch
-    {
-        PreconditionKind.None => true,
-        PreconditionKind.Exists => revision > 0,
-        PreconditionKind.Absent => revision == 0,
-        PreconditionKind.RevisionIn => revision > 0 && Revisions.Contains(revision),
-        PreconditionKind.RevisionNotIn => revision == 0 || !Revisions.Contains(revision),
-        _ => throw new InvariantException($"unknown precondition {Kind}"),
-    };
+    public bool Accepts(long revision) =>
+        Kind switch
+        {
+            PreconditionKind.None => true,
+            PreconditionKind.Exists => revision > 0,
+            PreconditionKind.Absent => revision == 0,
+            PreconditionKind.RevisionIn => revision > 0 && Revisions.Contains(revision),
+            PreconditionKind.RevisionNotIn => revision == 0 || !Revisions.Contains(revision),
+            _ => throw new InvariantException($"unknown precondition {Kind}"),
+        };
 }

@@ -19,7 +19,8 @@ public readonly record struct RequestId(ulong High, ulong Low)
         id.TryWriteBytes(bytes, bigEndian: true, out _);
         return new RequestId(
             System.Buffers.Binary.BinaryPrimitives.ReadUInt64BigEndian(bytes),
-            System.Buffers.Binary.BinaryPrimitives.ReadUInt64BigEndian(bytes[8..]));
+            System.Buffers.Binary.BinaryPrimitives.ReadUInt64BigEndian(bytes[8..])
+        );
     }
 
     /// <summary>32 lower-case hexadecimal digits.</summary>

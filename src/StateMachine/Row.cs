@@ -15,4 +15,5 @@ public sealed record Row(
     long Revision,
     long Created,
     long Version,
-    long Lease = 0);
+    long Lease = 0
+);

@@ -5,7 +5,9 @@ namespace RaftCluster.StateMachine;
 /// <param name="Key">The key.</param>
 internal readonly record struct RowId(byte[] Table, byte[] Key)
 {
-    /// <summary>The order in which rows are stored: by the length of their table's name, its bytes, and the key's.</summary>
+    /// <summary>
+    /// The order in which rows are stored: by the length of their table's name, its bytes, and the key's.
+    /// </summary>
     public static IComparer<RowId> Order { get; } = Comparer<RowId>.Create(Compare);
 
     private static int Compare(RowId left, RowId right)

@@ -36,6 +36,17 @@ public static class SiteMutants
 
     /// <summary>All of them.</summary>
     public static readonly IReadOnlyList<string> All =
-        [ForwardAsOwn, ClaimSeenAll, TimeWithoutStep, ForgetDeletesEarly, DropLoser, IgnorePosition, SplitTransaction, TiesByArrival, SumAsValue, KeepOldId];
+    [
+        ForwardAsOwn,
+        ClaimSeenAll,
+        TimeWithoutStep,
+        ForgetDeletesEarly,
+        DropLoser,
+        IgnorePosition,
+        SplitTransaction,
+        TiesByArrival,
+        SumAsValue,
+        KeepOldId,
+    ];
 }
 #endif

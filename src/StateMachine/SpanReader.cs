@@ -108,7 +108,10 @@ internal ref struct SpanReader(ReadOnlySpan<byte> source, string what)
         }
     }
 
-    /// <summary>The message comes in two parts, because joining them for every field that is read would cost more than reading it.</summary>
+    /// <summary>
+    /// The message comes in two parts, because joining them for every field that is read would cost more than reading
+    /// it.
+    /// </summary>
     private readonly void Require([DoesNotReturnIf(false)] bool condition, string field, string message)
     {
         if (!condition)

@@ -20,7 +20,8 @@ internal ref struct SpanWriter(Span<byte> target)
     public void Bytes(ReadOnlySpan<byte> bytes) => bytes.CopyTo(Take(bytes.Length));
 
     /// <summary>The encoded length of a key, including its length prefix.</summary>
-    public static int LengthOfKey(int key) => (key < ushort.MaxValue ? sizeof(ushort) : sizeof(ushort) + sizeof(uint)) + key;
+    public static int LengthOfKey(int key) =>
+        (key < ushort.MaxValue ? sizeof(ushort) : sizeof(ushort) + sizeof(uint)) + key;
 
     /// <summary>
     /// Writes length:u16 and bytes. For a key of 65,535 bytes or more, the u16 is 65,535 and the real length follows as

@@ -56,4 +56,11 @@ public sealed record StoreFigures
 /// <param name="Keys">About how many keys it has.</param>
 /// <param name="NewestFiles">The number of level 0 files, each of which a lookup must check.</param>
 /// <param name="PendingCompactionBytes">The estimated bytes that compactions have yet to rewrite.</param>
-public sealed record FamilyFigures(string Name, long FileBytes, long MemoryBytes, long Keys, long NewestFiles, long PendingCompactionBytes);
+public sealed record FamilyFigures(
+    string Name,
+    long FileBytes,
+    long MemoryBytes,
+    long Keys,
+    long NewestFiles,
+    long PendingCompactionBytes
+);

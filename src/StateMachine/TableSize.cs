@@ -6,7 +6,8 @@ namespace RaftCluster.StateMachine;
 public readonly record struct TableSize(long Rows, long Bytes)
 {
     /// <summary>Adds two sizes.</summary>
-    public static TableSize operator +(TableSize one, TableSize other) => new(one.Rows + other.Rows, one.Bytes + other.Bytes);
+    public static TableSize operator +(TableSize one, TableSize other) =>
+        new(one.Rows + other.Rows, one.Bytes + other.Bytes);
 }
 
 /// <summary>The size of a range at an earlier revision.</summary>

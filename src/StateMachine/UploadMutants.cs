@@ -24,6 +24,13 @@ public static class UploadMutants
 
     /// <summary>All of them.</summary>
     public static readonly IReadOnlyList<string> All =
-        [IgnoreNumber, IgnoreHash, AllowGaps, ReplayWithoutRejections, SumAsValue, HalfWrite];
+    [
+        IgnoreNumber,
+        IgnoreHash,
+        AllowGaps,
+        ReplayWithoutRejections,
+        SumAsValue,
+        HalfWrite,
+    ];
 }
 #endif

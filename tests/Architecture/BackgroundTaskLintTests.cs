@@ -9,12 +9,14 @@ public sealed partial class BackgroundTaskLintTests
     private static readonly string[] _awaitedByCallers = ["_newest", "_try", "_usage", "_spare", "_attempt"];
 
     [Fact]
-    public void Tasks_that_nobody_awaits_start_through_their_owner() => Assert.Empty(
-        from source in SourcesIn("src/Node/", "src/Consensus/")
-        where !source.Path.EndsWith("/BackgroundTasks.cs", StringComparison.Ordinal)
-        from found in Unwatched().Matches(source.Code)
-        where !_awaitedByCallers.Contains(found.Groups["field"].Value)
-        select $"{source.Path}: {found.Value}");
+    public void Tasks_that_nobody_awaits_start_through_their_owner() =>
+        Assert.Empty(
+            from source in SourcesIn("src/Node/", "src/Consensus/")
+            where !source.Path.EndsWith("/BackgroundTasks.cs", StringComparison.Ordinal)
+            from found in Unwatched().Matches(source.Code)
+            where !_awaitedByCallers.Contains(found.Groups["field"].Value)
+            select $"{source.Path}: {found.Value}"
+        );
 
     [Theory]
     [InlineData("_ = SendAsync(batch);", true)]
@@ -29,18 +31,25 @@ public sealed partial class BackgroundTaskLintTests
         Assert.Equal(isUnwatched, Unwatched().IsMatch(code));
 
     [Fact]
-    public void Files_are_synced_by_the_call_that_reports_errors() => Assert.Empty(
-        from source in SourcesIn("src/Node/", "src/Consensus/", "src/StateMachine/", "src/Cli/")
-        where source.Names("FlushToDisk") || source.Names("flushToDisk") || source.Code.Contains("Flush(true)")
-        select source.Path);
+    public void Files_are_synced_by_the_call_that_reports_errors() =>
+        Assert.Empty(
+            from source in SourcesIn("src/Node/", "src/Consensus/", "src/StateMachine/", "src/Cli/")
+            where source.Names("FlushToDisk") || source.Names("flushToDisk") || source.Code.Contains("Flush(true)")
+            select source.Path
+        );
 
-    private static IEnumerable<SourceFile> SourcesIn(params string[] folders) => Repository.Sources()
-        .Where(source => folders.Any(folder => source.Path.StartsWith(folder, StringComparison.Ordinal)));
+    private static IEnumerable<SourceFile> SourcesIn(params string[] folders) =>
+        Repository
+            .Sources()
+            .Where(source => folders.Any(folder => source.Path.StartsWith(folder, StringComparison.Ordinal)));
 
-    [GeneratedRegex("""
-        (?<![\w.])(?<field>_\w*)(\[[^\]]*\])?\s(\?\?)?=\s+(?!BackgroundTasks\.|WhileLeading\.)
-        (Task\.(Run|Delay|Factory)|[\w.]*(?<!Cancel)Async\()
-        |\.ContinueWith\(|\basync\svoid\b
-        """, RegexOptions.IgnorePatternWhitespace)]
+    [GeneratedRegex(
+        """
+            (?<![\w.])(?<field>_\w*)(\[[^\]]*\])?\s(\?\?)?=\s+(?!BackgroundTasks\.|WhileLeading\.)
+            (Task\.(Run|Delay|Factory)|[\w.]*(?<!Cancel)Async\()
+            |\.ContinueWith\(|\basync\svoid\b
+            """,
+        RegexOptions.IgnorePatternWhitespace
+    )]
     private static partial Regex Unwatched();
 }

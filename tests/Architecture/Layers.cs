@@ -48,36 +48,42 @@ internal static partial class Layers
         return path.Length > 3 ? path[2] : ".";
     }
 
-    /// <summary>The types of other folders that files name: in a namespace that they see, or behind the name of their namespace.</summary>
+    /// <summary>
+    /// The types of other folders that files name: in a namespace that they see, or behind the name of their namespace.
+    /// </summary>
     public static IEnumerable<(SourceFile By, string Type, string Folder)> Uses(IReadOnlyList<SourceFile> sources)
     {
         var types = (
             from source in sources
             from type in Declaration().Matches(source.Code)
-            select (Name: type.Groups[1].Value, Namespace: NamespaceOf(source), Folder: FolderOf(source))).ToLookup(type => type.Name);
-        return
-            from source in sources
+            select (Name: type.Groups[1].Value, Namespace: NamespaceOf(source), Folder: FolderOf(source))
+        ).ToLookup(type => type.Name);
+        return from source in sources
             let around = Around(NamespaceOf(source))
             let imported = Using().Matches(source.Code).Select(line => line.Groups[1].Value).ToHashSet()
             from name in Names(source)
             from type in types[name.Word]
             where type.Folder != FolderOf(source)
-            where (name.Before == "" && imported.Contains(type.Namespace)) || around.Any(outer => outer + name.Before == $"{type.Namespace}.")
+            where
+                (name.Before == "" && imported.Contains(type.Namespace))
+                || around.Any(outer => outer + name.Before == $"{type.Namespace}.")
             select (source, type.Name, type.Folder);
     }
 
     /// <summary>The words of a file's code, each with the names and dots that stand before it.</summary>
-    public static IEnumerable<(string Before, string Word)> Names(SourceFile source) => (
-        from chain in Chain().Matches(source.Code)
-        from word in chain.Groups["word"].Captures
-        select (source.Code[chain.Index..word.Index], word.Value)).Distinct();
+    public static IEnumerable<(string Before, string Word)> Names(SourceFile source) =>
+        (
+            from chain in Chain().Matches(source.Code)
+            from word in chain.Groups["word"].Captures
+            select (source.Code[chain.Index..word.Index], word.Value)
+        ).Distinct();
 
     private static List<(string Folder, bool UsesAspNetCore)> Rows(IEnumerable<string> lines) =>
-    [
-        .. lines
-            .Where(line => line.StartsWith("| `", StringComparison.Ordinal))
-            .Select(line => (line.Split('`')[1], line.EndsWith("| yes |", StringComparison.Ordinal))),
-    ];
+        [
+            .. lines
+                .Where(line => line.StartsWith("| `", StringComparison.Ordinal))
+                .Select(line => (line.Split('`')[1], line.EndsWith("| yes |", StringComparison.Ordinal))),
+        ];
 
     private static string NamespaceOf(SourceFile source) => Namespace().Match(source.Code).Groups[1].Value;
 
@@ -85,7 +91,12 @@ internal static partial class Layers
     private static HashSet<string> Around(string name)
     {
         var parts = name.Split('.');
-        return [.. Enumerable.Range(0, parts.Length + 1).Select(count => string.Concat(parts.Take(count).Select(part => $"{part}.")))];
+        return
+        [
+            .. Enumerable
+                .Range(0, parts.Length + 1)
+                .Select(count => string.Concat(parts.Take(count).Select(part => $"{part}."))),
+        ];
     }
 
     [GeneratedRegex(@"^(?:[a-z]+ )*(?:class|struct|record|interface|enum) ([A-Z]\w*)", RegexOptions.Multiline)]

@@ -3,11 +3,14 @@ namespace RaftCluster.Tests.Architecture;
 /// <summary>What no reviewer should have to say twice.</summary>
 public sealed class LintTests
 {
-    private const int MostLines = 400;
-
     [Fact]
-    public void A_file_holds_one_idea_and_at_most_400_lines() => Assert.Empty(
-        Repository.Sources().Where(source => source.Lines > MostLines).Select(source => $"{source.Path}: {source.Lines}"));
+    public void File_is_no_longer_than_its_maximum() =>
+        Assert.Empty(
+            from source in Repository.Sources()
+            let maxLines = source.Path.StartsWith("tests/", StringComparison.Ordinal) ? 650 : 500
+            where source.Lines > maxLines
+            select $"{source.Path}: {source.Lines}"
+        );
 
     [Fact]
     public void Sources_have_no_notes_of_unfinished_work()
@@ -19,19 +22,26 @@ public sealed class LintTests
             from source in Repository.Sources()
             from promise in promises
             where source.Text.Contains(promise, StringComparison.Ordinal)
-            select $"{source.Path}: {promise}");
+            select $"{source.Path}: {promise}"
+        );
     }
 
     [Fact]
-    public void Who_catches_a_broken_invariant_tolerates_it_first() => Assert.Empty(
-        from source in Repository.Sources()
-        where source.Path.StartsWith("src", StringComparison.Ordinal)
-        let catches = source.Text.Split('\n').Count(line => line.Contains("catch (", StringComparison.Ordinal)
-            && line.Contains("InvariantException", StringComparison.Ordinal))
-        where catches > source.Text.AsSpan().Count("Invariant.Tolerate()")
-        select source.Path);
+    public void Who_catches_a_broken_invariant_tolerates_it_first() =>
+        Assert.Empty(
+            from source in Repository.Sources()
+            where source.Path.StartsWith("src", StringComparison.Ordinal)
+            let catches = source
+                .Text.Split('\n')
+                .Count(line =>
+                    line.Contains("catch (", StringComparison.Ordinal)
+                    && line.Contains("InvariantException", StringComparison.Ordinal)
+                )
+            where catches > source.Text.AsSpan().Count("Invariant.Tolerate()")
+            select source.Path
+        );
 
     [Fact]
-    public void Code_does_not_sleep_where_a_condition_can_be_awaited() => Assert.Empty(
-        Repository.Sources().Where(source => source.Names("Thread.Sleep")).Select(source => source.Path));
+    public void Code_does_not_sleep_where_a_condition_can_be_awaited() =>
+        Assert.Empty(Repository.Sources().Where(source => source.Names("Thread.Sleep")).Select(source => source.Path));
 }

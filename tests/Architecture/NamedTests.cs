@@ -9,12 +9,21 @@ public sealed partial class NamedTests
     [Fact]
     public void Every_test_that_a_page_names_exists()
     {
-        var tests = typeof(NamedTests).Assembly.GetTypes()
-            .SelectMany(type => type.GetMethods(BindingFlags.Public | BindingFlags.Instance).Select(method => $"{type.Name}.{method.Name}"))
+        var tests = typeof(NamedTests)
+            .Assembly.GetTypes()
+            .SelectMany(type =>
+                type.GetMethods(BindingFlags.Public | BindingFlags.Instance)
+                    .Select(method => $"{type.Name}.{method.Name}")
+            )
             .ToHashSet();
-        var named = Directory.EnumerateFiles(Path.Combine(Repository.Root, "docs"), "*.md", SearchOption.AllDirectories)
+        var named = Directory
+            .EnumerateFiles(Path.Combine(Repository.Root, "docs"), "*.md", SearchOption.AllDirectories)
             .Append(Path.Combine(Repository.Root, "tests", "README.md"))
-            .SelectMany(page => Name().Matches(File.ReadAllText(page)).Select(name => (Path.GetFileName(page), name.Groups["name"].Value)))
+            .SelectMany(page =>
+                Name()
+                    .Matches(File.ReadAllText(page))
+                    .Select(name => (Path.GetFileName(page), name.Groups["name"].Value))
+            )
             .ToList();
 
         Assert.Contains(named, test => test.Item1 == "README.md");
@@ -22,11 +31,13 @@ public sealed partial class NamedTests
     }
 
     [Fact]
-    public void Test_name_has_at_most_70_characters() => Assert.Empty(
-        from source in Repository.Sources("tests").Concat(Repository.Sources("browser"))
-        from method in PublicMethod().Matches(source.Text)
-        where method.Groups["name"].Length > 70
-        select $"{source.Path}: {method.Groups["name"]}");
+    public void Test_name_has_at_most_70_characters() =>
+        Assert.Empty(
+            from source in Repository.Sources("tests").Concat(Repository.Sources("browser"))
+            from method in PublicMethod().Matches(source.Text)
+            where method.Groups["name"].Length > 70
+            select $"{source.Path}: {method.Groups["name"]}"
+        );
 
     [GeneratedRegex(@"public (?:async )?(?:void|Task|ValueTask)\s+(?<name>\w+)\(")]
     private static partial Regex PublicMethod();

@@ -16,9 +16,14 @@ internal static class Repository
     public static IEnumerable<FileInfo> Projects() => Files(new DirectoryInfo(Root), "*.csproj");
 
     private static IEnumerable<FileInfo> Files(DirectoryInfo folder, string pattern) =>
-        folder.EnumerateFiles(pattern).Concat(folder.EnumerateDirectories()
-            .Where(inner => !NotSource.Contains(inner.Name))
-            .SelectMany(inner => Files(inner, pattern)));
+        folder
+            .EnumerateFiles(pattern)
+            .Concat(
+                folder
+                    .EnumerateDirectories()
+                    .Where(inner => !NotSource.Contains(inner.Name))
+                    .SelectMany(inner => Files(inner, pattern))
+            );
 
     private static string FindRoot()
     {
@@ -28,6 +33,7 @@ internal static class Repository
             folder = folder.Parent;
         }
 
-        return folder?.FullName ?? throw new DirectoryNotFoundException("the tests were moved out of their working copy");
+        return folder?.FullName
+            ?? throw new DirectoryNotFoundException("the tests were moved out of their working copy");
     }
 }

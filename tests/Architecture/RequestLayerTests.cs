@@ -13,7 +13,8 @@ public sealed class RequestLayerTests
     [InlineData(@"\b(RangeRemoval|LeaseScopes\.MayUse|new Subscriber|[hH]ub\.(Join|Part))\b")]
     public void Protocols_reach_rows_and_agreement_only_through_Api(string use)
     {
-        var sources = Repository.Sources("src/Node")
+        var sources = Repository
+            .Sources("src/Node")
             .Where(source => Regex.IsMatch(source.Path, "/(Http|Etcd)/"))
             .ToList();
 

@@ -7,7 +7,12 @@ public sealed partial class SeedTests
 {
     [Fact]
     public void Every_property_draws_seeded_samples() =>
-        Assert.Empty(Repository.Sources("tests").Where(file => Unseeded().IsMatch(file.Code)).Select(file => $"{file.Path} lacks .Seeded()"));
+        Assert.Empty(
+            Repository
+                .Sources("tests")
+                .Where(file => Unseeded().IsMatch(file.Code))
+                .Select(file => $"{file.Path} lacks .Seeded()")
+        );
 
     [GeneratedRegex(@"(?<!\.Seeded\(\)\s*)\.Sample(Async)?\((?!.*\.Seeded\(\))")]
     private static partial Regex Unseeded();

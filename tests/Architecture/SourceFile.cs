@@ -24,7 +24,7 @@ internal sealed record SourceFile(string Path, string Text)
     private static string Strip(string text)
     {
         var code = new StringBuilder(text.Length);
-        for (var at = 0; at < text.Length;)
+        for (var at = 0; at < text.Length; )
         {
             var next = SkipFrom(text, at);
             if (next == at)
@@ -89,5 +89,7 @@ internal sealed record SourceFile(string Path, string Text)
     }
 
     private static int EndOf(string text, string mark, int from) =>
-        text.IndexOf(mark, Math.Min(from, text.Length), StringComparison.Ordinal) is var end and >= 0 ? end : text.Length;
+        text.IndexOf(mark, Math.Min(from, text.Length), StringComparison.Ordinal) is var end and >= 0
+            ? end
+            : text.Length;
 }

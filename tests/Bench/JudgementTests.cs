@@ -26,8 +26,11 @@ public sealed class JudgementTests
     }
 
     [Fact]
-    public void Two_repeats_agree_by_chance() => Assert.Equal(
-        Verdict.TooNoisy, Samples.Judge("put-64", Samples.Of("put-64", _threeTimes[..2]), "noise").Verdict);
+    public void Two_repeats_agree_by_chance() =>
+        Assert.Equal(
+            Verdict.TooNoisy,
+            Samples.Judge("put-64", Samples.Of("put-64", _threeTimes[..2]), "noise").Verdict
+        );
 
     [Fact]
     public void Repeats_that_lie_far_apart_are_noise_without_a_complaint()
@@ -48,7 +51,10 @@ public sealed class JudgementTests
     [Fact]
     public void A_rate_is_worth_nothing_with_a_worse_p99()
     {
-        var samples = Samples.Of("put-64", _threeTimes).Select(sample => sample.Product == Sample.Ours ? sample with { P99 = 5 } : sample).ToList();
+        var samples = Samples
+            .Of("put-64", _threeTimes)
+            .Select(sample => sample.Product == Sample.Ours ? sample with { P99 = 5 } : sample)
+            .ToList();
 
         var judgement = Samples.Judge("put-64", samples);
 
@@ -78,21 +84,36 @@ public sealed class JudgementTests
     public void A_start_is_compared_with_the_best_that_etcd_did()
     {
         // Its median is beaten, its best is not.
-        Assert.Equal(Verdict.Missed, Samples.Judge("start-1", Samples.Of("start-1", (1.0, 1.2), (1.0, 1.1), (1.0, 0.95))).Verdict);
-        Assert.Equal(Verdict.Reached, Samples.Judge("start-1", Samples.Of("start-1", (0.9, 1.2), (0.9, 1.1), (0.9, 0.95))).Verdict);
+        Assert.Equal(
+            Verdict.Missed,
+            Samples.Judge("start-1", Samples.Of("start-1", (1.0, 1.2), (1.0, 1.1), (1.0, 0.95))).Verdict
+        );
+        Assert.Equal(
+            Verdict.Reached,
+            Samples.Judge("start-1", Samples.Of("start-1", (0.9, 1.2), (0.9, 1.1), (0.9, 0.95))).Verdict
+        );
     }
 
     [Fact]
     public void Half_is_half_at_most()
     {
-        Assert.Equal(Verdict.Reached, Samples.Judge("memory", Samples.Of("memory", (50, 100), (50, 100), (50, 100))).Verdict);
-        Assert.Equal(Verdict.Missed, Samples.Judge("memory", Samples.Of("memory", (51, 100), (51, 100), (51, 100))).Verdict);
+        Assert.Equal(
+            Verdict.Reached,
+            Samples.Judge("memory", Samples.Of("memory", (50, 100), (50, 100), (50, 100))).Verdict
+        );
+        Assert.Equal(
+            Verdict.Missed,
+            Samples.Judge("memory", Samples.Of("memory", (51, 100), (51, 100), (51, 100))).Verdict
+        );
     }
 
     [Fact]
     public void Without_etcd_nothing_is_compared()
     {
-        var judgement = Samples.Judge("put-64", [.. Samples.Of("put-64", _threeTimes).Where(sample => sample.Product == Sample.Ours)]);
+        var judgement = Samples.Judge(
+            "put-64",
+            [.. Samples.Of("put-64", _threeTimes).Where(sample => sample.Product == Sample.Ours)]
+        );
 
         Assert.Equal((Verdict.NotCompared, (double?)null), (judgement.Verdict, judgement.Ratio));
     }
@@ -106,9 +127,21 @@ public sealed class JudgementTests
 
         Assert.Equal(new MachineBest(100, 0.5), best);
         Assert.Empty(best.Complaints(Good("before"), Good("after"), [With(0.1)]));
-        Assert.Contains("before: the processors gave 84%", Assert.Single(best.Complaints(new("before", 84, 0.5), Good("after"), [With(0)])), StringComparison.Ordinal);
-        Assert.Contains("after: a sync took 1.10 ms", Assert.Single(best.Complaints(Good("before"), new("after", 100, 1.1), [])), StringComparison.Ordinal);
-        Assert.Contains("0.20 processors", Assert.Single(best.Complaints(Good("before"), Good("after"), [With(0.1), With(0.2)])), StringComparison.Ordinal);
+        Assert.Contains(
+            "before: the processors gave 84%",
+            Assert.Single(best.Complaints(new("before", 84, 0.5), Good("after"), [With(0)])),
+            StringComparison.Ordinal
+        );
+        Assert.Contains(
+            "after: a sync took 1.10 ms",
+            Assert.Single(best.Complaints(Good("before"), new("after", 100, 1.1), [])),
+            StringComparison.Ordinal
+        );
+        Assert.Contains(
+            "0.20 processors",
+            Assert.Single(best.Complaints(Good("before"), Good("after"), [With(0.1), With(0.2)])),
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]

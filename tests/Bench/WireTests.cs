@@ -39,8 +39,10 @@ public sealed class WireTests
         var put = new Template(rows).AddValue().Add(";"u8);
         var template = new Template(rows).Add(put).Add(put);
 
-        var values = Enumerable.Range(0, 50)
-            .SelectMany(_ => Encoding.ASCII.GetString(template.For(7)).TrimEnd(';').Split(';')).ToList();
+        var values = Enumerable
+            .Range(0, 50)
+            .SelectMany(_ => Encoding.ASCII.GetString(template.For(7)).TrimEnd(';').Split(';'))
+            .ToList();
 
         Assert.All(values, value => Assert.Matches("^[a-z]{32}$", value));
         Assert.InRange(values.Distinct().Count(), 90, 100);
@@ -75,7 +77,10 @@ public sealed class WireTests
     }
 
     [Theory]
-    [InlineData("suite --only put-1,gap-kill --repeat 3 --gaps 5 --quick --rows 100000 --output x --against y.json", null)]
+    [InlineData(
+        "suite --only put-1,gap-kill --repeat 3 --gaps 5 --quick --rows 100000 --output x --against y.json",
+        null
+    )]
     [InlineData("suite --only put", "no row is called 'put'")]
     [InlineData("suite --repeat 0", "'0' is not a number from 1 to 100")]
     [InlineData("suite --gaps 1001", "'1001' is not a number from 1 to 1000")]

@@ -9,11 +9,19 @@ public sealed class DeliveryCheckTests
 {
     private static readonly DeliveryRecord _first = Held(revision: 1, begin: 10, end: 20);
     private static readonly DeliveryRecord _second = Held(revision: 2, begin: 30, end: 40);
-    private static readonly ProgressRecord _end = new() { Subscription = "s", At = 99, Next = 3, Awaited = 2 };
+    private static readonly ProgressRecord _end = new()
+    {
+        Subscription = "s",
+        At = 99,
+        Next = 3,
+        Awaited = 2,
+    };
 
     [Fact]
-    public void Failures_late_repeats_and_claims_that_ran_out_are_fine() => Assert.Empty(Judge(
-        [Held(1, 0, 50) with { ClaimedUntil = 5, Done = false }, _first, _second, Held(1, 60, 70)], [_end]));
+    public void Failures_late_repeats_and_claims_that_ran_out_are_fine() =>
+        Assert.Empty(
+            Judge([Held(1, 0, 50) with { ClaimedUntil = 5, Done = false }, _first, _second, Held(1, 60, 70)], [_end])
+        );
 
     [Fact]
     public void Change_that_only_failed_is_missing() =>
@@ -24,13 +32,17 @@ public sealed class DeliveryCheckTests
         Assert.Equal(["a delivery after 1 was done"], Judge([Held(1, 50, 60), _second], [_end]));
 
     [Fact]
-    public void Failed_batch_of_one_key_that_comes_again_singly_is_fine() => Assert.Empty(
-        Judge([.. Pushed(10, isDone: false, 1, 2), .. Pushed(20, true, 1), .. Pushed(30, true, 2)], [_end]));
+    public void Failed_batch_of_one_key_that_comes_again_singly_is_fine() =>
+        Assert.Empty(
+            Judge([.. Pushed(10, isDone: false, 1, 2), .. Pushed(20, true, 1), .. Pushed(30, true, 2)], [_end])
+        );
 
     [Fact]
-    public void Failed_batch_excuses_no_retry_out_of_order() => Assert.Equal(
-        ["a delivery after 1 was done"],
-        Judge([.. Pushed(10, isDone: false, 1, 2), .. Pushed(20, true, 2), .. Pushed(30, true, 1)], [_end]));
+    public void Failed_batch_excuses_no_retry_out_of_order() =>
+        Assert.Equal(
+            ["a delivery after 1 was done"],
+            Judge([.. Pushed(10, isDone: false, 1, 2), .. Pushed(20, true, 2), .. Pushed(30, true, 1)], [_end])
+        );
 
     [Fact]
     public void Batch_must_have_the_events_of_a_key_in_order()
@@ -67,17 +79,18 @@ public sealed class DeliveryCheckTests
         Assert.Empty(Judge([_first], lost, mayLose: true));
     }
 
-    private static DeliveryRecord Held(long revision, long begin, long end) => new()
-    {
-        Subscription = "s",
-        Id = $"{revision}-0",
-        Key = "a",
-        Revision = revision,
-        Begin = begin,
-        End = end,
-        ClaimedUntil = begin + 100,
-        Done = true,
-    };
+    private static DeliveryRecord Held(long revision, long begin, long end) =>
+        new()
+        {
+            Subscription = "s",
+            Id = $"{revision}-0",
+            Key = "a",
+            Revision = revision,
+            Begin = begin,
+            End = end,
+            ClaimedUntil = begin + 100,
+            Done = true,
+        };
 
     private static List<DeliveryRecord> Pushed(long at, bool isDone, params long[] revisions)
     {
@@ -86,6 +99,7 @@ public sealed class DeliveryCheckTests
     }
 
     private static IEnumerable<string> Judge(DeliveryRecord[] got, ProgressRecord[] progress, bool mayLose = false) =>
-        DeliveryCheck.Judge(new HashSet<(string, long)> { ("a", 1), ("a", 2) }, got, progress, mayLose)
+        DeliveryCheck
+            .Judge(new HashSet<(string, long)> { ("a", 1), ("a", 2) }, got, progress, mayLose)
             .Select(violation => violation.Expected);
 }

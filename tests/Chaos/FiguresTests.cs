@@ -9,12 +9,29 @@ public sealed class FiguresTests
     public void Counts_are_shown_beside_their_targets()
     {
         var figures = Of(
-            Ops.Fault("kill-all", 0, 9, "n1") with { KilledAll = 1 },
-            Ops.Fault("half-snapshot", 20, 30, "n1") with { KilledAll = 1 },
-            Ops.Fault("power-all", 40, 50, "n1") with { PowerLostAll = 1 },
-            Ops.Fault("bit-rot", 60, 70, "n1") with { BitsTurned = 9, BitsNoticed = 7 },
+            Ops.Fault("kill-all", 0, 9, "n1") with
+            {
+                KilledAll = 1,
+            },
+            Ops.Fault("half-snapshot", 20, 30, "n1") with
+            {
+                KilledAll = 1,
+            },
+            Ops.Fault("power-all", 40, 50, "n1") with
+            {
+                PowerLostAll = 1,
+            },
+            Ops.Fault("bit-rot", 60, 70, "n1") with
+            {
+                BitsTurned = 9,
+                BitsNoticed = 7,
+            },
             Ops.Fault("delay", 65, 69, "n1"),
-            Ops.Fault("slow", 80, 90, "n1") with { Effect = Effect.Skipped });
+            Ops.Fault("slow", 80, 90, "n1") with
+            {
+                Effect = Effect.Skipped,
+            }
+        );
 
         Assert.Equal(("5", false), Figure(figures, "faults that took effect"));
         Assert.Equal(("40 %", true), Figure(figures, "of them overlapping"));
@@ -37,28 +54,44 @@ public sealed class FiguresTests
             Ops.Fault("kill-leader", 10_500_000, 12_000_000, "n1"),
             Ops.Fault("delay", 10_500_000, 12_000_000, "n1"),
             Ops.Fault("kill-leader", 13_000_000, 29_000_000, "n1"),
-            Ops.Fault("pause-majority", 13_000_000, 29_000_000, "n1"));
+            Ops.Fault("pause-majority", 13_000_000, 29_000_000, "n1")
+        );
 
         Assert.Equal(("0.80 s", false), Figure(figures, "write gap after a leader's crash alone (1): median"));
         Assert.Equal(("2.50 s", true), Figure(figures, "write gap after a leader's crash among other faults (1): p99"));
-        Assert.Null(figures.Single(figure => figure.Name.StartsWith("write gap after a one-way cut", StringComparison.Ordinal)).IsReached);
+        Assert.Null(
+            figures
+                .Single(figure => figure.Name.StartsWith("write gap after a one-way cut", StringComparison.Ordinal))
+                .IsReached
+        );
     }
 
-    /// <summary>begin of the other fault, its kind, its node → how many crashes count as ones among other faults</summary>
+    /// <summary>
+    /// begin of the other fault, its kind, its node → how many crashes count as ones among other faults
+    /// </summary>
     [Theory]
     [InlineData(10_500_000, "pause-follower", "n1", 1)]
     [InlineData(10_500_000, "delay", "n2", 1)]
     [InlineData(10_500_000, "pause-follower", "n2", 0)]
     [InlineData(10_500_000, "snapshot", "n2", 0)]
-    public void Crash_that_takes_the_majority_with_another_fault_is_not_measured(int begin, string other, string node, int crashes)
+    public void Crash_that_takes_the_majority_with_another_fault_is_not_measured(
+        int begin,
+        string other,
+        string node,
+        int crashes
+    )
     {
         var figures = Of(
             Ops.Write("a", "1", 9_000_000, 10_400_000, revision: 1),
             Ops.Write("a", "2", 12_000_000, 12_500_000, revision: 2),
             Ops.Fault("kill-leader", 10_500_000, 12_000_000, "n1"),
-            Ops.Fault(other, begin, 12_000_000, node));
+            Ops.Fault(other, begin, 12_000_000, node)
+        );
 
-        Assert.Contains(figures, figure => figure.Name == $"write gap after a leader's crash among other faults ({crashes}): p99");
+        Assert.Contains(
+            figures,
+            figure => figure.Name == $"write gap after a leader's crash among other faults ({crashes}): p99"
+        );
     }
 
     /// <summary>what the third node had applied → how many crashes count</summary>
@@ -76,9 +109,13 @@ public sealed class FiguresTests
             View("n3", 8_000_000, applied - 9),
             View("n3", 10_000_000, applied),
             View("n4", 7_000_000, 1),
-            Ops.Fault("kill-leader", 10_500_000, 12_000_000, "n1"));
+            Ops.Fault("kill-leader", 10_500_000, 12_000_000, "n1")
+        );
 
-        Assert.Contains(figures, figure => figure.Name == $"write gap after a leader's crash alone ({crashes}): median");
+        Assert.Contains(
+            figures,
+            figure => figure.Name == $"write gap after a leader's crash alone ({crashes}): median"
+        );
     }
 
     [Fact]
@@ -88,26 +125,41 @@ public sealed class FiguresTests
             Ops.Write("a", "1", 900_000, 1_000_000, revision: 1),
             Ops.Write("a", "2", 12_000_000, 12_500_000, revision: 2),
             Ops.Fault("delay", 1_000_000, 12_000_000, "n1"),
-            Ops.Fault("kill-leader", 9_000_000, 12_000_000, "n1"));
+            Ops.Fault("kill-leader", 9_000_000, 12_000_000, "n1")
+        );
 
-        Assert.Contains(figures, figure => figure.Name == "write gap after a leader's crash among other faults (0): p99");
+        Assert.Contains(
+            figures,
+            figure => figure.Name == "write gap after a leader's crash among other faults (0): p99"
+        );
     }
 
-    private static ViewRecord View(string node, long end, long applied) => new()
-    {
-        Begin = end - 1,
-        End = end,
-        Node = node,
-        Role = "follower",
-        Term = 1,
-        Applied = applied,
-        Revision = applied,
-        StateHash = "0",
-    };
+    private static ViewRecord View(string node, long end, long applied) =>
+        new()
+        {
+            Begin = end - 1,
+            End = end,
+            Node = node,
+            Role = "follower",
+            Term = 1,
+            Applied = applied,
+            Revision = applied,
+            StateHash = "0",
+        };
 
     private static IReadOnlyList<Figure> Of(params HistoryRecord[] records)
     {
-        var history = new RunHistory(records.Prepend(new RunRecord { At = default, Command = "run", Seed = 1, Nodes = ["n1", "n2", "n3"] }));
+        var history = new RunHistory(
+            records.Prepend(
+                new RunRecord
+                {
+                    At = default,
+                    Command = "run",
+                    Seed = 1,
+                    Nodes = ["n1", "n2", "n3"],
+                }
+            )
+        );
         return Figures.Of(history, new Judgement([], [], []), Gaps.Measure(history));
     }
 

@@ -14,8 +14,8 @@ public sealed class FloodCoverageTests
     [Fact]
     public void Every_route_that_stays_open_has_a_case()
     {
-        var open = NodeFeatures.AllRoutes
-            .SelectMany(static route => route.Verbs, static (route, verb) => (route.Path, Verb: verb))
+        var open = NodeFeatures
+            .AllRoutes.SelectMany(static route => route.Verbs, static (route, verb) => (route.Path, Verb: verb))
             .Where(static one => one.Verb is { StaysOpen: true, IsHead: false })
             .Select(static one => $"{one.Verb.Verb} {one.Path}")
             .ToList();

@@ -56,8 +56,15 @@ public sealed class HttpConnectionTests : IDisposable
     [InlineData("application/problem+json", "{\"outcome\":\"not-applied\"}", "not-applied")]
     [InlineData("application/problem+json", "{\"code\":\"x\"}", null)]
     [InlineData("text/plain", "{\"outcome\":\"not-applied\"}", null)]
-    public void Only_a_problem_says_what_became_of_a_write(string type, string body, string? outcome) => Assert.Equal(
-        outcome, new HttpAnswer(503, new Dictionary<string, string> { ["Content-Type"] = type }, Encoding.UTF8.GetBytes(body)).Outcome);
+    public void Only_a_problem_says_what_became_of_a_write(string type, string body, string? outcome) =>
+        Assert.Equal(
+            outcome,
+            new HttpAnswer(
+                503,
+                new Dictionary<string, string> { ["Content-Type"] = type },
+                Encoding.UTF8.GetBytes(body)
+            ).Outcome
+        );
 
     public void Dispose()
     {
@@ -73,7 +80,9 @@ public sealed class HttpConnectionTests : IDisposable
         var length = 0;
         while (!Encoding.ASCII.GetString(request, 0, length).EndsWith("body", StringComparison.Ordinal))
         {
-            length += await client.GetStream().ReadAsync(request.AsMemory(length), TestContext.Current.CancellationToken);
+            length += await client
+                .GetStream()
+                .ReadAsync(request.AsMemory(length), TestContext.Current.CancellationToken);
         }
 
         await client.GetStream().WriteAsync(Encoding.ASCII.GetBytes(answer), TestContext.Current.CancellationToken);

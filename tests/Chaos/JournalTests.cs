@@ -17,8 +17,12 @@ public sealed class JournalTests : IDisposable
     {
         HistoryRecord[] records =
         [
-            Run, Ops.Write("register/1", "x", 0, 1, revision: 1), Ops.List("", 2, 3, 1, ("register/1", "x", 1)),
-            Ops.Swap("register/1", "x", "y", 4, 5).Unknown(), Ops.Fault("kill-leader", 1, 2, "n1"), new EndRecord { At = 9 },
+            Run,
+            Ops.Write("register/1", "x", 0, 1, revision: 1),
+            Ops.List("", 2, 3, 1, ("register/1", "x", 1)),
+            Ops.Swap("register/1", "x", "y", 4, 5).Unknown(),
+            Ops.Fault("kill-leader", 1, 2, "n1"),
+            new EndRecord { At = 9 },
         ];
         using (var journal = new Journal(File))
         {
@@ -43,15 +47,27 @@ public sealed class JournalTests : IDisposable
     }
 
     [Fact]
-    public void History_without_a_success_is_judged_unknown() => Assert.Equal(
-        "unknown", Judgement.Of(new RunHistory([Run, Ops.Write("register/1", "x", 0, 1).Failed(), new EndRecord { At = 9 }])).Verdict);
+    public void History_without_a_success_is_judged_unknown() =>
+        Assert.Equal(
+            "unknown",
+            Judgement
+                .Of(new RunHistory([Run, Ops.Write("register/1", "x", 0, 1).Failed(), new EndRecord { At = 9 }]))
+                .Verdict
+        );
 
     [Fact]
     public void Final_state_counts_in_the_verdict()
     {
-        var end = new EndRecord { At = 9, Violations = [new EndViolation("NodesAreEqual", "index 7", "one", "another")] };
+        var end = new EndRecord
+        {
+            At = 9,
+            Violations = [new EndViolation("NodesAreEqual", "index 7", "one", "another")],
+        };
 
-        Assert.Equal(Verdicts.Violated, Judgement.Of(new RunHistory([Run, Ops.Write("a", "x", 0, 1, revision: 1), end])).ExitCode);
+        Assert.Equal(
+            Verdicts.Violated,
+            Judgement.Of(new RunHistory([Run, Ops.Write("a", "x", 0, 1, revision: 1), end])).ExitCode
+        );
     }
 
     [Theory]
@@ -66,5 +82,12 @@ public sealed class JournalTests : IDisposable
         Assert.Throws<HarnessException>(() => Journal.Read(File));
     }
 
-    private static RunRecord Run => new() { At = default, Command = "run", Seed = 1, Nodes = ["n1"] };
+    private static RunRecord Run =>
+        new()
+        {
+            At = default,
+            Command = "run",
+            Seed = 1,
+            Nodes = ["n1"],
+        };
 }

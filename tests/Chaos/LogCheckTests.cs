@@ -6,7 +6,13 @@ namespace RaftCluster.Tests.Chaos;
 
 public sealed class LogCheckTests
 {
-    private static readonly WriteOperation[] _writes = [Done("a", "1", 1), Done("b", "2", 2), Unknown("c", "3"), Done("shared", "4", 3)];
+    private static readonly WriteOperation[] _writes =
+    [
+        Done("a", "1", 1),
+        Done("b", "2", 2),
+        Unknown("c", "3"),
+        Done("shared", "4", 3),
+    ];
 
     [Fact]
     public void Equal_logs_may_end_at_different_places_behind_what_is_applied() =>
@@ -34,7 +40,10 @@ public sealed class LogCheckTests
 
     [Fact]
     public void A_log_that_is_too_short_is_told() =>
-        Assert.Equal("the log of n2", Assert.Single(LogCheck.Equal(Copies(Log("a", "b"), Log("a")), applied: 2)).Subject);
+        Assert.Equal(
+            "the log of n2",
+            Assert.Single(LogCheck.Equal(Copies(Log("a", "b"), Log("a")), applied: 2)).Subject
+        );
 
     [Fact]
     public void Acknowledged_write_must_be_on_a_majority_of_disks()
@@ -44,7 +53,8 @@ public sealed class LogCheckTests
         var violation = Assert.Single(LogCheck.OnAMajority(_writes, Copies(Log("a", "b"), Log("a"), Log("c"))));
         Assert.Equal(
             (Promise.CommittedMeansOnAMajorityOfDisks, "b", "on n1 alone"),
-            (violation.Promise, violation.Subject, violation.Found));
+            (violation.Promise, violation.Subject, violation.Found)
+        );
     }
 
     [Fact]
@@ -58,7 +68,10 @@ public sealed class LogCheckTests
 
         Assert.Empty(LogCheck.OnAMajority(_writes, Copies(cut, Log("a", "b"), Log())));
         Assert.Empty(LogCheck.OnAMajority(_writes, Copies(cut, cut, Log())));
-        Assert.Equal("b", Assert.Single(LogCheck.OnAMajority(_writes, Copies(Cut(1), Log("a", "b"), Log("a")))).Subject);
+        Assert.Equal(
+            "b",
+            Assert.Single(LogCheck.OnAMajority(_writes, Copies(Cut(1), Log("a", "b"), Log("a")))).Subject
+        );
 
         static LogCopy Cut(long at)
         {

@@ -6,7 +6,11 @@ namespace RaftCluster.Tests.Chaos;
 public sealed class PictureCheckTests
 {
     private static readonly Operation[] _writes =
-        [Ops.Write("a", "1", 0, 1, revision: 1), Ops.Write("b", "2", 2, 3, revision: 2), Ops.Write("a", "3", 4, 5, revision: 3)];
+    [
+        Ops.Write("a", "1", 0, 1, revision: 1),
+        Ops.Write("b", "2", 2, 3, revision: 2),
+        Ops.Write("a", "3", 4, 5, revision: 3),
+    ];
 
     [Theory]
     [InlineData("1", 1L, 2L)]

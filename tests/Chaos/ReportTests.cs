@@ -17,9 +17,17 @@ public sealed class ReportTests : IDisposable
     {
         File.WriteAllLines(
             Path.Combine(_folder, "n1.out"),
-            ["2026-01-02T03:00:00.000Z info  long before", "2026-01-02T03:04:06.500Z info  stands for election", "2026-01-02T03:14:00.000Z info  long after"]);
+            [
+                "2026-01-02T03:00:00.000Z info  long before",
+                "2026-01-02T03:04:06.500Z info  stands for election",
+                "2026-01-02T03:14:00.000Z info  long after",
+            ]
+        );
 
-        var summary = Save(Ops.Write("register/a", "</script>", 1_000_000, 1_100_000, revision: 1), Ops.Read("register/a", null, 1_200_000, 1_300_000, revision: 1));
+        var summary = Save(
+            Ops.Write("register/a", "</script>", 1_000_000, 1_100_000, revision: 1),
+            Ops.Read("register/a", null, 1_200_000, 1_300_000, revision: 1)
+        );
 
         Assert.StartsWith("# violated", summary, StringComparison.Ordinal);
         Assert.Contains("chaos -- run --seed 5", summary, StringComparison.Ordinal);
@@ -32,7 +40,10 @@ public sealed class ReportTests : IDisposable
     [Fact]
     public void The_page_stands_alone_and_its_data_can_not_end_its_script()
     {
-        Save(Ops.Write("register/a", "</script>", 1_000_000, 1_100_000, revision: 1), Ops.Read("register/a", null, 1_200_000, 1_300_000, revision: 1));
+        Save(
+            Ops.Write("register/a", "</script>", 1_000_000, 1_100_000, revision: 1),
+            Ops.Read("register/a", null, 1_200_000, 1_300_000, revision: 1)
+        );
 
         var page = File.ReadAllText(Path.Combine(_folder, RunReport.PageName));
 
@@ -44,8 +55,12 @@ public sealed class ReportTests : IDisposable
     }
 
     [Fact]
-    public void Report_names_skipped_parts() => Assert.Contains(
-        "power-all: it takes root", Save(Ops.Write("register/a", "1", 0, 1, revision: 1)), StringComparison.Ordinal);
+    public void Report_names_skipped_parts() =>
+        Assert.Contains(
+            "power-all: it takes root",
+            Save(Ops.Write("register/a", "1", 0, 1, revision: 1)),
+            StringComparison.Ordinal
+        );
 
     private string Save(params HistoryRecord[] records)
     {
@@ -57,7 +72,12 @@ public sealed class ReportTests : IDisposable
             Nodes = ["n1"],
             Skipped = new Dictionary<string, string> { ["power-all"] = "it takes root" },
         };
-        var history = new RunHistory([run, .. records, Ops.Fault("kill-leader", 5, 9, "n1"), new EndRecord { At = 10 }]);
+        var history = new RunHistory([
+            run,
+            .. records,
+            Ops.Fault("kill-leader", 5, 9, "n1"),
+            new EndRecord { At = 10 },
+        ]);
         new RunReport(history, Judgement.Of(history), _folder).Save();
         return File.ReadAllText(Path.Combine(_folder, RunReport.SummaryName));
     }

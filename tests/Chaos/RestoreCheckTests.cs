@@ -12,8 +12,12 @@ public sealed class RestoreCheckTests
     private static readonly RestoreCheck _check = new(
         new RunHistory([Append(1, 10), Done(1, 15), Append(2, 20), Append(3, 30), Done(2, 35), Done(3, 40)]),
         "s",
-        Append(2, end: 99) with { Kind = OperationKind.Save },
-        ("list/new", 4));
+        Append(2, end: 99) with
+        {
+            Kind = OperationKind.Save,
+        },
+        ("list/new", 4)
+    );
 
     private static readonly RestoredEvent _unfinished = new("2-0-new", Key, 2);
     private static readonly RestoredEvent _added = new("4-0-new", "list/new", 4);
@@ -38,8 +42,11 @@ public sealed class RestoreCheckTests
         Assert.Equal(["no event of a change after 2"], Judge("paused", _unfinished, new("3-0-new", Key, 3), _added));
 
     [Fact]
-    public void Mark_of_the_old_history_is_found() => Assert.Equal(
-        ["a mark that no other history has"], Judge("paused", _unfinished, _added with { Id = "4-0-old" }));
+    public void Mark_of_the_old_history_is_found() =>
+        Assert.Equal(
+            ["a mark that no other history has"],
+            Judge("paused", _unfinished, _added with { Id = "4-0-old" })
+        );
 
     [Fact]
     public void Subscription_that_is_active_or_lost_without_cause_is_found()
@@ -51,27 +58,29 @@ public sealed class RestoreCheckTests
     private static List<string> Judge(string state, params RestoredEvent[] events) =>
         [.. _check.Judge(state, events, ["1-0-old"]).Select(broken => broken.Expected)];
 
-    private static Operation Append(long revision, long end) => new()
-    {
-        Workload = Workload.List,
-        Process = 1,
-        Node = "n1",
-        Kind = OperationKind.Append,
-        Key = Key,
-        Begin = end - 1,
-        End = end,
-        Outcome = Outcome.Ok,
-        Revision = revision,
-    };
+    private static Operation Append(long revision, long end) =>
+        new()
+        {
+            Workload = Workload.List,
+            Process = 1,
+            Node = "n1",
+            Kind = OperationKind.Append,
+            Key = Key,
+            Begin = end - 1,
+            End = end,
+            Outcome = Outcome.Ok,
+            Revision = revision,
+        };
 
-    private static DeliveryRecord Done(long revision, long end) => new()
-    {
-        Subscription = "s",
-        Id = $"{revision}-0-old",
-        Key = Key,
-        Revision = revision,
-        Begin = end - 1,
-        End = end,
-        Done = true,
-    };
+    private static DeliveryRecord Done(long revision, long end) =>
+        new()
+        {
+            Subscription = "s",
+            Id = $"{revision}-0-old",
+            Key = Key,
+            Revision = revision,
+            Begin = end - 1,
+            End = end,
+            Done = true,
+        };
 }

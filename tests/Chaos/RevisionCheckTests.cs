@@ -9,7 +9,12 @@ public sealed class RevisionCheckTests
     [Fact]
     public void Writes_at_the_same_time_may_get_revisions_in_any_order()
     {
-        WriteOperation[] writes = [Done("a", "1", 2, begun: 0, ended: 10), Done("b", "2", 1, begun: 5, ended: 15), Unknown("c", "3")];
+        WriteOperation[] writes =
+        [
+            Done("a", "1", 2, begun: 0, ended: 10),
+            Done("b", "2", 1, begun: 5, ended: 15),
+            Unknown("c", "3"),
+        ];
 
         Assert.Empty(RevisionCheck.Judge(writes, Rows(2, ("a", "1", 2, 1), ("b", "2", 1, 1))));
         Assert.Empty(RevisionCheck.Judge(writes, Rows(3, ("a", "1", 2, 1), ("b", "2", 1, 1), ("c", "3", 3, 1))));
@@ -30,7 +35,10 @@ public sealed class RevisionCheckTests
         WriteOperation[] shown = [Done("a", "1", 1), Unknown("b", "2")];
 
         Assert.Equal("revision 1", Assert.Single(RevisionCheck.Judge(told, Rows(3))).Subject);
-        Assert.Equal("revision 1", Assert.Single(RevisionCheck.Judge(shown, Rows(2, ("a", "1", 1, 1), ("b", "2", 1, 1)))).Subject);
+        Assert.Equal(
+            "revision 1",
+            Assert.Single(RevisionCheck.Judge(shown, Rows(2, ("a", "1", 1, 1), ("b", "2", 1, 1)))).Subject
+        );
     }
 
     [Theory]
@@ -38,7 +46,11 @@ public sealed class RevisionCheckTests
     [InlineData(2, 0)]
     [InlineData(3, 0)]
     [InlineData(4, 1)]
-    public void There_are_as_many_revisions_as_writes(long revision, int violations) => Assert.Equal(
-        violations,
-        RevisionCheck.Judge([Done("a", "1", 1), Done("b", "2", 2), Unknown("c", "3"), Refused("d", "4")], Rows(revision)).Count());
+    public void There_are_as_many_revisions_as_writes(long revision, int violations) =>
+        Assert.Equal(
+            violations,
+            RevisionCheck
+                .Judge([Done("a", "1", 1), Done("b", "2", 2), Unknown("c", "3"), Refused("d", "4")], Rows(revision))
+                .Count()
+        );
 }

@@ -6,14 +6,22 @@ namespace RaftCluster.Tests.Chaos;
 internal static class Writes
 {
     /// <summary>A write that was acknowledged.</summary>
-    public static WriteOperation Done(string key, string value, long revision, long version = 1, long begun = 0, long ended = 1) =>
-        Of(key, value, new WriteOutcome.Acknowledged(revision, version), begun, ended);
+    public static WriteOperation Done(
+        string key,
+        string value,
+        long revision,
+        long version = 1,
+        long begun = 0,
+        long ended = 1
+    ) => Of(key, value, new WriteOutcome.Acknowledged(revision, version), begun, ended);
 
     /// <summary>A write that was refused.</summary>
-    public static WriteOperation Refused(string key, string value) => Of(key, value, new WriteOutcome.Refused("no leader"));
+    public static WriteOperation Refused(string key, string value) =>
+        Of(key, value, new WriteOutcome.Refused("no leader"));
 
     /// <summary>A write of which nobody knows.</summary>
-    public static WriteOperation Unknown(string key, string value) => Of(key, value, new WriteOutcome.Unknown("broken"));
+    public static WriteOperation Unknown(string key, string value) =>
+        Of(key, value, new WriteOutcome.Unknown("broken"));
 
     /// <summary>All rows at a revision.</summary>
     public static Picture Rows(long revision, params (string Key, string Value, long Revision, long Version)[] rows) =>

@@ -39,12 +39,25 @@ public sealed class BackupSaveTests : IDisposable
             var prompt = new Prompt { Endpoints = leader.Self.Url.ToString() };
             Assert.Equal(ExitCodes.Ok, await prompt.RunAsync("backup", "save", _folder.Sub("b.raftbackup"), "--json"));
             Assert.Equal("n1", JsonDocument.Parse(prompt.Out).RootElement.GetProperty("node").GetString());
-            Assert.Contains("n2 made no backup, so n1 is asked: store in rows: no room", prompt.Error, StringComparison.Ordinal);
+            Assert.Contains(
+                "n2 made no backup, so n1 is asked: store in rows: no room",
+                prompt.Error,
+                StringComparison.Ordinal
+            );
 
             // A node that was named is not passed over.
-            Assert.Equal(ExitCodes.Unavailable, await prompt.RunAsync("backup", "save", _folder.Sub("c.raftbackup"), "--node", "n2"));
-            Assert.Equal(ExitCodes.NotFound, await prompt.RunAsync("backup", "save", _folder.Sub("c.raftbackup"), "--node", "n9"));
-            Assert.Equal(["a.raftbackup", "b.raftbackup"], Directory.GetFiles(_folder.Path).Select(Path.GetFileName).Order(StringComparer.Ordinal));
+            Assert.Equal(
+                ExitCodes.Unavailable,
+                await prompt.RunAsync("backup", "save", _folder.Sub("c.raftbackup"), "--node", "n2")
+            );
+            Assert.Equal(
+                ExitCodes.NotFound,
+                await prompt.RunAsync("backup", "save", _folder.Sub("c.raftbackup"), "--node", "n9")
+            );
+            Assert.Equal(
+                ["a.raftbackup", "b.raftbackup"],
+                Directory.GetFiles(_folder.Path).Select(Path.GetFileName).Order(StringComparer.Ordinal)
+            );
         }
     }
 
@@ -118,11 +131,21 @@ public sealed class BackupSaveTests : IDisposable
         await SaveAsync(node, File);
         await node.PutAsync("a", "2");
         var made = await SaveAsync(node, _folder.Sub("b"), "--since", File);
-        Assert.Equal((1, 2, "increment"), (made.GetProperty("since").GetInt64(), made.GetProperty("revision").GetInt64(), made.GetProperty("kind").GetString()));
+        Assert.Equal(
+            (1, 2, "increment"),
+            (
+                made.GetProperty("since").GetInt64(),
+                made.GetProperty("revision").GetInt64(),
+                made.GetProperty("kind").GetString()
+            )
+        );
         Assert.Equal(0, (await SaveAsync(node, _folder.Sub("c"), "--since", "0")).GetProperty("since").GetInt64());
 
         var prompt = new Prompt { Endpoints = node.Self.Url.ToString() };
-        Assert.Equal(ExitCodes.Usage, await prompt.RunAsync("backup", "save", _folder.Sub("d"), "--since", _folder.Sub("absent")));
+        Assert.Equal(
+            ExitCodes.Usage,
+            await prompt.RunAsync("backup", "save", _folder.Sub("d"), "--since", _folder.Sub("absent"))
+        );
         Assert.Contains("neither a revision nor a backup", prompt.Error, StringComparison.Ordinal);
         Assert.Equal(ExitCodes.Rejected, await prompt.RunAsync("backup", "save", _folder.Sub("d"), "--since", "9"));
 
@@ -133,7 +156,10 @@ public sealed class BackupSaveTests : IDisposable
 
         // The base is of another cluster.
         await BackupFiles.IncrementAsync(node.Store, 4, _folder.Sub("stranger"));
-        Assert.Equal(ExitCodes.Rejected, await prompt.RunAsync("backup", "save", _folder.Sub("d"), "--since", _folder.Sub("stranger")));
+        Assert.Equal(
+            ExitCodes.Rejected,
+            await prompt.RunAsync("backup", "save", _folder.Sub("d"), "--since", _folder.Sub("stranger"))
+        );
         Assert.Contains("the base backup is from cluster 0123456789abcdef", prompt.Error, StringComparison.Ordinal);
         Assert.DoesNotContain(Directory.GetFiles(_folder.Path), file => Path.GetFileName(file).StartsWith('d'));
     }

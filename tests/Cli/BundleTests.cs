@@ -18,10 +18,22 @@ public sealed class BundleTests : IDisposable
     {
         await using var node = await FakeNode.StartAsync();
         _ = node.On("GET", "/v1/cluster", 200, DoctorTests.View("n1", node.Url));
-        _ = node.On("GET", "/v1/node", 200, DoctorTests.Report("n1", $$"""
-            {"node":"n1","data":"/var/lib/raft","auth-token":"{{Secret}}","tls-key":"/etc/{{Secret}}.pem","password-file":"/etc/{{Secret}}","log-level":"info"}
-            """));
-        _ = node.On("GET", "/v1/node/log?lines=2000", 200, $"""
+        _ = node.On(
+            "GET",
+            "/v1/node",
+            200,
+            DoctorTests.Report(
+                "n1",
+                $$"""
+                {"node":"n1","data":"/var/lib/raft","auth-token":"{{Secret}}","tls-key":"/etc/{{Secret}}.pem","password-file":"/etc/{{Secret}}","log-level":"info"}
+                """
+            )
+        );
+        _ = node.On(
+            "GET",
+            "/v1/node/log?lines=2000",
+            200,
+            $"""
             2026-11-24T12:00:00Z info  Node: started
             2026-11-24T12:00:01Z warn  Http: Authorization: Bearer {Secret}
             2026-11-24T12:00:02Z warn  Http: password={Secret} was refused; token: "{Secret}"
@@ -30,7 +42,8 @@ public sealed class BundleTests : IDisposable
             {Secret}
             -----END PRIVATE KEY-----
             2026-11-24T12:00:04Z info  Node: the last line
-            """);
+            """
+        );
         _ = node.On("GET", "/readyz?verbose", 200, "[+]leader: ok\n");
         var file = Path.Combine(_folder.Path, "report.tar.gz");
         var prompt = new Prompt { Endpoints = node.Url };
@@ -38,7 +51,15 @@ public sealed class BundleTests : IDisposable
         Assert.Equal(ExitCodes.Ok, await prompt.RunAsync("bundle", "-o", file));
 
         var held = await ReadAsync(file);
-        string[] names = ["doctor.json", "n1/log.txt", "n1/node.json", "n1/readyz.txt", "n1/status.json", "raftctl.txt"];
+        string[] names =
+        [
+            "doctor.json",
+            "n1/log.txt",
+            "n1/node.json",
+            "n1/readyz.txt",
+            "n1/status.json",
+            "raftctl.txt",
+        ];
         Assert.Equal(names, held.Keys.Order(StringComparer.Ordinal));
         Assert.All(names, name => Assert.Contains(name, prompt.Out, StringComparison.Ordinal));
         Assert.All(held, entry => Assert.DoesNotContain(Secret, entry.Value, StringComparison.Ordinal));
@@ -70,7 +91,10 @@ public sealed class BundleTests : IDisposable
         var prompt = new Prompt { Endpoints = away };
 
         Assert.Equal(ExitCodes.Unavailable, await prompt.RunAsync("bundle", "-o", file));
-        Assert.Contains((await ReadAsync(file)).Keys, name => name.EndsWith("/unreachable.txt", StringComparison.Ordinal));
+        Assert.Contains(
+            (await ReadAsync(file)).Keys,
+            name => name.EndsWith("/unreachable.txt", StringComparison.Ordinal)
+        );
     }
 
     [Theory]

@@ -15,7 +15,15 @@ public sealed class CommandTests : IAsyncLifetime
     [Fact]
     public async Task Get_prints_the_value_and_nothing_else()
     {
-        _ = _node.On("GET", "/v1/kv/a/b%20c", 200, "tea\n☕", ("ETag", "\"5\""), ("Raft-Version", "2"), ("Content-Type", "text/plain"));
+        _ = _node.On(
+            "GET",
+            "/v1/kv/a/b%20c",
+            200,
+            "tea\n☕",
+            ("ETag", "\"5\""),
+            ("Raft-Version", "2"),
+            ("Content-Type", "text/plain")
+        );
         var prompt = Prompt();
 
         Assert.Equal(ExitCodes.Ok, await prompt.RunAsync("get", "a/b c"));
@@ -27,8 +35,10 @@ public sealed class CommandTests : IAsyncLifetime
     {
         _ = _node.On("GET", "/v1/kv/a?rev=4", 200, "v", ("ETag", "\"3\""), ("Raft-Version", "1"));
 
-        Assert.Equal(ExitCodes.Ok, await Prompt().RunAsync(
-            "get", "a", "--rev", "4", "--consistency", "bounded", "--max-staleness", "500ms"));
+        Assert.Equal(
+            ExitCodes.Ok,
+            await Prompt().RunAsync("get", "a", "--rev", "4", "--consistency", "bounded", "--max-staleness", "500ms")
+        );
         var asked = Assert.Single(_node.Requests);
         Assert.Equal("bounded", asked.Headers["Raft-Consistency"]);
         Assert.Equal("500ms", asked.Headers["Raft-Max-Staleness"]);
@@ -38,20 +48,31 @@ public sealed class CommandTests : IAsyncLifetime
     public async Task Get_as_JSON_carries_what_is_known()
     {
         _ = _node.On(
-            "GET", "/v1/kv/a", 200, "tea ☕",
-            ("ETag", "\"5\""), ("Raft-Version", "2"), ("Content-Type", "text/plain"), ("Raft-Revision", "9"), ("Raft-Staleness", "0"));
+            "GET",
+            "/v1/kv/a",
+            200,
+            "tea ☕",
+            ("ETag", "\"5\""),
+            ("Raft-Version", "2"),
+            ("Content-Type", "text/plain"),
+            ("Raft-Revision", "9"),
+            ("Raft-Staleness", "0")
+        );
         var prompt = Prompt();
 
         Assert.Equal(ExitCodes.Ok, await prompt.RunAsync("get", "a", "--json"));
         Assert.Equal(
             """{"key":"a","found":true,"value":"tea ☕","contentType":"text/plain","revision":5,"version":2,"source":{"node":"n1","revision":9,"stalenessMs":0}}""",
-            prompt.Out.Trim());
+            prompt.Out.Trim()
+        );
     }
 
     [Fact]
     public async Task A_missing_row_is_1()
     {
-        _ = _node.Problem("GET", "/v1/kv/a", 404, "not-found", "not-applied").Problem("DELETE", "/v1/kv/a", 404, "not-found", "not-applied");
+        _ = _node
+            .Problem("GET", "/v1/kv/a", 404, "not-found", "not-applied")
+            .Problem("DELETE", "/v1/kv/a", 404, "not-found", "not-applied");
         var (get, json, delete) = (Prompt(), Prompt(), Prompt());
 
         Assert.Equal(ExitCodes.NotFound, await get.RunAsync("get", "a"));
@@ -97,12 +118,18 @@ public sealed class CommandTests : IAsyncLifetime
         await File.WriteAllBytesAsync(file, [0, 255, 10], TestContext.Current.CancellationToken);
         _ = _node.On("PUT", "/v1/kv/a", 200, """{"revision":7,"version":3}""");
 
-        Assert.Equal(ExitCodes.Ok, await Prompt().RunAsync(
-            "put", "a", "@" + file, "--content-type", "image/x", "--durability", "all", "--if-match", "6"));
+        Assert.Equal(
+            ExitCodes.Ok,
+            await Prompt()
+                .RunAsync("put", "a", "@" + file, "--content-type", "image/x", "--durability", "all", "--if-match", "6")
+        );
         File.Delete(file);
         var asked = Assert.Single(_node.Requests);
         Assert.Equal([0, 255, 10], asked.Body);
-        Assert.Equal(("image/x", "all", "\"6\""), (asked.Headers["Content-Type"], asked.Headers["Raft-Durability"], asked.Headers["If-Match"]));
+        Assert.Equal(
+            ("image/x", "all", "\"6\""),
+            (asked.Headers["Content-Type"], asked.Headers["Raft-Durability"], asked.Headers["If-Match"])
+        );
     }
 
     [Fact]
@@ -136,7 +163,14 @@ public sealed class CommandTests : IAsyncLifetime
             .Problem("PUT", "/v1/kv/none", 503, "no-leader", "not-applied", ""","retryable":true""")
             .Problem("PUT", "/v1/kv/lost", 504, "commit-timeout", "unknown")
             .Problem("PUT", "/v1/kv/big", 413, "too-large", "not-applied")
-            .Problem("GET", "/v1/kv/old?rev=1", 410, "compacted", "not-applied", ""","revision":41,"oldestRevision":17""");
+            .Problem(
+                "GET",
+                "/v1/kv/old?rev=1",
+                410,
+                "compacted",
+                "not-applied",
+                ""","revision":41,"oldestRevision":17"""
+            );
         var (none, lost, big, old) = (Prompt(), Prompt(), Prompt(), Prompt());
 
         Assert.Equal(ExitCodes.Unavailable, await none.RunAsync("put", "none", "v"));
@@ -192,7 +226,8 @@ public sealed class CommandTests : IAsyncLifetime
                 """{"key":"a","found":true,"value":"x\ty","contentType":"text/plain","revision":3,"created":2,"version":2}""",
                 """{"key":"b","found":true,"value64":"/w==","revision":4,"created":4,"version":1}""",
             ],
-            json.Out.Split('\n', StringSplitOptions.RemoveEmptyEntries));
+            json.Out.Split('\n', StringSplitOptions.RemoveEmptyEntries)
+        );
         Assert.Equal(ExitCodes.Ok, await lines.RunAsync("list", "--prefix", "p"));
         Assert.Equal("a\t3\t2\tx\\ty\nb\t4\t1\tbase64:/w==\n", lines.Out);
         Assert.Equal(ExitCodes.Ok, await table.RunAsync("list", "--prefix", "p"));

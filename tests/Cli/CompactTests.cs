@@ -9,7 +9,11 @@ public sealed class CompactTests
     [InlineData("compact --keep 7", """{"revision":7}""")]
     [InlineData("compact --older 1h", """{"olderThan":"3600000ms"}""")]
     [InlineData("compact --older 7d", """{"olderThan":"604800000ms"}""")]
-    [InlineData("compact --older 7", """{"olderThan":"7000ms"}""", "--older 7 has no unit, so it is 7 seconds; days are written 7d.")]
+    [InlineData(
+        "compact --older 7",
+        """{"olderThan":"7000ms"}""",
+        "--older 7 has no unit, so it is 7 seconds; days are written 7d."
+    )]
     [InlineData("compact", """{"revision":40}""")]
     [InlineData("compact --force", """{"revision":40,"force":true}""")]
     [InlineData("compact --older 1h --force", """{"olderThan":"3600000ms","force":true}""")]
@@ -22,7 +26,12 @@ public sealed class CompactTests
 
         Assert.Equal(ExitCodes.Ok, await prompt.RunAsync(line.Split(' ')));
 
-        Assert.Equal(body, Encoding.UTF8.GetString(node.Requests.Single(asked => asked.Line.StartsWith("POST", StringComparison.Ordinal)).Body));
+        Assert.Equal(
+            body,
+            Encoding.UTF8.GetString(
+                node.Requests.Single(asked => asked.Line.StartsWith("POST", StringComparison.Ordinal)).Body
+            )
+        );
         Assert.Equal("history is kept from revision 7 on; the cluster is at revision 40\n", prompt.Out);
         Assert.Equal(advice, prompt.Error.Trim().Replace("raftctl: ", "", StringComparison.Ordinal));
     }

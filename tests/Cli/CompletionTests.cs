@@ -39,13 +39,19 @@ public sealed class CompletionTests
         var program = UpRun.Program();
         var parts = typed.Split(' ');
         var script = $$"""
-            raftctl() { '{{Environment.ProcessPath switch { { } host when host.EndsWith("dotnet", StringComparison.Ordinal) => host, _ => "dotnet" }}}' '{{program}}' "$@"; }
+            raftctl() { '{{Environment.ProcessPath switch
+            {
+                { } host when host.EndsWith("dotnet", StringComparison.Ordinal) => host,
+                _ => "dotnet",
+            }}}' '{{program}}' "$@"; }
             eval "$(raftctl completion bash)"
             COMP_WORDS=({{typed}}) COMP_CWORD={{parts.Length - 1}} COMP_LINE='{{typed}}' COMP_POINT={{typed.Length}}
             _raftctl
             echo "${COMPREPLY[@]}"
             """;
-        using var bash = Process.Start(new ProcessStartInfo("/bin/bash", ["-c", script]) { RedirectStandardOutput = true })!;
+        using var bash = Process.Start(
+            new ProcessStartInfo("/bin/bash", ["-c", script]) { RedirectStandardOutput = true }
+        )!;
         var said = await bash.StandardOutput.ReadToEndAsync(TestContext.Current.CancellationToken);
         await bash.WaitForExitAsync(TestContext.Current.CancellationToken);
 

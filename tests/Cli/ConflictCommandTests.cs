@@ -16,7 +16,12 @@ public sealed class ConflictCommandTests : IAsyncLifetime
     {
         _node = await TestNode.LeaderAsync();
         // A lock is kept alive meanwhile: where waits jump ahead, it would be over at once.
-        _prompt = new Prompt { Endpoints = _node.Self.Url.AbsoluteUri, Input = """{"items":["typed"]}""", Time = new RaftCluster.Tests.Client.VirtualTime(jumps: false) };
+        _prompt = new Prompt
+        {
+            Endpoints = _node.Self.Url.AbsoluteUri,
+            Input = """{"items":["typed"]}""",
+            Time = new RaftCluster.Tests.Client.VirtualTime(jumps: false),
+        };
         await _node.SendAsync("PUT", "/v1/tables/carts", """{"leaderless":{},"conflicts":"record"}""");
         foreach (var item in (string[])["tea", "jam"])
         {
@@ -35,7 +40,10 @@ public sealed class ConflictCommandTests : IAsyncLifetime
         Assert.Equal(ExitCodes.Ok, await _prompt.RunAsync("conflict", "show", "carts/a/1", "--json"));
         var tea = JsonDocument.Parse(_prompt.Out).RootElement.GetProperty("versions")[1].GetProperty("id").GetString()!;
 
-        Assert.Equal(ExitCodes.NotFound, await _prompt.RunAsync("conflict", "resolve", "carts/a/1", "--take", tea[..3]));
+        Assert.Equal(
+            ExitCodes.NotFound,
+            await _prompt.RunAsync("conflict", "resolve", "carts/a/1", "--take", tea[..3])
+        );
         Assert.Contains(tea, _prompt.Error, StringComparison.Ordinal);
         Assert.Equal(ExitCodes.Ok, await _prompt.RunAsync("conflict", "resolve", "carts/a/1", "--take", tea));
         Assert.Equal("""{"items":["tea"]}""", (await _node.GetAsync("/v1/tables/carts/rows/a%2F1")).Text);
@@ -69,10 +77,18 @@ public sealed class ConflictCommandTests : IAsyncLifetime
     public async Task A_program_decides_and_what_it_leaves_stays_open()
     {
         Assert.SkipWhen(OperatingSystem.IsWindows(), "needs a shell");
-        const string decide = "[ \"$RAFT_TABLE/$RAFT_KEY\" = carts/b ] && exit 3; grep -c jam >/dev/null; echo '{\"items\":[\"both\"]}'";
-        Assert.Equal(ExitCodes.Rejected, await _prompt.RunAsync("conflict", "watch", "carts", "--once", "--exec", decide));
+        const string decide =
+            "[ \"$RAFT_TABLE/$RAFT_KEY\" = carts/b ] && exit 3; grep -c jam >/dev/null; echo '{\"items\":[\"both\"]}'";
+        Assert.Equal(
+            ExitCodes.Rejected,
+            await _prompt.RunAsync("conflict", "watch", "carts", "--once", "--exec", decide)
+        );
         Assert.Equal("a/1\twritten", _prompt.Out.TrimEnd());
-        Assert.Contains("carts/b stays as it is: the command ended with exit code 3", _prompt.Error, StringComparison.Ordinal);
+        Assert.Contains(
+            "carts/b stays as it is: the command ended with exit code 3",
+            _prompt.Error,
+            StringComparison.Ordinal
+        );
         Assert.Equal("""{"items":["both"]}""", (await _node.GetAsync("/v1/tables/carts/rows/a%2F1")).Text);
         Assert.Equal("1", (await _node.GetAsync("/v1/tables/carts/rows/b"))["Raft-Conflicts"]);
     }
@@ -88,8 +104,12 @@ public sealed class ConflictCommandTests : IAsyncLifetime
         using var client = new RaftClusterClient(_node.Self.Url);
 
         await client.Conflicts.ResolveAsync(
-            "carts", "c", ExampleJson.Default.Cart, carts => carts.ElementAtOrDefault(taken) ?? new Cart([]),
-            TestContext.Current.CancellationToken);
+            "carts",
+            "c",
+            ExampleJson.Default.Cart,
+            carts => carts.ElementAtOrDefault(taken) ?? new Cart([]),
+            TestContext.Current.CancellationToken
+        );
 
         Assert.Equal(row, (await _node.GetAsync("/v1/tables/carts/rows/c")).Text);
     }
@@ -100,10 +120,17 @@ public sealed class ConflictCommandTests : IAsyncLifetime
         using var client = new RaftClusterClient(_node.Self.Url);
         var stop = TestContext.Current.CancellationToken;
         var merged = await client.Conflicts.ResolveAsync(
-            "carts", "b", ExampleJson.Default.Cart, carts => new Cart([.. carts.SelectMany(cart => cart.Items).Order()]), stop);
+            "carts",
+            "b",
+            ExampleJson.Default.Cart,
+            carts => new Cart([.. carts.SelectMany(cart => cart.Items).Order()]),
+            stop
+        );
         Assert.True(merged);
         Assert.Equal("""{"items":["jam","tea"]}""", (await _node.GetAsync("/v1/tables/carts/rows/b")).Text);
-        Assert.False(await client.Conflicts.ResolveAsync("carts", "b", ExampleJson.Default.Cart, carts => carts[0], stop));
+        Assert.False(
+            await client.Conflicts.ResolveAsync("carts", "b", ExampleJson.Default.Cart, carts => carts[0], stop)
+        );
         Assert.Null(await client.Conflicts.GetAsync("carts", "nothing", stop));
         var open = Assert.Single(await client.Conflicts.ListAsync("carts", cancellation: stop).ToListAsync(stop));
         Assert.Equal(("a/1", true, 2), (open.Key, open.IsOpen, open.Versions.Count));

@@ -10,51 +10,54 @@ public sealed class DoctorTests
     private static readonly DateTimeOffset _now = new(2026, 11, 24, 12, 0, 0, TimeSpan.Zero);
 
     /// <summary>what is wrong, check, severity, a part of what is said</summary>
-    public static TheoryData<string, string, string, string> Ills => new()
-    {
-        { "away", "reachable", "Warning", "no response" },
-        { "away", "quorum", "Warning", "2 of 3 voters work, 2 are needed: one more failure stops all writes" },
-        { "wiped", "quorum", "Warning", "2 of 3 voters work" },
-        { "most away", "quorum", "Critical", "1 of 3 voters work" },
-        { "no leader", "leader", "Critical", "no reachable node leads" },
-        { "other leader", "leader", "Warning", "does not know n1 as the leader, but n9" },
-        { "diverged", "replicas", "Critical", "at revision 40 the state hashes differ" },
-        { "began anew", "replicas", "Critical", "an older history is on n2, n3" },
-        { "most wiped", "quorum", "Critical", "2 have empty folders" },
-        { "clock", "clock", "Warning", "n1's and n3's are 4 s apart" },
-        { "clock far", "clock", "Critical", "40 s apart" },
-        { "version", "version", "Warning", "n3: 0.9.0, protocol 3" },
-        { "settings", "settings", "Warning", "--election-timeout differs: 600 ms at n1, n2; 900 ms at n3" },
-        { "disk low", "disk", "Critical", "too little, only writes that free space are accepted" },
-        { "disk short", "disk", "Warning", "writes are rejected below" },
-        { "no reserve", "disk", "Note", "--disk-reserve 0" },
-        { "aside", "disk", "Note", "damaged logs" },
-        { "slow sync", "sync", "Warning", "99 of 100 up to 150 ms" },
-        { "very slow sync", "sync", "Critical", "99 of 100 up to 1.5 s" },
-        { "rebuilding", "rebuild", "Warning", "is being rebuilt from the others: it lost its log" },
-        { "drained", "drained", "Note", "does not lead" },
-        { "behind", "lag", "Warning", "20000 entries behind" },
-        { "silent", "contact", "Warning", "n1, which leads, has had no contact with it for 60 s" },
-        { "far", "elections", "Warning", "n2 responds to it in 100 ms" },
-        { "for ever", "history", "Note", "grows for ever" },
-        { "too much history", "history", "Warning", "more than that" },
-        { "expired", "certificate", "Critical", "not now" },
-        { "expires", "certificate", "Warning", "10 days" },
-        { "clock source", "clock source", "Note", "hpet" },
-        { "no backups", "backup", "Warning", "the backups in /backups fail: no room" },
-        { "copies", "copies", "Warning", "is incomplete" },
-        { "copies on a low disk", "copies", "Warning", "counts for no read: its disk is low" },
-        { "no room for snapshot", "disk", "Critical", "its disk has no space for a snapshot of 3 GiB" },
-        { "copies", "copies", "Critical", "7 partitions of carts have no majority" },
-        { "copies", "copies", "Warning", "5 rows wait for n1" },
-    };
+    public static TheoryData<string, string, string, string> Ills =>
+        new()
+        {
+            { "away", "reachable", "Warning", "no response" },
+            { "away", "quorum", "Warning", "2 of 3 voters work, 2 are needed: one more failure stops all writes" },
+            { "wiped", "quorum", "Warning", "2 of 3 voters work" },
+            { "most away", "quorum", "Critical", "1 of 3 voters work" },
+            { "no leader", "leader", "Critical", "no reachable node leads" },
+            { "other leader", "leader", "Warning", "does not know n1 as the leader, but n9" },
+            { "diverged", "replicas", "Critical", "at revision 40 the state hashes differ" },
+            { "began anew", "replicas", "Critical", "an older history is on n2, n3" },
+            { "most wiped", "quorum", "Critical", "2 have empty folders" },
+            { "clock", "clock", "Warning", "n1's and n3's are 4 s apart" },
+            { "clock far", "clock", "Critical", "40 s apart" },
+            { "version", "version", "Warning", "n3: 0.9.0, protocol 3" },
+            { "settings", "settings", "Warning", "--election-timeout differs: 600 ms at n1, n2; 900 ms at n3" },
+            { "disk low", "disk", "Critical", "too little, only writes that free space are accepted" },
+            { "disk short", "disk", "Warning", "writes are rejected below" },
+            { "no reserve", "disk", "Note", "--disk-reserve 0" },
+            { "aside", "disk", "Note", "damaged logs" },
+            { "slow sync", "sync", "Warning", "99 of 100 up to 150 ms" },
+            { "very slow sync", "sync", "Critical", "99 of 100 up to 1.5 s" },
+            { "rebuilding", "rebuild", "Warning", "is being rebuilt from the others: it lost its log" },
+            { "drained", "drained", "Note", "does not lead" },
+            { "behind", "lag", "Warning", "20000 entries behind" },
+            { "silent", "contact", "Warning", "n1, which leads, has had no contact with it for 60 s" },
+            { "far", "elections", "Warning", "n2 responds to it in 100 ms" },
+            { "for ever", "history", "Note", "grows for ever" },
+            { "too much history", "history", "Warning", "more than that" },
+            { "expired", "certificate", "Critical", "not now" },
+            { "expires", "certificate", "Warning", "10 days" },
+            { "clock source", "clock source", "Note", "hpet" },
+            { "no backups", "backup", "Warning", "the backups in /backups fail: no room" },
+            { "copies", "copies", "Warning", "is incomplete" },
+            { "copies on a low disk", "copies", "Warning", "counts for no read: its disk is low" },
+            { "no room for snapshot", "disk", "Critical", "its disk has no space for a snapshot of 3 GiB" },
+            { "copies", "copies", "Critical", "7 partitions of carts have no majority" },
+            { "copies", "copies", "Warning", "5 rows wait for n1" },
+        };
 
     [Theory, MemberData(nameof(Ills))]
     public void Each_ill_is_found_with_what_to_do(string ill, string check, string severity, string said)
     {
         var findings = DoctorCommand.Examine([Patient("n1", ill), Patient("n2", ill), Patient("n3", ill)]).Findings;
 
-        var finding = findings.First(finding => finding.Check == check && finding.What.Contains(said, StringComparison.Ordinal));
+        var finding = findings.First(finding =>
+            finding.Check == check && finding.What.Contains(said, StringComparison.Ordinal)
+        );
         Assert.Equal(severity, finding.Severity.ToString());
         if (finding.Severity > Severity.Note)
         {
@@ -69,7 +72,21 @@ public sealed class DoctorTests
 
         Assert.All(examination.Findings, finding => Assert.Equal(Severity.Good, finding.Severity));
         Assert.Equal(0, examination.ExitCode);
-        string[] checks = ["quorum", "leader", "replicas", "clock", "version", "disk", "sync", "lag", "elections", "history", "certificate", "clock source"];
+        string[] checks =
+        [
+            "quorum",
+            "leader",
+            "replicas",
+            "clock",
+            "version",
+            "disk",
+            "sync",
+            "lag",
+            "elections",
+            "history",
+            "certificate",
+            "clock source",
+        ];
         Assert.All(checks, check => Assert.Contains(examination.Findings, finding => finding.Check == check));
     }
 
@@ -80,7 +97,10 @@ public sealed class DoctorTests
     [InlineData("away", 1)]
     [InlineData("most away", 2)]
     public void The_worst_is_the_exit_code(string ill, int code) =>
-        Assert.Equal(code, DoctorCommand.Examine([Patient("n1", ill), Patient("n2", ill), Patient("n3", ill)]).ExitCode);
+        Assert.Equal(
+            code,
+            DoctorCommand.Examine([Patient("n1", ill), Patient("n2", ill), Patient("n3", ill)]).ExitCode
+        );
 
     [Fact]
     public async Task At_the_prompt_it_asks_all_nodes_and_tells_people_and_programs()
@@ -100,7 +120,10 @@ public sealed class DoctorTests
         Assert.Equal(2, said.RootElement.GetProperty("exitCode").GetInt32());
         Assert.Contains(
             said.RootElement.GetProperty("findings").EnumerateArray(),
-            finding => finding.GetProperty("check").GetString() == "disk" && finding.GetProperty("do").GetString()!.Contains("raftctl compact", StringComparison.Ordinal));
+            finding =>
+                finding.GetProperty("check").GetString() == "disk"
+                && finding.GetProperty("do").GetString()!.Contains("raftctl compact", StringComparison.Ordinal)
+        );
     }
 
     [Fact]
@@ -109,15 +132,27 @@ public sealed class DoctorTests
         await using var one = await FakeNode.StartAsync();
         await using var two = await FakeNode.StartAsync();
         await using var three = await FakeNode.StartAsync();
-        var members = $$"""[{"id":"n1","role":"voter","url":"{{one.Url}}"},{"id":"n2","role":"voter","url":"{{two.Url}}"},{"id":"n3","role":"voter","url":"{{three.Url}}"}]""";
-        string Of(string id, string role, int term, string cluster, string members) => $$"""
-            {"id":"{{cluster}}","epoch":1,"node":"{{id}}","role":"{{role}}","leader":{"id":"{{(cluster == "c" ? "n1" : id)}}"},"term":{{term}},"commitIndex":5,
-            "appliedIndex":5,"revision":40,"stateHash":"{{cluster}}","members":{{members}}}
-            """;
+        var members =
+            $$"""[{"id":"n1","role":"voter","url":"{{one.Url}}"},{"id":"n2","role":"voter","url":"{{two.Url}}"},{"id":"n3","role":"voter","url":"{{three.Url}}"}]""";
+        string Of(string id, string role, int term, string cluster, string members) =>
+            $$"""
+                {"id":"{{cluster}}","epoch":1,"node":"{{id}}","role":"{{role}}","leader":{"id":"{{(
+                    cluster == "c" ? "n1" : id
+                )}}"},"term":{{term}},"commitIndex":5,
+                "appliedIndex":5,"revision":40,"stateHash":"{{cluster}}","members":{{members}}}
+                """;
         _ = one.On("GET", "/v1/cluster", 200, Of("n1", "leader", 2, "c", members));
         _ = two.On("GET", "/v1/cluster", 200, Of("n2", "follower", 2, "c", members));
-        _ = three.On("GET", "/v1/cluster", 200, Of("n3", "leader", 9, "other", $$"""[{"id":"n3","role":"voter","url":"{{three.Url}}"}]"""));
-        var (doctor, status) = (new Prompt { Endpoints = three.Url + "," + one.Url }, new Prompt { Endpoints = three.Url + "," + one.Url });
+        _ = three.On(
+            "GET",
+            "/v1/cluster",
+            200,
+            Of("n3", "leader", 9, "other", $$"""[{"id":"n3","role":"voter","url":"{{three.Url}}"}]""")
+        );
+        var (doctor, status) = (
+            new Prompt { Endpoints = three.Url + "," + one.Url },
+            new Prompt { Endpoints = three.Url + "," + one.Url }
+        );
 
         Assert.Equal(2, await doctor.RunAsync("doctor", "--all"));
         Assert.Contains("responds, but it belongs to another cluster, other", doctor.Out, StringComparison.Ordinal);
@@ -142,26 +177,33 @@ public sealed class DoctorTests
     }
 
     /// <summary>What <c>GET /v1/cluster</c> says at the only node, whose disk is low.</summary>
-    internal static string View(string node, string url, bool disk = true) => $$"""
-        {"id":"c","epoch":1,"node":"{{node}}","role":"leader","leader":{"id":"{{node}}","url":"{{url}}"},"term":3,"commitIndex":5,
-        "appliedIndex":5,"revision":40,"stateHash":"aa","members":[{"id":"{{node}}","role":"voter","url":"{{url}}"}]
-        {{(disk ? ""","disk":{"folder":"/data","total":1000,"free":10,"reserve":100,"working":5,"low":true,"log":1,"spare":1,"rows":1}""" : "")}}}
-        """;
+    internal static string View(string node, string url, bool disk = true) =>
+        $$"""
+            {"id":"c","epoch":1,"node":"{{node}}","role":"leader","leader":{"id":"{{node}}","url":"{{url}}"},"term":3,"commitIndex":5,
+            "appliedIndex":5,"revision":40,"stateHash":"aa","members":[{"id":"{{node}}","role":"voter","url":"{{url}}"}]
+            {{(
+                disk
+                    ? ""","disk":{"folder":"/data","total":1000,"free":10,"reserve":100,"working":5,"low":true,"log":1,"spare":1,"rows":1}"""
+                    : ""
+            )}}}
+            """;
 
     /// <summary>What <c>GET /v1/node</c> says.</summary>
-    internal static string Report(string node, string options) => $$"""
-        {"node":"{{node}}","version":"0.1.0","protocol":3,"now":"{{DateTimeOffset.UtcNow:O}}","startedAt":"{{DateTimeOffset.UtcNow:O}}",
-        "sync":null,"peers":[],"history":{"oldestRevision":1,"revision":40},"certificate":null,"electionTimeoutMs":600,
-        "heartbeatIntervalMs":100,"maxClockSkewMs":30000,"keepHistoryMs":86400000,"keepRevisions":null,"options":{{options}}}
-        """;
+    internal static string Report(string node, string options) =>
+        $$"""
+            {"node":"{{node}}","version":"0.1.0","protocol":3,"now":"{{DateTimeOffset.UtcNow:O}}","startedAt":"{{DateTimeOffset.UtcNow:O}}",
+            "sync":null,"peers":[],"history":{"oldestRevision":1,"revision":40},"certificate":null,"electionTimeoutMs":600,
+            "heartbeatIntervalMs":100,"maxClockSkewMs":30000,"keepHistoryMs":86400000,"keepRevisions":null,"options":{{options}}}
+            """;
 
-    private static SnapshotInfo? SnapshotOf(string ill) => ill switch
-    {
-        "snapshot" => new(40_000, 0, 3L << 30),
-        "no room for snapshot" => new(40_000, 0, 3L << 30) { LacksRoom = true },
-        "caught up without the snapshot" => new(30_000, 0, 3L << 30) { LacksRoom = true },
-        _ => null,
-    };
+    private static SnapshotInfo? SnapshotOf(string ill) =>
+        ill switch
+        {
+            "snapshot" => new(40_000, 0, 3L << 30),
+            "no room for snapshot" => new(40_000, 0, 3L << 30) { LacksRoom = true },
+            "caught up without the snapshot" => new(30_000, 0, 3L << 30) { LacksRoom = true },
+            _ => null,
+        };
 
     private static Patient Patient(string id, string ill)
     {
@@ -173,7 +215,14 @@ public sealed class DoctorTests
         }
 
         var latency = new LatencyInfo(100, 1, 2, 3);
-        var disk = new DiskInfo { Folder = "/data", Total = 1L << 40, Free = 1L << 39, Reserve = 1L << 30, Working = 1L << 20 };
+        var disk = new DiskInfo
+        {
+            Folder = "/data",
+            Total = 1L << 40,
+            Free = 1L << 39,
+            Reserve = 1L << 30,
+            Working = 1L << 20,
+        };
         var status = new ClusterStatus
         {
             Node = id,
@@ -197,7 +246,10 @@ public sealed class DoctorTests
                     Snapshot = third && member == id ? SnapshotOf(ill) : null,
                 }),
             ],
-            Backup = ill == "no backups" && third ? new BackupStatus("/backups", null, null, null, null, null, _now, "no room") : null,
+            Backup =
+                ill == "no backups" && third
+                    ? new BackupStatus("/backups", null, null, null, null, null, _now, "no room")
+                    : null,
             Disk = ill switch
             {
                 "disk low" or "copies on a low disk" when third => disk with { Low = true, Free = 1 << 20 },
@@ -212,12 +264,13 @@ public sealed class DoctorTests
             Node = id,
             Version = ill == "version" && third ? "0.9.0" : "0.1.0",
             Protocol = 3,
-            Copies = ill is "copies" or "copies on a low disk" && third
-                ? new CopiesInfo(1, 1000, [new CopyPeerInfo("n1", 5, 100_000)])
-                {
-                    Placed = [new PlacedInfo("carts", 0, false, []) { Unavailable = 7 }],
-                }
-                : null,
+            Copies =
+                ill is "copies" or "copies on a low disk" && third
+                    ? new CopiesInfo(1, 1000, [new CopyPeerInfo("n1", 5, 100_000)])
+                    {
+                        Placed = [new PlacedInfo("carts", 0, false, []) { Unavailable = 7 }],
+                    }
+                    : null,
             Now = _now,
             FirstWriteAt = (ill, id) switch
             {
@@ -234,11 +287,22 @@ public sealed class DoctorTests
                 _ => latency,
             },
             Peers = id == "n1" ? [new PeerInfo("n2", ill == "far" ? new LatencyInfo(9, 100, 250, 300) : latency)] : [],
-            History = ill == "too much history" && id == "n1" ? new HistoryInfo(1, 1_000_000, _now) : new HistoryInfo(1, 40, _now - TimeSpan.FromHours(2)),
+            History =
+                ill == "too much history" && id == "n1"
+                    ? new HistoryInfo(1, 1_000_000, _now)
+                    : new HistoryInfo(1, 40, _now - TimeSpan.FromHours(2)),
             Certificate = ill switch
             {
-                "expired" when third => new CertificateInfo("CN=n3", _now - TimeSpan.FromDays(400), _now - TimeSpan.FromDays(1)),
-                "expires" when third => new CertificateInfo("CN=n3", _now - TimeSpan.FromDays(400), _now + TimeSpan.FromDays(10)),
+                "expired" when third => new CertificateInfo(
+                    "CN=n3",
+                    _now - TimeSpan.FromDays(400),
+                    _now - TimeSpan.FromDays(1)
+                ),
+                "expires" when third => new CertificateInfo(
+                    "CN=n3",
+                    _now - TimeSpan.FromDays(400),
+                    _now + TimeSpan.FromDays(10)
+                ),
                 _ => null,
             },
             ElectionTimeoutMs = ill == "settings" && third ? 900 : 600,
@@ -247,7 +311,12 @@ public sealed class DoctorTests
             KeepHistoryMs = ill == "for ever" ? null : 86_400_000,
             KeepRevisions = ill == "too much history" ? 1000 : null,
         };
-        var ahead = ill switch { "clock" when third => 4_000, "clock far" when third => 40_000, _ => 0 };
+        var ahead = ill switch
+        {
+            "clock" when third => 4_000,
+            "clock far" when third => 40_000,
+            _ => 0,
+        };
         return new Patient(new NodeView(id, url, status, Failure: null), report, ahead, UncertaintyMs: 1);
     }
 }

@@ -52,22 +52,33 @@ public sealed class EtcdOrderTests
 
         public Dictionary<ByteString, KeyValue> Rows { get; } = [];
 
-        public void Write(EtcdChange change) => Rows[change.Key] = new KeyValue
-        {
-            Key = change.Key,
-            Value = change.Value,
-            Version = change.Version,
-            ModRevision = ++_revision,
-            CreateRevision = change.Version == 1 ? _revision : Rows[change.Key].CreateRevision,
-        };
+        public void Write(EtcdChange change) =>
+            Rows[change.Key] = new KeyValue
+            {
+                Key = change.Key,
+                Value = change.Value,
+                Version = change.Version,
+                ModRevision = ++_revision,
+                CreateRevision = change.Version == 1 ? _revision : Rows[change.Key].CreateRevision,
+            };
 
         /// <summary>The rows, with the places of their revisions among all.</summary>
         public List<string> Ranked()
         {
-            var all = Rows.Values.SelectMany(
-                row => new[] { row.CreateRevision, row.ModRevision }).Distinct().Order().ToList();
-            return [.. Rows.Values.Select(row => $"{row.Key.ToStringUtf8()}={row.Value.ToStringUtf8()} {row.Version} "
-                + $"{all.IndexOf(row.CreateRevision)} {all.IndexOf(row.ModRevision)}").Order(StringComparer.Ordinal)];
+            var all = Rows
+                .Values.SelectMany(row => new[] { row.CreateRevision, row.ModRevision })
+                .Distinct()
+                .Order()
+                .ToList();
+            return
+            [
+                .. Rows
+                    .Values.Select(row =>
+                        $"{row.Key.ToStringUtf8()}={row.Value.ToStringUtf8()} {row.Version} "
+                        + $"{all.IndexOf(row.CreateRevision)} {all.IndexOf(row.ModRevision)}"
+                    )
+                    .Order(StringComparer.Ordinal),
+            ];
         }
     }
 }

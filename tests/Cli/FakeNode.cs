@@ -33,7 +33,13 @@ internal sealed class FakeNode : IAsyncDisposable
         return node;
     }
 
-    internal FakeNode On(string method, string target, int status, string body = "", params (string Name, string Value)[] headers)
+    internal FakeNode On(
+        string method,
+        string target,
+        int status,
+        string body = "",
+        params (string Name, string Value)[] headers
+    )
     {
         _answers[$"{method} {target}"] = _ => new Answer(status, body, headers);
         return this;
@@ -41,7 +47,10 @@ internal sealed class FakeNode : IAsyncDisposable
 
     /// <summary>An answer that depends on the request, or on how often it was asked.</summary>
     internal FakeNode Respond(
-        string method, string target, Func<Asked, (int Status, string Body, (string Name, string Value)[] Headers)> answer)
+        string method,
+        string target,
+        Func<Asked, (int Status, string Body, (string Name, string Value)[] Headers)> answer
+    )
     {
         _answers[$"{method} {target}"] = asked =>
         {
@@ -51,12 +60,21 @@ internal sealed class FakeNode : IAsyncDisposable
         return this;
     }
 
-    internal FakeNode Problem(string method, string target, int status, string code, string outcome, string more = "") => On(
-        method,
-        target,
-        status,
-        $$"""{"title":"{{code}}","detail":"what happened","status":{{status}},"code":"{{code}}","outcome":"{{outcome}}","retryable":false{{more}}}""",
-        ("Content-Type", "application/problem+json"));
+    internal FakeNode Problem(
+        string method,
+        string target,
+        int status,
+        string code,
+        string outcome,
+        string more = ""
+    ) =>
+        On(
+            method,
+            target,
+            status,
+            $$"""{"title":"{{code}}","detail":"what happened","status":{{status}},"code":"{{code}}","outcome":"{{outcome}}","retryable":false{{more}}}""",
+            ("Content-Type", "application/problem+json")
+        );
 
     public ValueTask DisposeAsync() => _app.DisposeAsync();
 
@@ -68,9 +86,16 @@ internal sealed class FakeNode : IAsyncDisposable
         var asked = new Asked(
             $"{context.Request.Method} {target}",
             body.ToArray(),
-            context.Request.Headers.ToDictionary(header => header.Key, header => header.Value.ToString(), StringComparer.OrdinalIgnoreCase));
+            context.Request.Headers.ToDictionary(
+                header => header.Key,
+                header => header.Value.ToString(),
+                StringComparer.OrdinalIgnoreCase
+            )
+        );
         Requests.Enqueue(asked);
-        var (status, text, headers) = _answers.TryGetValue(asked.Line, out var answer) ? answer(asked) : new Answer(501, "not in the script", []);
+        var (status, text, headers) = _answers.TryGetValue(asked.Line, out var answer)
+            ? answer(asked)
+            : new Answer(501, "not in the script", []);
         context.Response.StatusCode = status;
         context.Response.Headers["Raft-Node"] = "n1";
         foreach (var (name, value) in headers)

@@ -19,7 +19,19 @@ public sealed class HeldJobTests
         await using var node = await TestNode.LeaderAsync();
         const string job = "trap '' TERM; setsid -f sh -c 'echo $$; exec sleep 600'; echo $$; exec sleep 600";
         using var raftctl = Start(
-            node, "exec \"$@\"", "lock", "j", "--ttl", "3s", "--grace", "100ms", "--", "sh", "-c", job);
+            node,
+            "exec \"$@\"",
+            "lock",
+            "j",
+            "--ttl",
+            "3s",
+            "--grace",
+            "100ms",
+            "--",
+            "sh",
+            "-c",
+            job
+        );
         int[] ids = [await IdAsync(raftctl), await IdAsync(raftctl)];
 
         if (isKilled)
@@ -32,8 +44,10 @@ public sealed class HeldJobTests
         }
 
         // Both hold the output open for as long as they run.
-        Assert.Equal("",
-            await raftctl.StandardOutput.ReadToEndAsync(Cancellation).WaitAsync(TimeSpan.FromMinutes(2), Cancellation));
+        Assert.Equal(
+            "",
+            await raftctl.StandardOutput.ReadToEndAsync(Cancellation).WaitAsync(TimeSpan.FromMinutes(2), Cancellation)
+        );
         Assert.Equal(2, ids.Distinct().Count());
     }
 
@@ -44,8 +58,15 @@ public sealed class HeldJobTests
         await using var node = await TestNode.LeaderAsync();
 
         using var raftctl = Start(
-            node, "X=$(printf 'a\\377%%\\\\\\nb') exec \"$@\"", "lock", "j", "--", "sh", "-c",
-            "printf %s \"$X\" | od -An -tx1");
+            node,
+            "X=$(printf 'a\\377%%\\\\\\nb') exec \"$@\"",
+            "lock",
+            "j",
+            "--",
+            "sh",
+            "-c",
+            "printf %s \"$X\" | od -An -tx1"
+        );
 
         Assert.Equal("61 ff 25 5c 0a 62", (await raftctl.StandardOutput.ReadToEndAsync(Cancellation)).Trim());
         await raftctl.WaitForExitAsync(Cancellation);
@@ -53,13 +74,23 @@ public sealed class HeldJobTests
     }
 
     private static Process Start(TestNode node, string script, params string[] words) =>
-        Process.Start(new ProcessStartInfo(
-        "/bin/sh",
-        ["-c", script, "sh", Path.ChangeExtension(UpRun.Program(), null), "-e", node.Self.Url.ToString(),
-            .. words])
-        {
-            RedirectStandardOutput = true,
-        })!;
+        Process.Start(
+            new ProcessStartInfo(
+                "/bin/sh",
+                [
+                    "-c",
+                    script,
+                    "sh",
+                    Path.ChangeExtension(UpRun.Program(), null),
+                    "-e",
+                    node.Self.Url.ToString(),
+                    .. words,
+                ]
+            )
+            {
+                RedirectStandardOutput = true,
+            }
+        )!;
 
     private static async Task<int> IdAsync(Process raftctl) =>
         int.Parse((await raftctl.StandardOutput.ReadLineAsync(Cancellation))!, CultureInfo.InvariantCulture);

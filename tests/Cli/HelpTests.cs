@@ -15,10 +15,15 @@ public sealed class HelpTests
         Assert.False(string.IsNullOrWhiteSpace(command.Description), $"'{path}' has no description");
         Assert.All(
             command.Arguments.Cast<Symbol>().Concat(command.Options).Where(symbol => !symbol.Hidden),
-            symbol => Assert.False(string.IsNullOrWhiteSpace(symbol.Description), $"'{path}' does not describe {symbol.Name}"));
+            symbol =>
+                Assert.False(string.IsNullOrWhiteSpace(symbol.Description), $"'{path}' does not describe {symbol.Name}")
+        );
 
         var prompt = new Prompt();
-        Assert.Equal(ExitCodes.Ok, await prompt.RunAsync([.. path.Split(' ', StringSplitOptions.RemoveEmptyEntries), "--help"]));
+        Assert.Equal(
+            ExitCodes.Ok,
+            await prompt.RunAsync([.. path.Split(' ', StringSplitOptions.RemoveEmptyEntries), "--help"])
+        );
         Assert.Contains(command.Description!.Split('\n')[0], prompt.Out, StringComparison.Ordinal);
         Assert.Contains("Examples:\n  ", prompt.Out, StringComparison.Ordinal);
         Assert.Contains("Exit codes:\n  0", prompt.Out, StringComparison.Ordinal);
@@ -34,7 +39,10 @@ public sealed class HelpTests
         {
             Assert.Contains($"raftctl {path}".TrimEnd(), example, StringComparison.Ordinal);
             var parsed = Root().Parse(Words(example), Raftctl.Grammar);
-            Assert.True(parsed.Errors.Count == 0, $"{example}: {string.Join("; ", parsed.Errors.Select(error => error.Message))}");
+            Assert.True(
+                parsed.Errors.Count == 0,
+                $"{example}: {string.Join("; ", parsed.Errors.Select(error => error.Message))}"
+            );
         }
     }
 
@@ -55,7 +63,15 @@ public sealed class HelpTests
     {
         var prompt = new Prompt();
         await prompt.RunAsync([.. path.Split(' '), "--help"]);
-        Assert.Equal(usage, prompt.Out.Split("Usage:")[1].Trim().Split('\n')[0].Trim().Replace("raftcluster.tests", "raftctl", StringComparison.OrdinalIgnoreCase));
+        Assert.Equal(
+            usage,
+            prompt
+                .Out.Split("Usage:")[1]
+                .Trim()
+                .Split('\n')[0]
+                .Trim()
+                .Replace("raftcluster.tests", "raftctl", StringComparison.OrdinalIgnoreCase)
+        );
         Assert.DoesNotContain("The command to run", prompt.Out, StringComparison.Ordinal);
     }
 
@@ -72,23 +88,31 @@ public sealed class HelpTests
     }
 
     /// <summary>All commands, of a tool that says nothing.</summary>
-    internal static RootCommand Root() => Raftctl.Root(new Terminal
-    {
-        Out = TextWriter.Null,
-        OutBytes = Stream.Null,
-        Error = TextWriter.Null,
-        In = Stream.Null,
-        IsInteractive = false,
-        Environment = _ => null,
-    });
+    internal static RootCommand Root() =>
+        Raftctl.Root(
+            new Terminal
+            {
+                Out = TextWriter.Null,
+                OutBytes = Stream.Null,
+                Error = TextWriter.Null,
+                In = Stream.Null,
+                IsInteractive = false,
+                Environment = _ => null,
+            }
+        );
 
     private static IEnumerable<(string Path, Command Command)> Walk(Command command, string path) =>
-    [
-        (path, command),
-        .. command.Subcommands.Where(inner => !inner.Hidden).SelectMany(inner => Walk(inner, $"{path} {inner.Name}".Trim())),
-    ];
+        [
+            (path, command),
+            .. command
+                .Subcommands.Where(inner => !inner.Hidden)
+                .SelectMany(inner => Walk(inner, $"{path} {inner.Name}".Trim())),
+        ];
 
-    /// <summary>The words behind the first "raftctl", as a shell makes them of simple quotes; what a shell puts in for $(…) is a 7.</summary>
+    /// <summary>
+    /// The words behind the first "raftctl", as a shell makes them of simple quotes; what a shell puts in for $(…) is a
+    /// 7.
+    /// </summary>
     private static string[] Words(string example)
     {
         var line = example[(example.IndexOf("raftctl ", StringComparison.Ordinal) + "raftctl".Length)..];
@@ -98,7 +122,12 @@ public sealed class HelpTests
         }
 
         line = line.Split('>')[0].TrimEnd(')');
-        return [.. line.Split('\'')
-            .SelectMany((part, at) => at % 2 == 1 ? [part] : part.Split(' ', StringSplitOptions.RemoveEmptyEntries))];
+        return
+        [
+            .. line.Split('\'')
+                .SelectMany(
+                    (part, at) => at % 2 == 1 ? [part] : part.Split(' ', StringSplitOptions.RemoveEmptyEntries)
+                ),
+        ];
     }
 }

@@ -21,38 +21,59 @@ public sealed class ImportTests : IAsyncLifetime
     public ValueTask DisposeAsync() => _node.DisposeAsync();
 
     /// <summary>what comes in, options, what is said, the rows afterwards</summary>
-    public static TheoryData<string, string, string, string> Files => new()
-    {
-        { Etcd, "", "2 rows written, 1 with a lease left out (--with-leased includes them)", "/a/1=one /b=" },
-        { Etcd, "--with-leased", "3 rows written", "/a/1=one /a/2=FF00 /b=" },
-        { Etcd, "--prefix /a/ --to config/ --with-leased", "2 rows written", "config/1=one config/2=FF00" },
-        { """{"header":{"revision":4}}""", "", "0 rows written", "" },
+    public static TheoryData<string, string, string, string> Files =>
+        new()
         {
-            """[{"key":"app/","flags":0,"value":null},{"key":"app/port","flags":0,"value":"ODA="}]""", "", "2 rows written", "app/= app/port=80"
-        },
-        {
-            """
-            {"key":"a","found":true,"value":"é","contentType":"text/plain","revision":1,"version":1}
-            {"key":"b","found":true,"value64":"/wA=","revision":2,"version":1}
-            {"key":"c","found":true,"value":"x","revision":2,"version":1,"lease":17}
-            """,
-            "", "2 rows written, 1 with a lease left out (--with-leased includes them)", "a=é b=FF00"
-        },
-        { "", "", "0 rows written", "" },
-        { "// by hand\n[{\"key\":\"a\",\"value\":\"1\",},]", "", "1 rows written", "a=1" },
-        // As jq leaves them: line by line, or put together again.
-        { """{"key":"a","flags":0,"value":"ODA4MA=="}""", "", "1 rows written", "a=8080" },
-        { """{"key":"L2I=","mod_revision":4,"value":"ODA4MA=="}""", "", "1 rows written", "/b=8080" },
-        { """[{"key":"a","found":true,"value":"8080","revision":4}]""", "", "1 rows written", "a=8080" },
-        { """[[{"key":"a","value":"true"},{"key":"b","value":8080}]]""", "", "2 rows written", "a=true b=8080" },
-        { """[{"key":"a","value":"ODA4MA=="}]""", "", "1 rows written", "a=8080" },
-        { """{"key":"a","value":"ODA4MA=="}""", "--format raftctl", "1 rows written", "a=ODA4MA==" },
-        { """[{"Key":"a","Flags":3,"Value":"ODA4MA==","LockIndex":0}]""", "", "1 rows written", "a=8080" },
-        { """{"revision":9,"items":[{"key":"a","value":"8080","revision":1}],"next":null}""", "", "1 rows written", "a=8080" },
-        { """{"header":{"revision":3},"kvs":null,"count":0}""", "", "0 rows written", "" },
-        { "{\"key\":\"a\",\"value\":\"1\"}{\"key\":\"b\",\"value\":\"1\"}\r\n{\"key\":\"a\",\"value\":\"2\"}", "", "3 rows written", "a=2 b=1" },
-        { "{\"key\":\"a\",\"value\":\"1\"}\n{\"key\":\"\",\"value\":\"1\"}\n{\"value\":\"2\"}", "--skip-refused", "1 rows written, 2 refused", "a=1" },
-    };
+            { Etcd, "", "2 rows written, 1 with a lease left out (--with-leased includes them)", "/a/1=one /b=" },
+            { Etcd, "--with-leased", "3 rows written", "/a/1=one /a/2=FF00 /b=" },
+            { Etcd, "--prefix /a/ --to config/ --with-leased", "2 rows written", "config/1=one config/2=FF00" },
+            { """{"header":{"revision":4}}""", "", "0 rows written", "" },
+            {
+                """[{"key":"app/","flags":0,"value":null},{"key":"app/port","flags":0,"value":"ODA="}]""",
+                "",
+                "2 rows written",
+                "app/= app/port=80"
+            },
+            {
+                """
+                    {"key":"a","found":true,"value":"é","contentType":"text/plain","revision":1,"version":1}
+                    {"key":"b","found":true,"value64":"/wA=","revision":2,"version":1}
+                    {"key":"c","found":true,"value":"x","revision":2,"version":1,"lease":17}
+                    """,
+                "",
+                "2 rows written, 1 with a lease left out (--with-leased includes them)",
+                "a=é b=FF00"
+            },
+            { "", "", "0 rows written", "" },
+            { "// by hand\n[{\"key\":\"a\",\"value\":\"1\",},]", "", "1 rows written", "a=1" },
+            // As jq leaves them: line by line, or put together again.
+            { """{"key":"a","flags":0,"value":"ODA4MA=="}""", "", "1 rows written", "a=8080" },
+            { """{"key":"L2I=","mod_revision":4,"value":"ODA4MA=="}""", "", "1 rows written", "/b=8080" },
+            { """[{"key":"a","found":true,"value":"8080","revision":4}]""", "", "1 rows written", "a=8080" },
+            { """[[{"key":"a","value":"true"},{"key":"b","value":8080}]]""", "", "2 rows written", "a=true b=8080" },
+            { """[{"key":"a","value":"ODA4MA=="}]""", "", "1 rows written", "a=8080" },
+            { """{"key":"a","value":"ODA4MA=="}""", "--format raftctl", "1 rows written", "a=ODA4MA==" },
+            { """[{"Key":"a","Flags":3,"Value":"ODA4MA==","LockIndex":0}]""", "", "1 rows written", "a=8080" },
+            {
+                """{"revision":9,"items":[{"key":"a","value":"8080","revision":1}],"next":null}""",
+                "",
+                "1 rows written",
+                "a=8080"
+            },
+            { """{"header":{"revision":3},"kvs":null,"count":0}""", "", "0 rows written", "" },
+            {
+                "{\"key\":\"a\",\"value\":\"1\"}{\"key\":\"b\",\"value\":\"1\"}\r\n{\"key\":\"a\",\"value\":\"2\"}",
+                "",
+                "3 rows written",
+                "a=2 b=1"
+            },
+            {
+                "{\"key\":\"a\",\"value\":\"1\"}\n{\"key\":\"\",\"value\":\"1\"}\n{\"value\":\"2\"}",
+                "--skip-refused",
+                "1 rows written, 2 refused",
+                "a=1"
+            },
+        };
 
     [Theory]
     [MemberData(nameof(Files))]
@@ -61,7 +82,10 @@ public sealed class ImportTests : IAsyncLifetime
         var prompt = Prompt(file);
         var code = await prompt.RunAsync(["import", "-", .. options.Split(' ', StringSplitOptions.RemoveEmptyEntries)]);
 
-        Assert.True(code == (said.EndsWith("refused", StringComparison.Ordinal) ? ExitCodes.Rejected : ExitCodes.Ok), prompt.Error);
+        Assert.True(
+            code == (said.EndsWith("refused", StringComparison.Ordinal) ? ExitCodes.Rejected : ExitCodes.Ok),
+            prompt.Error
+        );
         Assert.Equal(said, prompt.Out.Trim());
         Assert.Equal(rows, Rows());
     }
@@ -98,35 +122,59 @@ public sealed class ImportTests : IAsyncLifetime
     }
 
     /// <summary>what comes in, options, exit code, a part of what is said</summary>
-    public static TheoryData<string, string, int, string> Faults => new()
-    {
-        { "{\"key\":\"a\",\"value\":\"1\"}\n{\"key\":", "", ExitCodes.Usage, "line 2, byte 8, is not JSON" },
-        { "{\"key\":\"a\"}", "", ExitCodes.Usage, "it has no value: was it listed with --keys?" },
-        { """{"key":"a","value":null}""", "", ExitCodes.Usage, "its value is null" },
-        { """{"key":"a","value":"\ud800"}""", "", ExitCodes.Usage, "half a surrogate pair" },
-        { """{"key":"a","value":"1","contentType":5}""", "", ExitCodes.Usage, "its contentType is no text" },
-        { """{“key”:"a"}""", "", ExitCodes.Usage, "line 1, byte 2, is not JSON: a typographic character" },
-        { "5", "", ExitCodes.Usage, "line 1 has a number where a row is expected" },
-        { """["a","b"]""", "", ExitCodes.Usage, "line 1 has a text where a row is expected" },
-        { """{"revision":5,"changes":[]}""", "", ExitCodes.Usage, "it is a change, as 'raftctl watch --json' prints them" },
-        { """{"kvs":[{"key":"a","value":""}]}""", "", ExitCodes.Usage, "its key is no base64" },
-        { """{"kvs":[{"key":"YQ==","mod_revision":2}]}""", "", ExitCodes.Usage, "with --keys-only: nothing was written" },
-        { """{"key":"a","value":"ODA4MA=="}""", "", ExitCodes.Usage, "every value can be text or base64: --format says which" },
-        { """[{"flags":0}]""", "", ExitCodes.Usage, "it has no key" },
-        { """{"key":"a","value":{"n":1}}""", "", ExitCodes.Usage, "it has columns: --table says which table it goes to" },
-        { """{"key":"a","value":"1"}""", "--table users", ExitCodes.Usage, "it has no columns" },
-        { """{"key":"a","value":{"n":1}}""", "--table users", ExitCodes.NotFound, "users" },
-        { "", "--to x", ExitCodes.Usage, "--to requires --prefix" },
-        { "", "--others keep", ExitCodes.Usage, "--others goes with --from-etcd" },
-        { "", "--from-etcd http://127.0.0.1:1", ExitCodes.Usage, "Either a file is imported or --from-etcd" },
-    };
+    public static TheoryData<string, string, int, string> Faults =>
+        new()
+        {
+            { "{\"key\":\"a\",\"value\":\"1\"}\n{\"key\":", "", ExitCodes.Usage, "line 2, byte 8, is not JSON" },
+            { "{\"key\":\"a\"}", "", ExitCodes.Usage, "it has no value: was it listed with --keys?" },
+            { """{"key":"a","value":null}""", "", ExitCodes.Usage, "its value is null" },
+            { """{"key":"a","value":"\ud800"}""", "", ExitCodes.Usage, "half a surrogate pair" },
+            { """{"key":"a","value":"1","contentType":5}""", "", ExitCodes.Usage, "its contentType is no text" },
+            { """{“key”:"a"}""", "", ExitCodes.Usage, "line 1, byte 2, is not JSON: a typographic character" },
+            { "5", "", ExitCodes.Usage, "line 1 has a number where a row is expected" },
+            { """["a","b"]""", "", ExitCodes.Usage, "line 1 has a text where a row is expected" },
+            {
+                """{"revision":5,"changes":[]}""",
+                "",
+                ExitCodes.Usage,
+                "it is a change, as 'raftctl watch --json' prints them"
+            },
+            { """{"kvs":[{"key":"a","value":""}]}""", "", ExitCodes.Usage, "its key is no base64" },
+            {
+                """{"kvs":[{"key":"YQ==","mod_revision":2}]}""",
+                "",
+                ExitCodes.Usage,
+                "with --keys-only: nothing was written"
+            },
+            {
+                """{"key":"a","value":"ODA4MA=="}""",
+                "",
+                ExitCodes.Usage,
+                "every value can be text or base64: --format says which"
+            },
+            { """[{"flags":0}]""", "", ExitCodes.Usage, "it has no key" },
+            {
+                """{"key":"a","value":{"n":1}}""",
+                "",
+                ExitCodes.Usage,
+                "it has columns: --table says which table it goes to"
+            },
+            { """{"key":"a","value":"1"}""", "--table users", ExitCodes.Usage, "it has no columns" },
+            { """{"key":"a","value":{"n":1}}""", "--table users", ExitCodes.NotFound, "users" },
+            { "", "--to x", ExitCodes.Usage, "--to requires --prefix" },
+            { "", "--others keep", ExitCodes.Usage, "--others goes with --from-etcd" },
+            { "", "--from-etcd http://127.0.0.1:1", ExitCodes.Usage, "Either a file is imported or --from-etcd" },
+        };
 
     [Theory]
     [MemberData(nameof(Faults))]
     public async Task Import_names_unusable_input(string file, string options, int code, string said)
     {
         var prompt = Prompt(file);
-        Assert.Equal(code, await prompt.RunAsync(["import", "-", .. options.Split(' ', StringSplitOptions.RemoveEmptyEntries)]));
+        Assert.Equal(
+            code,
+            await prompt.RunAsync(["import", "-", .. options.Split(' ', StringSplitOptions.RemoveEmptyEntries)])
+        );
         Assert.Contains(said, prompt.Error, StringComparison.Ordinal);
     }
 
@@ -142,7 +190,11 @@ public sealed class ImportTests : IAsyncLifetime
         var encoding = Encoding.GetEncoding(codePage);
         var text = encoding.GetBytes("[{\"key\":\"a\",\r\n \"value\":\"Grüße\"}]\r\n");
         var file = Path.GetTempFileName();
-        await File.WriteAllBytesAsync(file, hasMark ? [.. encoding.GetPreamble(), .. text] : text, TestContext.Current.CancellationToken);
+        await File.WriteAllBytesAsync(
+            file,
+            hasMark ? [.. encoding.GetPreamble(), .. text] : text,
+            TestContext.Current.CancellationToken
+        );
         var prompt = Prompt("");
 
         Assert.Equal(code, await prompt.RunAsync("import", file));
@@ -156,8 +208,15 @@ public sealed class ImportTests : IAsyncLifetime
     public async Task A_slip_in_a_file_is_told_before_anything_is_written()
     {
         var file = Path.GetTempFileName();
-        await File.WriteAllTextAsync(file, "{\"key\":\"a\",\"value\":\"1\"}\n{\"key\":\"b\",\"value\":\"1\",,}", TestContext.Current.CancellationToken);
-        var (whole, piped) = (Prompt(""), Prompt(await File.ReadAllTextAsync(file, TestContext.Current.CancellationToken)));
+        await File.WriteAllTextAsync(
+            file,
+            "{\"key\":\"a\",\"value\":\"1\"}\n{\"key\":\"b\",\"value\":\"1\",,}",
+            TestContext.Current.CancellationToken
+        );
+        var (whole, piped) = (
+            Prompt(""),
+            Prompt(await File.ReadAllTextAsync(file, TestContext.Current.CancellationToken))
+        );
 
         Assert.Equal(ExitCodes.Usage, await whole.RunAsync("import", "@" + file));
         File.Delete(file);
@@ -173,11 +232,18 @@ public sealed class ImportTests : IAsyncLifetime
     public async Task A_row_that_no_node_takes_is_named_and_the_others_are_counted()
     {
         var tooLong = $$"""{"key":"big","value":"{{new string('x', (1 << 20) + 1)}}"}""";
-        var file = string.Join('\n', Enumerable.Range(0, 100).Select(at => $$"""{"key":"{{at % 50}}","value":"v{{at / 50}}"}""").Append(tooLong));
+        var file = string.Join(
+            '\n',
+            Enumerable.Range(0, 100).Select(at => $$"""{"key":"{{at % 50}}","value":"v{{at / 50}}"}""").Append(tooLong)
+        );
         var (stopped, whole) = (Prompt(file), Prompt(file));
 
         Assert.Equal(ExitCodes.Rejected, await stopped.RunAsync("import", "-"));
-        Assert.Contains("The row 'big' on line 101 was not written, and ended it; 100 rows were written.", stopped.Error, StringComparison.Ordinal);
+        Assert.Contains(
+            "The row 'big' on line 101 was not written, and ended it; 100 rows were written.",
+            stopped.Error,
+            StringComparison.Ordinal
+        );
 
         Assert.Equal(ExitCodes.Rejected, await whole.RunAsync("import", "-", "--skip-refused"));
         Assert.Contains("The row 'big' on line 101 is left out", whole.Error, StringComparison.Ordinal);
@@ -199,7 +265,19 @@ public sealed class ImportTests : IAsyncLifetime
     [Fact]
     public async Task Rows_are_the_same_however_their_bytes_come_in()
     {
-        var text = Encoding.UTF8.GetBytes(Etcd + "\n[" + string.Join(",\n", Enumerable.Range(0, 50).Select(at => $$"""{"flags":0,"value":"{{Convert.ToBase64String(new byte[at * 7])}}","key":"é{{at}}"}""")) + "]");
+        var text = Encoding.UTF8.GetBytes(
+            Etcd
+                + "\n["
+                + string.Join(
+                    ",\n",
+                    Enumerable
+                        .Range(0, 50)
+                        .Select(at =>
+                            $$"""{"flags":0,"value":"{{Convert.ToBase64String(new byte[at * 7])}}","key":"é{{at}}"}"""
+                        )
+                )
+                + "]"
+        );
         var chance = new Random(7);
         var whole = await ReadAsync(new MemoryStream(text));
         Assert.Equal(53, whole.Count);
@@ -230,8 +308,13 @@ public sealed class ImportTests : IAsyncLifetime
     private string Rows()
     {
         using var view = _node.Store.Read();
-        return string.Join(' ', view.Range("kv", RaftCluster.StateMachine.KeyRange.All, view.Position.Revision).Select(row =>
-            $"{Encoding.UTF8.GetString(row.Key.Span)}={(row.Value.Span.Contains((byte)255) ? Convert.ToHexString(row.Value.Span) : Encoding.UTF8.GetString(row.Value.Span))}"));
+        return string.Join(
+            ' ',
+            view.Range("kv", RaftCluster.StateMachine.KeyRange.All, view.Position.Revision)
+                .Select(row =>
+                    $"{Encoding.UTF8.GetString(row.Key.Span)}={(row.Value.Span.Contains((byte)255) ? Convert.ToHexString(row.Value.Span) : Encoding.UTF8.GetString(row.Value.Span))}"
+                )
+        );
     }
 
     private Prompt Prompt(string input) => new() { Endpoints = _node.Self.Url.AbsoluteUri, Input = input };

@@ -20,11 +20,23 @@ public sealed class InputTests : IAsyncLifetime
         _ = _node.On("PUT", "/v1/kv/a", 201, """{"revision":7,"version":1}""");
         var wrong = new Prompt { Endpoints = _node.Url, Token = "“abc”" };
 
-        Assert.Equal(ExitCodes.Ok, await new Prompt { Endpoints = _node.Url, Token = "abc\r\n" }.RunAsync("put", "a", "v", "--content-type", "text/plain\n"));
+        Assert.Equal(
+            ExitCodes.Ok,
+            await new Prompt { Endpoints = _node.Url, Token = "abc\r\n" }.RunAsync(
+                "put",
+                "a",
+                "v",
+                "--content-type",
+                "text/plain\n"
+            )
+        );
         Assert.Equal(ExitCodes.Usage, await wrong.RunAsync("put", "a", "v"));
 
         var asked = Assert.Single(_node.Requests);
-        Assert.Equal(("Bearer abc", "text/plain", "v"), (asked.Headers["Authorization"], asked.Headers["Content-Type"], Encoding.UTF8.GetString(asked.Body)));
+        Assert.Equal(
+            ("Bearer abc", "text/plain", "v"),
+            (asked.Headers["Authorization"], asked.Headers["Content-Type"], Encoding.UTF8.GetString(asked.Body))
+        );
         Assert.Contains("RAFT_TOKEN holds no token", wrong.Error, StringComparison.Ordinal);
     }
 
@@ -59,12 +71,20 @@ public sealed class InputTests : IAsyncLifetime
     [InlineData("http://h:1/ui#/rows", "", "write http://h:1.")]
     [InlineData("http://proxy/raft", null, null)]
     [InlineData("http://proxy/v1/raft", null, null)]
-    public void Endpoint_with_an_API_path_is_refused_and_its_earlier_rows_are_found(string endpoint, string? kind, string? said)
+    public void Endpoint_with_an_API_path_is_refused_and_its_earlier_rows_are_found(
+        string endpoint,
+        string? kind,
+        string? said
+    )
     {
         var fault = EndpointPath.Validate(new Uri(endpoint));
 
         Assert.Equal(kind is null, fault is null);
-        Assert.Contains(kind == "with keys" ? $"--prefix '{said}' --to ''" : said ?? "", fault ?? "", StringComparison.Ordinal);
+        Assert.Contains(
+            kind == "with keys" ? $"--prefix '{said}' --to ''" : said ?? "",
+            fault ?? "",
+            StringComparison.Ordinal
+        );
     }
 
     [Theory]
@@ -96,7 +116,10 @@ public sealed class InputTests : IAsyncLifetime
 
         Assert.Equal(ExitCodes.Ok, await prompt.RunAsync(words.Split(' ')));
         Assert.Equal(words.Split(' ')[^1], Encoding.UTF8.GetString(Assert.Single(_node.Requests).Body));
-        Assert.Equal(warns, prompt.Error.Contains("is not an option here, so it counts as the value", StringComparison.Ordinal));
+        Assert.Equal(
+            warns,
+            prompt.Error.Contains("is not an option here, so it counts as the value", StringComparison.Ordinal)
+        );
     }
 
     [Fact]
@@ -106,7 +129,12 @@ public sealed class InputTests : IAsyncLifetime
         var pipe = new Pipe();
         await using var input = new StandardInput(pipe.Reader.AsStream());
         using var stop = new CancellationTokenSource();
-        var prompt = new Prompt { Endpoints = _node.Url, In = input, Stop = stop.Token };
+        var prompt = new Prompt
+        {
+            Endpoints = _node.Url,
+            In = input,
+            Stop = stop.Token,
+        };
 
         var putting = prompt.RunAsync("put", "a");
         await stop.CancelAsync();
@@ -129,7 +157,10 @@ public sealed class InputTests : IAsyncLifetime
             .On("PUT", "/v1/kv/done", 201, """{"revision":7,"version":1}""")
             .On("GET", "/v1/kv/done", 200, "v", ("ETag", "\"5\""), ("Raft-Version", "2"));
         var raftctl = UpRun.Raftctl();
-        var start = new ProcessStartInfo("sh", ["-c", script, "sh", raftctl.FileName, .. raftctl.ArgumentList]) { RedirectStandardError = true };
+        var start = new ProcessStartInfo("sh", ["-c", script, "sh", raftctl.FileName, .. raftctl.ArgumentList])
+        {
+            RedirectStandardError = true,
+        };
         start.Environment["RAFT_ENDPOINTS"] = _node.Url;
         using var process = Process.Start(start)!;
 

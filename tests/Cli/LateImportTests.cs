@@ -18,8 +18,11 @@ public sealed class LateImportTests
 
         Assert.Equal(ExitCodes.Ok, await prompt.RunAsync("import", "-", "--table", "t", "--timeout", "5m"));
         Assert.Equal("1 rows written", prompt.Out.Trim());
-        Assert.Single(node.Requests.Where(asked => asked.Line == $"PUT {Row}")
-            .Select(asked => asked.Headers["Idempotency-Key"]).Distinct());
+        Assert.Single(
+            node.Requests.Where(asked => asked.Line == $"PUT {Row}")
+                .Select(asked => asked.Headers["Idempotency-Key"])
+                .Distinct()
+        );
     }
 
     [Fact]
@@ -48,13 +51,22 @@ public sealed class LateImportTests
     [InlineData("newest", 409, """{"code":"conflict","outcome":"not-applied"}""", ExitCodes.OutcomeUnknown)]
     [InlineData("sum", 201, Written, ExitCodes.OutcomeUnknown)]
     public async Task Row_with_too_few_copies_is_written_again_if_that_is_safe(
-        string merge, int status, string second, int exitCode)
+        string merge,
+        int status,
+        string second,
+        int exitCode
+    )
     {
         await using var node = await StartAsync((504, FewCopies), (status, second));
-        _ = node.On("GET", "/v1/tables/t", 200, $$"""
+        _ = node.On(
+            "GET",
+            "/v1/tables/t",
+            200,
+            $$"""
             {"name":"t","leaderless":{},"conflicts":"merge",
             "columns":[{"name":"n","type":"number","merge":"{{merge}}"}]}
-            """);
+            """
+        );
         var prompt = new Prompt { Endpoints = node.Url, Input = Input };
 
         Assert.Equal(exitCode, await prompt.RunAsync("import", "-", "--table", "t", "--timeout", "5m"));
@@ -70,21 +82,31 @@ public sealed class LateImportTests
         Assert.Equal(ExitCodes.Ok, await prompt.RunAsync("import", "-", "--table", "t", "--timeout", "5m"));
         Assert.Matches(
             "^true; age=[0-9]+$",
-            node.Requests.Last(asked => asked.Line == $"PUT {Row}").Headers["Idempotency-Repeat"]);
+            node.Requests.Last(asked => asked.Line == $"PUT {Row}").Headers["Idempotency-Repeat"]
+        );
     }
 
-    private static string AtHome(string retryable) => $$"""
-        {"code":"durability-timeout","outcome":"applied","retryable":{{retryable}},
-        "detail":"the write is applied at the site eu, and has not come here yet"}
-        """;
+    private static string AtHome(string retryable) =>
+        $$"""
+            {"code":"durability-timeout","outcome":"applied","retryable":{{retryable}},
+            "detail":"the write is applied at the site eu, and has not come here yet"}
+            """;
 
     private static async Task<FakeNode> StartAsync(params (int Status, string Body)[] answers)
     {
         var next = 0;
-        return (await FakeNode.StartAsync()).Respond("PUT", Row, _ =>
-        {
-            var (status, body) = answers[Math.Min(next++, answers.Length - 1)];
-            return (status, body, [("Content-Type", status < 400 ? "application/json" : "application/problem+json")]);
-        });
+        return (await FakeNode.StartAsync()).Respond(
+            "PUT",
+            Row,
+            _ =>
+            {
+                var (status, body) = answers[Math.Min(next++, answers.Length - 1)];
+                return (
+                    status,
+                    body,
+                    [("Content-Type", status < 400 ? "application/json" : "application/problem+json")]
+                );
+            }
+        );
     }
 }

@@ -20,7 +20,8 @@ public sealed class LayoutTests : IDisposable
         Assert.Equal(5, first.Nodes.Length);
         Assert.Equal(
             "n1=http://127.0.0.1:18001/127.0.0.1:17001,n2=http://127.0.0.1:18002/127.0.0.1:17002",
-            string.Join(',', first.Members.Split(',').Take(2)));
+            string.Join(',', first.Members.Split(',').Take(2))
+        );
         Assert.Equal(first.Members, again.Members);
         Assert.Equal(first.Cluster, again.Cluster);
         Assert.Equal(Path.Combine(_folder, "n5"), again.Nodes[4].Data);
@@ -43,7 +44,9 @@ public sealed class LayoutTests : IDisposable
     {
         ClusterLayout.Open(new LayoutWish(_folder, null, null, null)).Save();
 
-        var refused = Assert.Throws<UpRejectedException>(() => ClusterLayout.Open(new LayoutWish(_folder, nodes, http, peer)));
+        var refused = Assert.Throws<UpRejectedException>(() =>
+            ClusterLayout.Open(new LayoutWish(_folder, nodes, http, peer))
+        );
         Assert.Contains(said, refused.Message, StringComparison.Ordinal);
     }
 
@@ -59,13 +62,17 @@ public sealed class LayoutTests : IDisposable
     [Theory]
     [InlineData("{")]
     [InlineData("{}")]
-    [InlineData("""{"format":2,"cluster":"c","nodes":[{"id":"n1","http":"http://127.0.0.1:1","peer":"127.0.0.1:2"}]}""")]
+    [InlineData(
+        """{"format":2,"cluster":"c","nodes":[{"id":"n1","http":"http://127.0.0.1:1","peer":"127.0.0.1:2"}]}"""
+    )]
     [InlineData("""{"format":1,"cluster":"c","nodes":[{"id":"n1","http":"?","peer":"127.0.0.1:2"}]}""")]
     public void A_layout_that_can_not_be_read_is_refused(string content)
     {
         File.WriteAllText(Path.Combine(_folder, "raftctl.json"), content);
 
-        var refused = Assert.Throws<UpRejectedException>(() => ClusterLayout.Open(new LayoutWish(_folder, null, null, null)));
+        var refused = Assert.Throws<UpRejectedException>(() =>
+            ClusterLayout.Open(new LayoutWish(_folder, null, null, null))
+        );
         Assert.Contains("raftctl.json", refused.Message, StringComparison.Ordinal);
     }
 
@@ -88,7 +95,10 @@ public sealed class LayoutTests : IDisposable
         taken.Start();
         var port = ((IPEndPoint)taken.LocalEndpoint).Port;
         var layout = new ClusterLayout(
-            _folder, "c", [new NodePlace("n1", new Uri($"http://127.0.0.1:{port}"), "127.0.0.1:1", _folder)]);
+            _folder,
+            "c",
+            [new NodePlace("n1", new Uri($"http://127.0.0.1:{port}"), "127.0.0.1:1", _folder)]
+        );
 
         var refused = Assert.Throws<UpRejectedException>(() => Ports.MustBeFree(layout));
         Assert.Contains($"port {port}, which n1 needs", refused.Message, StringComparison.Ordinal);

@@ -41,7 +41,9 @@ public sealed class LeadershipTests : IAsyncLifetime
     [Fact]
     public async Task A_node_is_drained_and_undrained()
     {
-        _ = _node.On("POST", "/v1/cluster/drain", 200, Led).On("POST", "/v1/cluster/undrain", 200, """{"leader":null,"term":4}""");
+        _ = _node
+            .On("POST", "/v1/cluster/drain", 200, Led)
+            .On("POST", "/v1/cluster/undrain", 200, """{"leader":null,"term":4}""");
         var (drain, undrain) = (Prompt(), Prompt());
 
         Assert.Equal(ExitCodes.Ok, await drain.RunAsync("node", "drain", "n1"));
@@ -82,7 +84,9 @@ public sealed class LeadershipTests : IAsyncLifetime
         $$"""{"id":"c","epoch":1,"node":"{{node}}","role":"follower","leader":{{leader}},"term":3,"lastIndex":{{last}},"members":[]}""";
 
     private IEnumerable<string> Bodies(string target, FakeNode? of = null) =>
-        (of ?? _node).Requests.Where(asked => asked.Line == $"POST {target}").Select(asked => Encoding.UTF8.GetString(asked.Body));
+        (of ?? _node)
+            .Requests.Where(asked => asked.Line == $"POST {target}")
+            .Select(asked => Encoding.UTF8.GetString(asked.Body));
 
     private Prompt Prompt() => new() { Endpoints = _node.Url };
 }

@@ -8,7 +8,8 @@ namespace RaftCluster.Tests.Cli;
 public sealed class LockCommandTests : IAsyncLifetime
 {
     private const string Acquire = "/v1/locks/jobs?ttl=10000ms&owner=me&wait=1800000ms";
-    private const string Granted = """{"name":"jobs","owner":"me","fence":42,"lease":42,"since":"2026-11-24T08:00:00Z"}""";
+    private const string Granted =
+        """{"name":"jobs","owner":"me","fence":42,"lease":42,"since":"2026-11-24T08:00:00Z"}""";
 
     private FakeNode _node = null!;
 
@@ -30,12 +31,29 @@ public sealed class LockCommandTests : IAsyncLifetime
         var said = Path.GetTempFileName();
         var prompt = Frozen();
 
-        Assert.Equal(23, await prompt.RunAsync(
-            "lock", "jobs", "--owner", "me", "--", "sh", "-c", $"echo \"$RAFT_LOCK $RAFT_FENCE $RAFT_ENDPOINTS\" > {said}; exit 23"));
+        Assert.Equal(
+            23,
+            await prompt.RunAsync(
+                "lock",
+                "jobs",
+                "--owner",
+                "me",
+                "--",
+                "sh",
+                "-c",
+                $"echo \"$RAFT_LOCK $RAFT_FENCE $RAFT_ENDPOINTS\" > {said}; exit 23"
+            )
+        );
 
-        Assert.Equal($"jobs jobs;42 {_node.Url}\n", await File.ReadAllTextAsync(said, TestContext.Current.CancellationToken));
+        Assert.Equal(
+            $"jobs jobs;42 {_node.Url}\n",
+            await File.ReadAllTextAsync(said, TestContext.Current.CancellationToken)
+        );
         File.Delete(said);
-        Assert.Equal([$"PUT {Acquire}", "PUT /v1/leases/42", "DELETE /v1/locks/jobs?fence=42"], _node.Requests.Select(asked => asked.Line));
+        Assert.Equal(
+            [$"PUT {Acquire}", "PUT /v1/leases/42", "DELETE /v1/locks/jobs?fence=42"],
+            _node.Requests.Select(asked => asked.Line)
+        );
     }
 
     [Fact]
@@ -44,7 +62,11 @@ public sealed class LockCommandTests : IAsyncLifetime
         var prompt = Frozen();
 
         Assert.Equal(0, await prompt.RunAsync("lock", "--owner", "me", "--", "jobs", "true"));
-        Assert.StartsWith("raftctl: no name stands before '--', so 'jobs' is the name, and 'true' runs.", prompt.Error, StringComparison.Ordinal);
+        Assert.StartsWith(
+            "raftctl: no name stands before '--', so 'jobs' is the name, and 'true' runs.",
+            prompt.Error,
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]
@@ -53,19 +75,37 @@ public sealed class LockCommandTests : IAsyncLifetime
         var prompt = Frozen();
 
         Assert.Equal(0, await prompt.RunAsync("lock", "jobs", "--owner", "me", "--json", "--", "true"));
-        Assert.StartsWith("""{"event":"running","lock":"jobs","fence":"jobs;42","owner":"me","lease":42,"pid":""", prompt.Error, StringComparison.Ordinal);
+        Assert.StartsWith(
+            """{"event":"running","lock":"jobs","fence":"jobs;42","owner":"me","lease":42,"pid":""",
+            prompt.Error,
+            StringComparison.Ordinal
+        );
         Assert.Empty(prompt.Out);
     }
 
     [Fact]
     public async Task A_lock_that_another_holds_is_75_and_nothing_runs()
     {
-        _ = _node.Problem("PUT", "/v1/locks/jobs?ttl=10000ms&owner=me", 409, "held", "not-applied", ""","holder":"you","since":"2026-11-24T08:00:00Z" """);
+        _ = _node.Problem(
+            "PUT",
+            "/v1/locks/jobs?ttl=10000ms&owner=me",
+            409,
+            "held",
+            "not-applied",
+            ""","holder":"you","since":"2026-11-24T08:00:00Z" """
+        );
         var never = Path.Combine(Path.GetTempPath(), Path.GetRandomFileName());
         var prompt = Frozen();
 
-        Assert.Equal(ExitCodes.NotAcquired, await prompt.RunAsync("lock", "jobs", "--owner", "me", "--wait", "0", "--", "touch", never));
-        Assert.StartsWith("raftctl: The lock 'jobs' is held by 'you' since 2026-11-24T08:00:00Z.", prompt.Error, StringComparison.Ordinal);
+        Assert.Equal(
+            ExitCodes.NotAcquired,
+            await prompt.RunAsync("lock", "jobs", "--owner", "me", "--wait", "0", "--", "touch", never)
+        );
+        Assert.StartsWith(
+            "raftctl: The lock 'jobs' is held by 'you' since 2026-11-24T08:00:00Z.",
+            prompt.Error,
+            StringComparison.Ordinal
+        );
         Assert.False(File.Exists(never));
     }
 
@@ -74,7 +114,10 @@ public sealed class LockCommandTests : IAsyncLifetime
     {
         var prompt = Frozen();
 
-        Assert.Equal(ExitCodes.CommandNotStarted, await prompt.RunAsync("lock", "jobs", "--owner", "me", "--", "/no/such/command"));
+        Assert.Equal(
+            ExitCodes.CommandNotStarted,
+            await prompt.RunAsync("lock", "jobs", "--owner", "me", "--", "/no/such/command")
+        );
         Assert.Contains("'/no/such/command' can't be started", prompt.Error, StringComparison.Ordinal);
         Assert.Equal("DELETE /v1/locks/jobs?fence=42", _node.Requests.Last().Line);
     }
@@ -88,13 +131,23 @@ public sealed class LockCommandTests : IAsyncLifetime
         var prompt = new Prompt { Endpoints = _node.Url, Time = time };
 
         var running = prompt.RunAsync(
-            "lock", "jobs", "--owner", "me", "--", "sh", "-c",
-            $"trap 'echo stopped > {folder}/end; exit 0' TERM; echo > {folder}/begun; while :; do sleep 0.05; done");
+            "lock",
+            "jobs",
+            "--owner",
+            "me",
+            "--",
+            "sh",
+            "-c",
+            $"trap 'echo stopped > {folder}/end; exit 0' TERM; echo > {folder}/begun; while :; do sleep 0.05; done"
+        );
         await AppearsAsync(Path.Combine(folder.FullName, "begun"));
         time.Advance(await time.NextPauseAsync(TestContext.Current.CancellationToken));
 
         Assert.Equal(ExitCodes.LockLost, await running);
-        Assert.Equal("stopped\n", await File.ReadAllTextAsync(Path.Combine(folder.FullName, "end"), TestContext.Current.CancellationToken));
+        Assert.Equal(
+            "stopped\n",
+            await File.ReadAllTextAsync(Path.Combine(folder.FullName, "end"), TestContext.Current.CancellationToken)
+        );
         Assert.Contains("the lock 'jobs' was lost: the command was stopped", prompt.Error, StringComparison.Ordinal);
         folder.Delete(recursive: true);
     }
@@ -108,8 +161,17 @@ public sealed class LockCommandTests : IAsyncLifetime
         var prompt = new Prompt { Endpoints = _node.Url, Time = time };
 
         var running = prompt.RunAsync(
-            "lock", "jobs", "--owner", "me", "--grace", "7s", "--", "sh", "-c",
-            $"trap '' TERM; echo > {folder}/begun; while :; do sleep 0.05; done");
+            "lock",
+            "jobs",
+            "--owner",
+            "me",
+            "--grace",
+            "7s",
+            "--",
+            "sh",
+            "-c",
+            $"trap '' TERM; echo > {folder}/begun; while :; do sleep 0.05; done"
+        );
         await AppearsAsync(Path.Combine(folder.FullName, "begun"));
         time.Advance(await time.NextPauseAsync(TestContext.Current.CancellationToken));
         Assert.Equal(TimeSpan.FromSeconds(7), await time.NextPauseAsync(TestContext.Current.CancellationToken));
@@ -126,11 +188,24 @@ public sealed class LockCommandTests : IAsyncLifetime
         var folder = Directory.CreateTempSubdirectory();
         using var stop = new CancellationTokenSource();
         var signals = new SignalRelay();
-        var prompt = new Prompt { Endpoints = _node.Url, Time = new VirtualTime(jumps: false), Signals = signals, Stop = stop.Token };
+        var prompt = new Prompt
+        {
+            Endpoints = _node.Url,
+            Time = new VirtualTime(jumps: false),
+            Signals = signals,
+            Stop = stop.Token,
+        };
 
         var running = prompt.RunAsync(
-            "lock", "jobs", "--owner", "me", "--", "sh", "-c",
-            $"trap 'exit 9' TERM; echo > {folder}/begun; while :; do sleep 0.05; done");
+            "lock",
+            "jobs",
+            "--owner",
+            "me",
+            "--",
+            "sh",
+            "-c",
+            $"trap 'exit 9' TERM; echo > {folder}/begun; while :; do sleep 0.05; done"
+        );
         await AppearsAsync(Path.Combine(folder.FullName, "begun"));
         signals.Publish(PosixSignal.SIGTERM);
         await stop.CancelAsync();
@@ -147,7 +222,12 @@ public sealed class LockCommandTests : IAsyncLifetime
     {
         var folder = Directory.CreateTempSubdirectory();
         var (time, signals) = (new VirtualTime(jumps: false), new SignalRelay());
-        var prompt = new Prompt { Endpoints = _node.Url, Time = time, Signals = signals };
+        var prompt = new Prompt
+        {
+            Endpoints = _node.Url,
+            Time = time,
+            Signals = signals,
+        };
         if (isLost)
         {
             LoseAtFirstSign();
@@ -155,11 +235,26 @@ public sealed class LockCommandTests : IAsyncLifetime
 
         // One runs in the foreground, and one whose parent is gone already.
         var running = prompt.RunAsync(
-            "lock", "jobs", "--owner", "me", "--", "sh", "-c",
-            $"(sh -c 'echo $$ > {folder}/1; echo > {folder}/orphan; exec sleep 600' &); sh -c 'echo $$ > {folder}/2; echo > {folder}/begun; exec sleep 600'; echo > {folder}/next");
+            "lock",
+            "jobs",
+            "--owner",
+            "me",
+            "--",
+            "sh",
+            "-c",
+            $"(sh -c 'echo $$ > {folder}/1; echo > {folder}/orphan; exec sleep 600' &); sh -c 'echo $$ > {folder}/2; echo > {folder}/begun; exec sleep 600'; echo > {folder}/next"
+        );
         await AppearsAsync(Path.Combine(folder.FullName, "begun"));
         await AppearsAsync(Path.Combine(folder.FullName, "orphan"));
-        int[] started = [.. new[] { "1", "2" }.Select(name => int.Parse(File.ReadAllText(Path.Combine(folder.FullName, name)), System.Globalization.CultureInfo.InvariantCulture))];
+        int[] started =
+        [
+            .. new[] { "1", "2" }.Select(name =>
+                int.Parse(
+                    File.ReadAllText(Path.Combine(folder.FullName, name)),
+                    System.Globalization.CultureInfo.InvariantCulture
+                )
+            ),
+        ];
         if (isLost)
         {
             time.Advance(await time.NextPauseAsync(TestContext.Current.CancellationToken));
@@ -170,7 +265,10 @@ public sealed class LockCommandTests : IAsyncLifetime
         }
 
         Assert.Equal(isLost ? ExitCodes.LockLost : 128 + Posix.SIGTERM, await running);
-        Assert.All(started, process => Assert.False(HeldProcesses.IsRunning(process), $"process {process} of {folder} still runs"));
+        Assert.All(
+            started,
+            process => Assert.False(HeldProcesses.IsRunning(process), $"process {process} of {folder} still runs")
+        );
         Assert.False(File.Exists(Path.Combine(folder.FullName, "next")));
         folder.Delete(recursive: true);
     }
@@ -180,11 +278,27 @@ public sealed class LockCommandTests : IAsyncLifetime
     {
         var file = Path.GetTempFileName();
 
-        Assert.Equal(0, await Frozen().RunAsync(
-            "lock", "jobs", "--owner", "me", "--", "sh", "-c", $"sleep 600 >/dev/null 2>&1 & echo $! > {file}"));
+        Assert.Equal(
+            0,
+            await Frozen()
+                .RunAsync(
+                    "lock",
+                    "jobs",
+                    "--owner",
+                    "me",
+                    "--",
+                    "sh",
+                    "-c",
+                    $"sleep 600 >/dev/null 2>&1 & echo $! > {file}"
+                )
+        );
 
         using var service = System.Diagnostics.Process.GetProcessById(
-            int.Parse(await File.ReadAllTextAsync(file, TestContext.Current.CancellationToken), System.Globalization.CultureInfo.InvariantCulture));
+            int.Parse(
+                await File.ReadAllTextAsync(file, TestContext.Current.CancellationToken),
+                System.Globalization.CultureInfo.InvariantCulture
+            )
+        );
         Assert.False(service.HasExited);
         service.Kill();
         File.Delete(file);
@@ -195,28 +309,64 @@ public sealed class LockCommandTests : IAsyncLifetime
     {
         var prompt = new Prompt();
 
-        Assert.Equal(ExitCodes.Unavailable, await prompt.RunAsync("lock", "m", "-e", "http://127.0.0.1:1", "--timeout", "5s", "--", "true"));
-        Assert.StartsWith("raftctl: no node can be reached, and it is tried until one can: 127.0.0.1:1: ", prompt.Error, StringComparison.Ordinal);
+        Assert.Equal(
+            ExitCodes.Unavailable,
+            await prompt.RunAsync("lock", "m", "-e", "http://127.0.0.1:1", "--timeout", "5s", "--", "true")
+        );
+        Assert.StartsWith(
+            "raftctl: no node can be reached, and it is tried until one can: 127.0.0.1:1: ",
+            prompt.Error,
+            StringComparison.Ordinal
+        );
         Assert.Contains("raftctl: No node could be reached: 127.0.0.1:1: ", prompt.Error, StringComparison.Ordinal);
     }
 
     [Fact]
     public async Task The_locks_that_are_held_are_listed_and_no_owner_commands_the_terminal()
     {
-        _ = _node.On("GET", "/v1/locks?prefix=", 200, """
+        _ = _node.On(
+            "GET",
+            "/v1/locks?prefix=",
+            200,
+            """
             {"revision":9,"items":[{"name":"jobs","owner":"\u001b[2Jme","fence":41,"lease":41,"since":"2026-11-24T08:00:00Z","guard":[],"waiting":2}],"next":"more"}
-            """);
-        _ = _node.On("GET", "/v1/locks?prefix=&start=more", 200, """{"revision":9,"items":[{"name":"free","fence":3,"guard":[{"table":"kv","prefix":"a"}],"waiting":0}]}""");
-        _ = _node.On("GET", "/v1/locks/jobs", 200, """{"name":"jobs","owner":"\u001b[2Jme","fence":41,"waiters":[{"owner":"\u001b]0;x\u0007","lease":43}]}""");
-        _ = _node.Problem("PUT", "/v1/locks/jobs?ttl=10000ms&owner=me", 409, "held", "not-applied", ""","holder":"\u001b[2Jyou" """);
+            """
+        );
+        _ = _node.On(
+            "GET",
+            "/v1/locks?prefix=&start=more",
+            200,
+            """{"revision":9,"items":[{"name":"free","fence":3,"guard":[{"table":"kv","prefix":"a"}],"waiting":0}]}"""
+        );
+        _ = _node.On(
+            "GET",
+            "/v1/locks/jobs",
+            200,
+            """{"name":"jobs","owner":"\u001b[2Jme","fence":41,"waiters":[{"owner":"\u001b]0;x\u0007","lease":43}]}"""
+        );
+        _ = _node.Problem(
+            "PUT",
+            "/v1/locks/jobs?ttl=10000ms&owner=me",
+            409,
+            "held",
+            "not-applied",
+            ""","holder":"\u001b[2Jyou" """
+        );
         var (list, json, status, held) = (Frozen(), Frozen(), Frozen(), Frozen());
 
         Assert.Equal(ExitCodes.Ok, await list.RunAsync("lock", "list"));
         Assert.Equal("jobs\t41\t\\u001b[2Jme\t2026-11-24T08:00:00Z\t2 waiting\nfree\t3\t-\t-\t0 waiting\n", list.Out);
         Assert.Equal(ExitCodes.Ok, await json.RunAsync("lock", "status", "--json"));
-        Assert.StartsWith("""{"name":"jobs","owner":"\u001b[2Jme","fence":41""", json.Out, StringComparison.OrdinalIgnoreCase);
+        Assert.StartsWith(
+            """{"name":"jobs","owner":"\u001b[2Jme","fence":41""",
+            json.Out,
+            StringComparison.OrdinalIgnoreCase
+        );
         Assert.Equal(ExitCodes.Ok, await status.RunAsync("lock", "status", "jobs"));
-        Assert.Equal(ExitCodes.NotAcquired, await held.RunAsync("lock", "jobs", "--owner", "me", "--wait", "0", "--", "true"));
+        Assert.Equal(
+            ExitCodes.NotAcquired,
+            await held.RunAsync("lock", "jobs", "--owner", "me", "--wait", "0", "--", "true")
+        );
         Assert.Contains("is held by '\\u001b[2Jyou'", held.Error, StringComparison.Ordinal);
         Assert.All((string[])[status.Out, held.Error], said => Assert.DoesNotContain('\u001b', said));
     }
@@ -225,15 +375,27 @@ public sealed class LockCommandTests : IAsyncLifetime
     public async Task Interrupt_before_the_command_begins_runs_nothing()
     {
         using var stop = new CancellationTokenSource();
-        _ = _node.Respond("PUT", "/v1/leases/42", _ =>
-        {
-            stop.Cancel();
-            return (200, """{"id":42,"ttl":"10s"}""", []);
-        });
+        _ = _node.Respond(
+            "PUT",
+            "/v1/leases/42",
+            _ =>
+            {
+                stop.Cancel();
+                return (200, """{"id":42,"ttl":"10s"}""", []);
+            }
+        );
         var never = Path.Combine(Path.GetTempPath(), Path.GetRandomFileName());
-        var prompt = new Prompt { Endpoints = _node.Url, Time = new VirtualTime(jumps: false), Stop = stop.Token };
+        var prompt = new Prompt
+        {
+            Endpoints = _node.Url,
+            Time = new VirtualTime(jumps: false),
+            Stop = stop.Token,
+        };
 
-        Assert.Equal(ExitCodes.Interrupted, await prompt.RunAsync("lock", "jobs", "--owner", "me", "--", "touch", never));
+        Assert.Equal(
+            ExitCodes.Interrupted,
+            await prompt.RunAsync("lock", "jobs", "--owner", "me", "--", "touch", never)
+        );
         Assert.False(File.Exists(never));
     }
 
@@ -250,20 +412,50 @@ public sealed class LockCommandTests : IAsyncLifetime
     [Fact]
     public async Task Guards_and_times_are_passed_on()
     {
-        _ = _node.On("PUT", "/v1/locks/jobs?ttl=3000ms&owner=me&wait=60000ms&guard=jobs%2F&guard=x&guard-table=users", 200, Granted);
+        _ = _node.On(
+            "PUT",
+            "/v1/locks/jobs?ttl=3000ms&owner=me&wait=60000ms&guard=jobs%2F&guard=x&guard-table=users",
+            200,
+            Granted
+        );
 
-        Assert.Equal(0, await Frozen().RunAsync(
-            "lock", "jobs", "--ttl", "3s", "--wait", "1m", "--owner", "me", "--guard", "jobs/", "--guard", "x", "--guard-table", "users", "--", "true"));
+        Assert.Equal(
+            0,
+            await Frozen()
+                .RunAsync(
+                    "lock",
+                    "jobs",
+                    "--ttl",
+                    "3s",
+                    "--wait",
+                    "1m",
+                    "--owner",
+                    "me",
+                    "--guard",
+                    "jobs/",
+                    "--guard",
+                    "x",
+                    "--guard-table",
+                    "users",
+                    "--",
+                    "true"
+                )
+        );
     }
 
     [Fact]
     public async Task A_lock_is_shown_and_released()
     {
         _ = _node
-            .On("GET", "/v1/locks/jobs", 200, """
+            .On(
+                "GET",
+                "/v1/locks/jobs",
+                200,
+                """
                 {"name":"jobs","owner":"you","fence":41,"lease":41,"since":"2026-11-24T08:00:00Z","guard":[{"table":"kv","prefix":"jobs/"}],
                  "waiters":[{"owner":"me","lease":43,"since":"2026-11-24T08:00:01Z"}]}
-                """)
+                """
+            )
             .Problem("GET", "/v1/locks/free", 404, "absent", "not-applied")
             .On("DELETE", "/v1/locks/jobs?force=true&guard=drop", 200, """{"revision":44}""")
             .Problem("DELETE", "/v1/locks/jobs?owner=me", 409, "held", "not-applied");
@@ -271,9 +463,15 @@ public sealed class LockCommandTests : IAsyncLifetime
 
         Assert.Equal(ExitCodes.Ok, await status.RunAsync("lock", "status", "jobs"));
         Assert.Equal(
-            "held by 'you', fence jobs;41, since 2026-11-24T08:00:00Z\nguards kv 'jobs/'\n'me' waits, since 2026-11-24T08:00:01Z\n", status.Out);
+            "held by 'you', fence jobs;41, since 2026-11-24T08:00:00Z\nguards kv 'jobs/'\n'me' waits, since 2026-11-24T08:00:01Z\n",
+            status.Out
+        );
         Assert.Equal(ExitCodes.Ok, await json.RunAsync("lock", "status", "jobs", "--json"));
-        Assert.StartsWith("""{"name":"jobs","held":true,"status":{"name":"jobs","owner":"you","fence":41,"lease":41""", json.Out, StringComparison.Ordinal);
+        Assert.StartsWith(
+            """{"name":"jobs","held":true,"status":{"name":"jobs","owner":"you","fence":41,"lease":41""",
+            json.Out,
+            StringComparison.Ordinal
+        );
         Assert.Equal(ExitCodes.NotFound, await free.RunAsync("lock", "status", "free"));
         Assert.Equal("free", free.Out.Trim());
         Assert.Equal(ExitCodes.Ok, await release.RunAsync("lock", "release", "jobs", "--force", "--drop-guard"));
@@ -286,7 +484,12 @@ public sealed class LockCommandTests : IAsyncLifetime
     {
         _ = _node
             .On("POST", "/v1/leases", 201, """{"id":17,"ttl":"30s","revision":17}""")
-            .On("GET", "/v1/leases/17", 200, """{"id":17,"ttl":"30s","remainingMs":28400,"owner":"me","rows":[{"table":"kv","key":"a\tb"}]}""")
+            .On(
+                "GET",
+                "/v1/leases/17",
+                200,
+                """{"id":17,"ttl":"30s","remainingMs":28400,"owner":"me","rows":[{"table":"kv","key":"a\tb"}]}"""
+            )
             .On("PUT", "/v1/leases/17", 200, """{"id":17,"ttl":"30s"}""")
             .On("DELETE", "/v1/leases/17", 200, """{"revision":18}""")
             .Problem("GET", "/v1/leases/18", 404, "lease-absent", "not-applied")
@@ -298,7 +501,10 @@ public sealed class LockCommandTests : IAsyncLifetime
         Assert.Equal(ExitCodes.Ok, await get.RunAsync("lease", "get", "17"));
         Assert.Equal("lease 17: 28.4s left of 30s, of 'me'\nkv\ta\\tb\n", get.Out);
         Assert.Equal(ExitCodes.Ok, await json.RunAsync("lease", "get", "17", "--json"));
-        Assert.Equal("""{"id":17,"found":true,"ttlMs":30000,"remainingMs":28400,"owner":"me","rows":[{"table":"kv","key":"a\tb"}]}""", json.Out.Trim());
+        Assert.Equal(
+            """{"id":17,"found":true,"ttlMs":30000,"remainingMs":28400,"owner":"me","rows":[{"table":"kv","key":"a\tb"}]}""",
+            json.Out.Trim()
+        );
         Assert.Equal(ExitCodes.Ok, await once.RunAsync("lease", "keep-alive", "17", "--once"));
         Assert.Equal(ExitCodes.Ok, await revoke.RunAsync("lease", "revoke", "17"));
         Assert.Equal(ExitCodes.NotFound, await absent.RunAsync("lease", "get", "18"));
@@ -329,9 +535,19 @@ public sealed class LockCommandTests : IAsyncLifetime
             .On("GET", "/v1/kv/elections/no", 404);
         var (elect, leader, nobody) = (Frozen(), Frozen(), Frozen());
 
-        Assert.Equal(5, await elect.RunAsync("elect", "jobs", "--value", "n1:80", "--owner", "me", "--", "sh", "-c", "exit 5"));
         Assert.Equal(
-            [$"PUT {Acquire}", "PUT /v1/leases/42", "PUT /v1/kv/elections/jobs?lease=42", "DELETE /v1/locks/jobs?fence=42"], _node.Requests.Select(asked => asked.Line));
+            5,
+            await elect.RunAsync("elect", "jobs", "--value", "n1:80", "--owner", "me", "--", "sh", "-c", "exit 5")
+        );
+        Assert.Equal(
+            [
+                $"PUT {Acquire}",
+                "PUT /v1/leases/42",
+                "PUT /v1/kv/elections/jobs?lease=42",
+                "DELETE /v1/locks/jobs?fence=42",
+            ],
+            _node.Requests.Select(asked => asked.Line)
+        );
         Assert.Equal(ExitCodes.Ok, await leader.RunAsync("elect", "leader", "jobs"));
         Assert.Equal("n1:80", leader.Out.Trim());
         Assert.Equal(ExitCodes.NotFound, await nobody.RunAsync("elect", "leader", "no"));

@@ -30,8 +30,24 @@ public sealed class MemberTests
     }
 
     [Theory]
-    [InlineData("POST /v1/members", """{"id":"n2","url":"http://127.0.0.1:3","peer":"127.0.0.1:4","promote":"auto"}""", "add", "n2", "http://127.0.0.1:3", "127.0.0.1:4")]
-    [InlineData("POST /v1/members", """{"id":"n2","url":"u","peer":"p","promote":"never"}""", "add", "n2", "u", "p", "--promote", "never")]
+    [InlineData(
+        "POST /v1/members",
+        """{"id":"n2","url":"http://127.0.0.1:3","peer":"127.0.0.1:4","promote":"auto"}""",
+        "add",
+        "n2",
+        "http://127.0.0.1:3",
+        "127.0.0.1:4"
+    )]
+    [InlineData(
+        "POST /v1/members",
+        """{"id":"n2","url":"u","peer":"p","promote":"never"}""",
+        "add",
+        "n2",
+        "u",
+        "p",
+        "--promote",
+        "never"
+    )]
     [InlineData("PATCH /v1/members/n2", """{"role":"voter"}""", "promote", "n2")]
     [InlineData("PATCH /v1/members/n2", """{"role":"learner"}""", "demote", "n2")]
     [InlineData("PATCH /v1/members/n2", """{"peer":"127.0.0.1:9"}""", "move", "n2", "--peer", "127.0.0.1:9")]
@@ -63,7 +79,10 @@ public sealed class MemberTests
 
         Assert.Equal(exitCode, await prompt.RunAsync("member", "remove", "n2", "--json"));
         using var said = JsonDocument.Parse(prompt.Error);
-        Assert.Equal((code, "not-applied"), (said.RootElement.GetProperty("error").GetString(), said.RootElement.GetProperty("outcome").GetString()));
+        Assert.Equal(
+            (code, "not-applied"),
+            (said.RootElement.GetProperty("error").GetString(), said.RootElement.GetProperty("outcome").GetString())
+        );
     }
 
     [Fact]
@@ -75,10 +94,15 @@ public sealed class MemberTests
         _ = node.On("DELETE", "/v1/members/n1", 200, Members);
         var prompt = new Prompt { Endpoints = node.Url };
 
-        Assert.Equal(ExitCodes.Ok, await prompt.RunAsync("member", "replace", "n1", "n2", "http://127.0.0.1:3", "127.0.0.1:4"));
+        Assert.Equal(
+            ExitCodes.Ok,
+            await prompt.RunAsync("member", "replace", "n1", "n2", "http://127.0.0.1:3", "127.0.0.1:4")
+        );
         Assert.Equal(
             ["GET /v1/members", "POST /v1/members", "GET /v1/members", "DELETE /v1/members/n1"],
-            node.Requests.Select(asked => asked.Line).Where(line => line.Contains("/v1/members", StringComparison.Ordinal)));
+            node.Requests.Select(asked => asked.Line)
+                .Where(line => line.Contains("/v1/members", StringComparison.Ordinal))
+        );
     }
 
     [Fact]
@@ -91,7 +115,17 @@ public sealed class MemberTests
 
         Assert.Equal(
             ExitCodes.Rejected,
-            await prompt.RunAsync("member", "replace", "n1", "n2", "http://127.0.0.1:3", "127.0.0.1:4", "--within", "1ms"));
+            await prompt.RunAsync(
+                "member",
+                "replace",
+                "n1",
+                "n2",
+                "http://127.0.0.1:3",
+                "127.0.0.1:4",
+                "--within",
+                "1ms"
+            )
+        );
         Assert.Contains("nothing was removed", prompt.Error, StringComparison.Ordinal);
         Assert.DoesNotContain(node.Requests, asked => asked.Line.StartsWith("DELETE", StringComparison.Ordinal));
     }
@@ -100,15 +134,27 @@ public sealed class MemberTests
     [InlineData("n2", "n2", "n2 can't replace itself")]
     [InlineData("n1", "n2", "n2 is a member with a vote already")]
     [InlineData("n9", "n4", "There is no member n9")]
-    public async Task Replacing_a_member_by_another_member_is_refused_and_changes_nothing(string old, string replacement, string why)
+    public async Task Replacing_a_member_by_another_member_is_refused_and_changes_nothing(
+        string old,
+        string replacement,
+        string why
+    )
     {
         await using var node = await NodeAsync();
-        _ = node.On("GET", "/v1/members", 200, """
+        _ = node.On(
+            "GET",
+            "/v1/members",
+            200,
+            """
             {"index":7,"committed":true,"members":[{"id":"n1","role":"voter"},{"id":"n2","role":"voter"},{"id":"n3","role":"voter"}]}
-            """);
+            """
+        );
         var prompt = new Prompt { Endpoints = node.Url };
 
-        Assert.Equal(ExitCodes.Usage, await prompt.RunAsync("member", "replace", old, replacement, "http://127.0.0.1:3", "127.0.0.1:4"));
+        Assert.Equal(
+            ExitCodes.Usage,
+            await prompt.RunAsync("member", "replace", old, replacement, "http://127.0.0.1:3", "127.0.0.1:4")
+        );
         Assert.Contains(why, prompt.Error, StringComparison.Ordinal);
         Assert.All(node.Requests, asked => Assert.StartsWith("GET", asked.Line, StringComparison.Ordinal));
     }
@@ -117,21 +163,39 @@ public sealed class MemberTests
     public async Task A_replacement_that_was_interrupted_is_gone_on_with()
     {
         await using var node = await NodeAsync();
-        _ = node.On("GET", "/v1/members", 200, """
+        _ = node.On(
+            "GET",
+            "/v1/members",
+            200,
+            """
             {"index":7,"committed":true,"members":[{"id":"n1","role":"voter"},{"id":"n2","role":"voter"},{"id":"n3","role":"voter"},{"id":"n4","role":"voter"}]}
-            """);
+            """
+        );
         _ = node.On("POST", "/v1/members", 200, Members).On("DELETE", "/v1/members/n2", 200, Members);
 
         Assert.Equal(
             ExitCodes.Ok,
-            await new Prompt { Endpoints = node.Url }.RunAsync("member", "replace", "n2", "n4", "http://127.0.0.1:3", "127.0.0.1:4"));
+            await new Prompt { Endpoints = node.Url }.RunAsync(
+                "member",
+                "replace",
+                "n2",
+                "n4",
+                "http://127.0.0.1:3",
+                "127.0.0.1:4"
+            )
+        );
     }
 
     [Fact]
     public async Task The_members_can_be_read_in_80_columns()
     {
         await using var node = await NodeAsync();
-        _ = node.On("GET", "/v1/members", 200, Members.Replace("127.0.0.1:1\"", "10.20.30.40:8001\"", StringComparison.Ordinal));
+        _ = node.On(
+            "GET",
+            "/v1/members",
+            200,
+            Members.Replace("127.0.0.1:1\"", "10.20.30.40:8001\"", StringComparison.Ordinal)
+        );
         var prompt = new Prompt { Endpoints = node.Url, IsInteractive = true };
 
         Assert.Equal(ExitCodes.Ok, await prompt.RunAsync("member", "list"));
@@ -153,6 +217,11 @@ public sealed class MemberTests
     private static async Task<FakeNode> NodeAsync()
     {
         var node = await FakeNode.StartAsync();
-        return node.On("GET", "/v1/cluster", 200, """{"id":"c","node":"n1","role":"leader","leader":null,"members":[]}""");
+        return node.On(
+            "GET",
+            "/v1/cluster",
+            200,
+            """{"id":"c","node":"n1","role":"leader","leader":null,"members":[]}"""
+        );
     }
 }

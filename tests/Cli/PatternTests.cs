@@ -7,8 +7,26 @@ public sealed class PatternTests
 {
     [Theory]
     [InlineData("write 'jobs/' instead of 'jobs/*'", "lock", "jobs", "--guard", "jobs/*", "--", "true")]
-    [InlineData("write 'kv/web/' instead of 'kv/web/*'", "token", "create", "web", "--role", "write", "--on", "kv/web/*")]
-    [InlineData("write --on 'kv/web/' --on 'orders'", "token", "create", "web", "--role", "write", "--on", "kv/web/,orders")]
+    [InlineData(
+        "write 'kv/web/' instead of 'kv/web/*'",
+        "token",
+        "create",
+        "web",
+        "--role",
+        "write",
+        "--on",
+        "kv/web/*"
+    )]
+    [InlineData(
+        "write --on 'kv/web/' --on 'orders'",
+        "token",
+        "create",
+        "web",
+        "--role",
+        "write",
+        "--on",
+        "kv/web/,orders"
+    )]
     public async Task Pattern_that_would_guard_or_allow_nothing_is_refused(string said, params string[] words)
     {
         await using var node = await FakeNode.StartAsync();
@@ -27,6 +45,10 @@ public sealed class PatternTests
         var prompt = new Prompt { Endpoints = node.Url };
 
         Assert.Equal(ExitCodes.Ok, await prompt.RunAsync("list", "--prefix", "jobs/*", "--count"));
-        Assert.StartsWith("raftctl: --prefix is a key prefix, not a pattern: write 'jobs/'.", prompt.Error, StringComparison.Ordinal);
+        Assert.StartsWith(
+            "raftctl: --prefix is a key prefix, not a pattern: write 'jobs/'.",
+            prompt.Error,
+            StringComparison.Ordinal
+        );
     }
 }

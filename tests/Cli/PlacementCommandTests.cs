@@ -19,7 +19,12 @@ public sealed class PlacementCommandTests
         await using var node = await FakeNode.StartAsync();
         var left = new Queue<int>([8, 4, 0]);
         _ = node.Respond("GET", Path, _ => (200, Placement(moving: left.Dequeue()), []));
-        var prompt = new Prompt { Endpoints = node.Url, IsInteractive = isInteractive, Clock = TimeProvider.System };
+        var prompt = new Prompt
+        {
+            Endpoints = node.Url,
+            IsInteractive = isInteractive,
+            Clock = TimeProvider.System,
+        };
 
         Assert.Equal(ExitCodes.Ok, await prompt.RunAsync("table", "placement", "carts", "--wait"));
         Assert.Equal(isInteractive, prompt.Error.Contains("\r 50 %,    4 partitions move", StringComparison.Ordinal));
@@ -38,18 +43,24 @@ public sealed class PlacementCommandTests
         _ = node.On("GET", "/v1/cluster", 200, """{"id":"c","node":"n1","role":"leader","leader":null,"members":[]}""")
             .On("GET", "/v1/tables", 200, """{"items":[{"name":"carts","leaderless":{"partitions":16}}]}""")
             .On("GET", Path, 200, Placement(moving, held))
-            .Respond("DELETE", "/v1/members/n4", _ => ++asked < 4
-                ? (409, Refusal, [("Content-Type", "application/problem+json")])
-                : (200, """{"index":9,"committed":true,"members":[]}""", []));
+            .Respond(
+                "DELETE",
+                "/v1/members/n4",
+                _ =>
+                    ++asked < 4
+                        ? (409, Refusal, [("Content-Type", "application/problem+json")])
+                        : (200, """{"index":9,"committed":true,"members":[]}""", [])
+            );
         var prompt = new Prompt { Endpoints = node.Url, Clock = TimeProvider.System };
 
         Assert.Equal(isRemoved, await prompt.RunAsync("member", "remove", "n4") == ExitCodes.Ok);
         Assert.Equal(!isRemoved, prompt.Error.Contains("n4 still holds partitions", StringComparison.Ordinal));
     }
 
-    private static string Placement(int moving, int held = 8) => $$"""
-        {"table":"carts","n":3,"partitions":16,"settled":{{(moving == 0 ? "true" : "false")}},"moving":{{moving}},
-        "waiting":0,"degraded":0,"paused":false,"warnings":[],
-        "members":[{"node":"n4","zone":"n4","weight":0,"partitions":{{held}},"incoming":0}]}
-        """;
+    private static string Placement(int moving, int held = 8) =>
+        $$"""
+            {"table":"carts","n":3,"partitions":16,"settled":{{(moving == 0 ? "true" : "false")}},"moving":{{moving}},
+            "waiting":0,"degraded":0,"paused":false,"warnings":[],
+            "members":[{"node":"n4","zone":"n4","weight":0,"partitions":{{held}},"incoming":0}]}
+            """;
 }

@@ -67,14 +67,15 @@ internal sealed partial class Prompt
             Signals = Signals,
             IsInteractive = IsInteractive,
             IsPiped = IsPiped,
-            Environment = name => name switch
-            {
-                "RAFT_ENDPOINTS" => Endpoints,
-                "RAFT_FENCE" => Fence,
-                "RAFT_TOKEN" => Token,
-                "RAFT_TOKEN_FILE" => TokenFile,
-                _ => null,
-            },
+            Environment = name =>
+                name switch
+                {
+                    "RAFT_ENDPOINTS" => Endpoints,
+                    "RAFT_FENCE" => Fence,
+                    "RAFT_TOKEN" => Token,
+                    "RAFT_TOKEN_FILE" => TokenFile,
+                    _ => null,
+                },
         };
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(Stop, TestContext.Current.CancellationToken);
         var code = await Raftctl.RunAsync(args, terminal, stop.Token);

@@ -13,7 +13,11 @@ public sealed class QuorumCommandTests : IAsyncLifetime
     public async ValueTask InitializeAsync()
     {
         _node = await TestNode.LeaderAsync();
-        _prompt = new Prompt { Endpoints = _node.Self.Url.AbsoluteUri, Time = new RaftCluster.Tests.Client.VirtualTime(jumps: false) };
+        _prompt = new Prompt
+        {
+            Endpoints = _node.Self.Url.AbsoluteUri,
+            Time = new RaftCluster.Tests.Client.VirtualTime(jumps: false),
+        };
         await _node.SendAsync("PUT", "/v1/tables/carts", """{"leaderless":{"n":1},"conflicts":"record"}""");
     }
 
@@ -22,10 +26,16 @@ public sealed class QuorumCommandTests : IAsyncLifetime
     [Fact]
     public async Task A_write_states_its_quorum_and_replaces_the_version_that_was_read()
     {
-        Assert.Equal(ExitCodes.Ok, await _prompt.RunAsync("row", "put", "carts", "42", """{"a":1}""", "--w", "all", "--sloppy", "--ttl", "30d"));
+        Assert.Equal(
+            ExitCodes.Ok,
+            await _prompt.RunAsync("row", "put", "carts", "42", """{"a":1}""", "--w", "all", "--sloppy", "--ttl", "30d")
+        );
         Assert.Contains("on 1 of 1 disks", _prompt.Out, StringComparison.Ordinal);
         var context = (await GetAsync()).GetProperty("context").GetString()!;
-        Assert.Equal(ExitCodes.Ok, await _prompt.RunAsync("row", "put", "carts", "42", """{"a":2}""", "--resolve", context));
+        Assert.Equal(
+            ExitCodes.Ok,
+            await _prompt.RunAsync("row", "put", "carts", "42", """{"a":2}""", "--resolve", context)
+        );
         Assert.Equal(ExitCodes.Ok, await _prompt.RunAsync("row", "put", "carts", "42", """{"a":3}"""));
         Assert.Equal(1, (await GetAsync()).GetProperty("conflicts").GetInt32());
         Assert.Equal(ExitCodes.Ok, await _prompt.RunAsync("table", "compare", "carts", "--accept-loss"));
@@ -39,11 +49,20 @@ public sealed class QuorumCommandTests : IAsyncLifetime
         Assert.NotEqual(ExitCodes.Ok, await _prompt.RunAsync("row", "delete", "carts", "42", "--w", "0"));
         Assert.Contains("is not a number of replicas", _prompt.Error, StringComparison.Ordinal);
         Assert.Contains(
-            "n is 1", (await _node.GetAsync("/v1/tables/carts/rows/42?n=2")).Text, StringComparison.Ordinal);
+            "n is 1",
+            (await _node.GetAsync("/v1/tables/carts/rows/42?n=2")).Text,
+            StringComparison.Ordinal
+        );
         Assert.Contains(
-            "n is at most 1", (await _node.SendAsync("PUT", "/v1/tables/t", """{"leaderless":{"n":2}}""")).Text,
-            StringComparison.Ordinal);
-        Assert.Contains("is at most 1", (await _node.SendAsync("PUT", "/v1/tables/t", """{"leaderless":{"w":2}}""")).Text, StringComparison.Ordinal);
+            "n is at most 1",
+            (await _node.SendAsync("PUT", "/v1/tables/t", """{"leaderless":{"n":2}}""")).Text,
+            StringComparison.Ordinal
+        );
+        Assert.Contains(
+            "is at most 1",
+            (await _node.SendAsync("PUT", "/v1/tables/t", """{"leaderless":{"w":2}}""")).Text,
+            StringComparison.Ordinal
+        );
     }
 
     private async Task<JsonElement> GetAsync()

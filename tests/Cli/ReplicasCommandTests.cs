@@ -19,14 +19,27 @@ public sealed class ReplicasCommandTests
     [InlineData(Shorter, Other, ExitCodes.Ok, "replicas differ, but they are changing")]
     [InlineData(Unswept, Unswept, ExitCodes.Ok, "replicas differ, but removed rows")]
     public async Task Copies_that_differ_are_told_and_fail_if_that_lasts(
-        string first, string second, int code, string said)
+        string first,
+        string second,
+        int code,
+        string said
+    )
     {
         await using var node = await FakeNode.StartAsync();
         var states = new Queue<string>([first, second]);
-        _ = node.Respond("GET", "/v1/tables/carts/copies", _ => (200, $$"""
-            {"table":"carts","copies":[
-            {"node":"n1","answers":true,{{Same}}},{"node":"n2","answers":true,{{states.Dequeue()}}}]}
-            """, []));
+        _ = node.Respond(
+            "GET",
+            "/v1/tables/carts/copies",
+            _ =>
+                (
+                    200,
+                    $$"""
+                    {"table":"carts","copies":[
+                    {"node":"n1","answers":true,{{Same}}},{"node":"n2","answers":true,{{states.Dequeue()}}}]}
+                    """,
+                    []
+                )
+        );
         var prompt = new Prompt { Endpoints = node.Url };
 
         Assert.Equal(code, await prompt.RunAsync("table", "copies", "carts"));

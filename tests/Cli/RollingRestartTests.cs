@@ -18,11 +18,19 @@ public sealed class RollingRestartTests : IAsyncLifetime
             var scripted = _nodes[id] = new Scripted(id, await FakeNode.StartAsync());
             foreach (var target in (string[])["/v1/cluster/drain", "/v1/cluster/undrain"])
             {
-                _ = scripted.Node.Respond("POST", target, asked => Drain(asked, target.EndsWith("/drain", StringComparison.Ordinal)));
+                _ = scripted.Node.Respond(
+                    "POST",
+                    target,
+                    asked => Drain(asked, target.EndsWith("/drain", StringComparison.Ordinal))
+                );
             }
 
             _ = scripted.Node.Respond("GET", "/v1/members", _ => (200, Members(), []));
-            _ = scripted.Node.Respond("GET", "/v1/cluster", _ => scripted.IsUp ? (200, View(scripted), []) : (503, "", []));
+            _ = scripted.Node.Respond(
+                "GET",
+                "/v1/cluster",
+                _ => scripted.IsUp ? (200, View(scripted), []) : (503, "", [])
+            );
         }
     }
 
@@ -44,8 +52,19 @@ public sealed class RollingRestartTests : IAsyncLifetime
         Assert.Equal(ExitCodes.Ok, await prompt.RunAsync("rolling-restart", "--exec", Exec, "--yes"));
 
         Assert.Equal(
-            ["n2 drained", "n2 restarted", "n2 undrained", "n3 drained", "n3 restarted", "n3 undrained", "n1 drained", "n1 restarted", "n1 undrained"],
-            Happened());
+            [
+                "n2 drained",
+                "n2 restarted",
+                "n2 undrained",
+                "n3 drained",
+                "n3 restarted",
+                "n3 undrained",
+                "n1 drained",
+                "n1 restarted",
+                "n1 undrained",
+            ],
+            Happened()
+        );
         Assert.Contains("done: n2, n3, n1", prompt.Out, StringComparison.Ordinal);
         Assert.Contains("n1: drained; n2 leads", prompt.Out, StringComparison.Ordinal);
     }
@@ -68,7 +87,10 @@ public sealed class RollingRestartTests : IAsyncLifetime
     {
         var prompt = Prompt();
 
-        Assert.Equal(ExitCodes.Ok, await prompt.RunAsync("rolling-restart", "--exec", Exec, "--yes", "--skip", "n2,n1"));
+        Assert.Equal(
+            ExitCodes.Ok,
+            await prompt.RunAsync("rolling-restart", "--exec", Exec, "--yes", "--skip", "n2,n1")
+        );
 
         Assert.Equal(["n3 drained", "n3 restarted", "n3 undrained"], Happened());
     }
@@ -86,9 +108,23 @@ public sealed class RollingRestartTests : IAsyncLifetime
         _leader = state == "leaderless" ? "" : _leader;
         var prompt = Prompt();
 
-        Assert.Equal(ExitCodes.Rejected, await prompt.RunAsync("rolling-restart", "--exec", Exec, "--yes", "--skip", state == "learner" ? "n3" : "n1"));
+        Assert.Equal(
+            ExitCodes.Rejected,
+            await prompt.RunAsync(
+                "rolling-restart",
+                "--exec",
+                Exec,
+                "--yes",
+                "--skip",
+                state == "learner" ? "n3" : "n1"
+            )
+        );
 
-        Assert.Contains($"n2 can't be restarted now: {(state == "leaderless" ? "nobody leads" : why)}", prompt.Error, StringComparison.Ordinal);
+        Assert.Contains(
+            $"n2 can't be restarted now: {(state == "leaderless" ? "nobody leads" : why)}",
+            prompt.Error,
+            StringComparison.Ordinal
+        );
         Assert.Contains("continues from here", prompt.Error, StringComparison.Ordinal);
         Assert.Empty(Happened());
     }
@@ -98,9 +134,16 @@ public sealed class RollingRestartTests : IAsyncLifetime
     {
         var prompt = Prompt();
 
-        Assert.Equal(ExitCodes.Local, await prompt.RunAsync("rolling-restart", "--exec", "echo no such unit {node} >&2; exit 5", "--yes"));
+        Assert.Equal(
+            ExitCodes.Local,
+            await prompt.RunAsync("rolling-restart", "--exec", "echo no such unit {node} >&2; exit 5", "--yes")
+        );
 
-        Assert.Contains("the command that restarts n2 ended with exit code 5: no such unit n2", prompt.Error, StringComparison.Ordinal);
+        Assert.Contains(
+            "the command that restarts n2 ended with exit code 5: no such unit n2",
+            prompt.Error,
+            StringComparison.Ordinal
+        );
         Assert.Contains("n2 runs on as before, and is drained no more.", prompt.Error, StringComparison.Ordinal);
         Assert.Contains("No node was restarted.", prompt.Error, StringComparison.Ordinal);
         Assert.Equal(["n2 drained", "n2 undrained"], Happened());
@@ -111,7 +154,10 @@ public sealed class RollingRestartTests : IAsyncLifetime
     {
         var prompt = Prompt();
 
-        Assert.Equal(ExitCodes.Unavailable, await prompt.RunAsync("rolling-restart", "--exec", "true", "--yes", "--within", "20s"));
+        Assert.Equal(
+            ExitCodes.Unavailable,
+            await prompt.RunAsync("rolling-restart", "--exec", "true", "--yes", "--within", "20s")
+        );
 
         Assert.Contains("n2 is not back within 20s: n2 was not restarted", prompt.Error, StringComparison.Ordinal);
         Assert.Contains("add it to --skip", prompt.Error, StringComparison.Ordinal);
@@ -123,15 +169,29 @@ public sealed class RollingRestartTests : IAsyncLifetime
         _nodes["n3"].ComesBack = false;
         var prompt = Prompt();
 
-        Assert.Equal(ExitCodes.Unavailable, await prompt.RunAsync("rolling-restart", "--exec", Exec, "--yes", "--within", "20s", "--json"));
+        Assert.Equal(
+            ExitCodes.Unavailable,
+            await prompt.RunAsync("rolling-restart", "--exec", Exec, "--yes", "--within", "20s", "--json")
+        );
 
         using var said = JsonDocument.Parse(prompt.Error.Trim().Split('\n')[^1]);
-        Assert.Equal("n3 is not back within 20s: n3 can't be reached", said.RootElement.GetProperty("message").GetString());
-        Assert.EndsWith("The same command with --skip n2 continues from here.", said.RootElement.GetProperty("hint").GetString(), StringComparison.Ordinal);
+        Assert.Equal(
+            "n3 is not back within 20s: n3 can't be reached",
+            said.RootElement.GetProperty("message").GetString()
+        );
+        Assert.EndsWith(
+            "The same command with --skip n2 continues from here.",
+            said.RootElement.GetProperty("hint").GetString(),
+            StringComparison.Ordinal
+        );
         Assert.DoesNotContain("n1 drained", Happened());
         Assert.Equal(
             ["drained", "restarting", "back", "drained", "restarting"],
-            prompt.Out.Trim().Split('\n').Select(line => JsonDocument.Parse(line).RootElement.GetProperty("event").GetString()));
+            prompt
+                .Out.Trim()
+                .Split('\n')
+                .Select(line => JsonDocument.Parse(line).RootElement.GetProperty("event").GetString())
+        );
     }
 
     [Fact]
@@ -181,9 +241,11 @@ public sealed class RollingRestartTests : IAsyncLifetime
         return (200, $$"""{"leader":{{Leader()}},"term":4}""", []);
     }
 
-    private string Leader() => _leader.Length == 0 ? "null" : $$"""{"id":"{{_leader}}","url":"{{_nodes[_leader].Node.Url}}"}""";
+    private string Leader() =>
+        _leader.Length == 0 ? "null" : $$"""{"id":"{{_leader}}","url":"{{_nodes[_leader].Node.Url}}"}""";
 
-    private string Members() => $$"""
+    private string Members() =>
+        $$"""
         {"cluster":"c","clusterId":"000000000000004d","epoch":1,"index":7,"term":2,"committed":true,"members":[{{string.Join(',', _nodes.Values.Select(node => $$"""
         {"id":"{{node.Id}}","role":"{{(node.State == "learner" ? "learner" : "voter")}}","url":"{{node.Node.Url}}","peer":"127.0.0.1:2","lag":{{(node.State == "behind" ? 5000 : 0)}},"lastContactMs":1}
         """))}}]}
@@ -195,7 +257,9 @@ public sealed class RollingRestartTests : IAsyncLifetime
         var started = DateTimeOffset.UnixEpoch.AddHours(restarts).ToString("O", CultureInfo.InvariantCulture);
         var drained = node.Drained || node.State == "drained";
         return $$"""
-            {"id":"c","node":"{{node.Id}}","role":"{{(node.Id == _leader ? "leader" : "follower")}}","leader":{{Leader()}},"term":3,
+            {"id":"c","node":"{{node.Id}}","role":"{{(
+                node.Id == _leader ? "leader" : "follower"
+            )}}","leader":{{Leader()}},"term":3,
             "version":"1.0.0","pid":7,"started":"{{started}}","drained":{{(drained ? "true" : "false")}},
             {{(node.State == "rebuilding" ? "\"rebuilding\":\"its log was damaged\"," : "")}}"members":[]}
             """;

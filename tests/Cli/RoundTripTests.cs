@@ -17,15 +17,16 @@ public sealed class RoundTripTests
     private static readonly string[] _texts = ["x", "é", "😀", "\u0085", "\"", "\\", "\n", "<", "\u2028"];
     private static readonly string[] _lives = ["", "", "?ttl=1h", "?ttl=30d", "?ttl=365d"];
 
-    public static TheoryData<string, string?> Tables => new()
-    {
-        { "\"key\":\"given\"", null },
-        { "\"key\":\"given\"", Columns },
-        { "\"key\":\"revision\"", Columns },
-        { "\"leaderless\":{\"ttl\":\"2h\"}", null },
-        { "\"leaderless\":{},\"conflicts\":\"record\"", Columns },
-        { "\"leaderless\":{},\"conflicts\":\"merge\"", Columns + Merged },
-    };
+    public static TheoryData<string, string?> Tables =>
+        new()
+        {
+            { "\"key\":\"given\"", null },
+            { "\"key\":\"given\"", Columns },
+            { "\"key\":\"revision\"", Columns },
+            { "\"leaderless\":{\"ttl\":\"2h\"}", null },
+            { "\"leaderless\":{},\"conflicts\":\"record\"", Columns },
+            { "\"leaderless\":{},\"conflicts\":\"merge\"", Columns + Merged },
+        };
 
     [Theory]
     [MemberData(nameof(Tables))]
@@ -100,7 +101,10 @@ public sealed class RoundTripTests
 
     private static async Task DefineAsync(TestNode node, string name, string kind, string? columns) =>
         await node.WriteAsync(
-            "PUT", $"/v1/tables/{name}", columns is null ? $"{{{kind}}}" : $"{{{kind},\"columns\":[{columns}]}}");
+            "PUT",
+            $"/v1/tables/{name}",
+            columns is null ? $"{{{kind}}}" : $"{{{kind},\"columns\":[{columns}]}}"
+        );
 
     /// <summary>A JSON value of up to three quarters of the limit.</summary>
     private static string Value(Random random)
@@ -112,19 +116,30 @@ public sealed class RoundTripTests
 
     private static async Task<string> RunAsync(TestNode node, string input, params string[] arguments)
     {
-        var prompt = new Prompt { Endpoints = node.Self.Url.ToString(), Input = input, Clock = TimeProvider.System };
+        var prompt = new Prompt
+        {
+            Endpoints = node.Self.Url.ToString(),
+            Input = input,
+            Clock = TimeProvider.System,
+        };
         Assert.True(await prompt.RunAsync([.. arguments, "--timeout", "4m"]) == ExitCodes.Ok, prompt.Error);
         return prompt.Out;
     }
 
     /// <summary>Each row's key, value and whole hours left.</summary>
     private static (string Key, string Value, long? Hours)[] RowsOf(string export) =>
-    [
-        .. export.Split('\n', StringSplitOptions.RemoveEmptyEntries)
-            .Select(line => JsonElement.Parse(line))
-            .Select(row => (
-                row.GetProperty("key").GetString()!,
-                row.GetProperty("value").GetRawText(),
-                row.TryGetProperty("ttlMs", out var left) ? (long?)Math.Round(left.GetInt64() / 3_600_000.0) : null)),
-    ];
+        [
+            .. export
+                .Split('\n', StringSplitOptions.RemoveEmptyEntries)
+                .Select(line => JsonElement.Parse(line))
+                .Select(row =>
+                    (
+                        row.GetProperty("key").GetString()!,
+                        row.GetProperty("value").GetRawText(),
+                        row.TryGetProperty("ttlMs", out var left)
+                            ? (long?)Math.Round(left.GetInt64() / 3_600_000.0)
+                            : null
+                    )
+                ),
+        ];
 }

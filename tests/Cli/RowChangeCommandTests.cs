@@ -21,10 +21,14 @@ public sealed class RowChangeCommandTests : IAsyncLifetime
             Endpoints = _node.Self.Url.AbsoluteUri,
             Time = new RaftCluster.Tests.Client.VirtualTime(jumps: false),
         };
-        await _node.SendAsync("PUT", "/v1/tables/items", """
+        await _node.SendAsync(
+            "PUT",
+            "/v1/tables/items",
+            """
             {"leaderless":{},"conflicts":"merge","columns":[
             {"name":"stock","type":"number","merge":"sum"},{"name":"tags","type":"array","merge":"set"}]}
-            """);
+            """
+        );
     }
 
     public ValueTask DisposeAsync() => _node.DisposeAsync();
@@ -50,7 +54,10 @@ public sealed class RowChangeCommandTests : IAsyncLifetime
         Assert.NotNull((await _node.GetAsync("/v1/tables/sessions/rows/a"))["Raft-Ttl"]);
 
         Assert.StartsWith(
-            "touched", await RunAsync("row", "touch", "sessions", "a", "--ttl", "never"), StringComparison.Ordinal);
+            "touched",
+            await RunAsync("row", "touch", "sessions", "a", "--ttl", "never"),
+            StringComparison.Ordinal
+        );
         Assert.Null((await _node.GetAsync("/v1/tables/sessions/rows/a"))["Raft-Ttl"]);
         Assert.Equal(ExitCodes.NotFound, await _prompt.RunAsync("row", "touch", "sessions", "b"));
     }
@@ -65,7 +72,9 @@ public sealed class RowChangeCommandTests : IAsyncLifetime
         await RunAsync("row", "get", "carts", "a");
         Assert.Contains("2 versions", _prompt.Error, StringComparison.Ordinal);
         Assert.Equal(
-            1, JsonElement.Parse(await RunAsync("row", "list", "carts", "--json")).GetProperty("conflicts").GetInt32());
+            1,
+            JsonElement.Parse(await RunAsync("row", "list", "carts", "--json")).GetProperty("conflicts").GetInt32()
+        );
     }
 
     [Theory]
@@ -77,18 +86,24 @@ public sealed class RowChangeCommandTests : IAsyncLifetime
         await RunAsync("row", "add", "items", "a", "stock", "10");
         using var losing = new LosesFirstAnswer();
         using var client = new RaftClusterClient(
-            new RaftClusterOptions { Endpoints = [_node.Self.Url], Handler = losing });
+            new RaftClusterOptions { Endpoints = [_node.Self.Url], Handler = losing }
+        );
         var rows = client.Table("items");
         var read = await rows.GetAsync("a", cancellation: Cancellation);
 
-        await Assert.ThrowsAsync<OutcomeUnknownException>(() => how switch
-        {
-            "change" => rows.ChangeAsync("a", [RowChange.Add("stock")], cancellation: Cancellation),
-            "put" =>
-                rows.PutAsync(
-                    "a", """{"stock":11,"tags":[]}"""u8.ToArray(), new() { Resolve = read.Context }, Cancellation),
-            _ => (Task)client.Transaction().Then(rows["a"].Add(1, "stock")).CommitAsync(cancellation: Cancellation),
-        });
+        await Assert.ThrowsAsync<OutcomeUnknownException>(() =>
+            how switch
+            {
+                "change" => rows.ChangeAsync("a", [RowChange.Add("stock")], cancellation: Cancellation),
+                "put" => rows.PutAsync(
+                    "a",
+                    """{"stock":11,"tags":[]}"""u8.ToArray(),
+                    new() { Resolve = read.Context },
+                    Cancellation
+                ),
+                _ => (Task)client.Transaction().Then(rows["a"].Add(1, "stock")).CommitAsync(cancellation: Cancellation),
+            }
+        );
         Assert.Equal("""{"stock":11,"tags":[]}""", await RunAsync("row", "get", "items", "a"));
     }
 
@@ -103,7 +118,9 @@ public sealed class RowChangeCommandTests : IAsyncLifetime
         private bool _hasLost;
 
         protected override async Task<HttpResponseMessage> SendAsync(
-            HttpRequestMessage request, CancellationToken cancellationToken)
+            HttpRequestMessage request,
+            CancellationToken cancellationToken
+        )
         {
             var answer = await base.SendAsync(request, cancellationToken);
             if (request.Method == HttpMethod.Get || _hasLost)

@@ -13,34 +13,60 @@ public sealed class SiteReportTests
         BacklogLimitMs = 60_000,
         Items =
         [
-            new SiteInfo { Name = "asia", Urls = [new Uri("http://asia1:8001")], ClockOffsetMs = -3, Tables = ["orders"] },
-            new SiteInfo { Name = "us", Urls = [new Uri("http://us1:8001")], Waits = "it refuses", LagMs = 40_000, Backlog = 7, BacklogMs = 40_000, ClockOffsetMs = 2_000 },
+            new SiteInfo
+            {
+                Name = "asia",
+                Urls = [new Uri("http://asia1:8001")],
+                ClockOffsetMs = -3,
+                Tables = ["orders"],
+            },
+            new SiteInfo
+            {
+                Name = "us",
+                Urls = [new Uri("http://us1:8001")],
+                Waits = "it refuses",
+                LagMs = 40_000,
+                Backlog = 7,
+                BacklogMs = 40_000,
+                ClockOffsetMs = 2_000,
+            },
         ],
     };
 
     [Fact]
-    public void List_shows_lag_backlog_clock_and_the_reason() => Assert.Equal(
-        [
-            "this site: eu, open conflicts: 2, lost versions: 0",
-            "site  state       lag  backlog  clock   tables  addresses",
-            "asia  up to date  0s   0        0.00s   1       http://asia1:8001",
-            "us    waits       40s  7 (40s)  +2.00s  0       http://us1:8001",
-            "us waits: it refuses",
-        ],
-        SiteCommand.Lines(_sites));
+    public void List_shows_lag_backlog_clock_and_the_reason() =>
+        Assert.Equal(
+            [
+                "this site: eu, open conflicts: 2, lost versions: 0",
+                "site  state       lag  backlog  clock   tables  addresses",
+                "asia  up to date  0s   0        0.00s   1       http://asia1:8001",
+                "us    waits       40s  7 (40s)  +2.00s  0       http://us1:8001",
+                "us waits: it refuses",
+            ],
+            SiteCommand.Lines(_sites)
+        );
 
     [Fact]
-    public void Comparison_that_does_not_begin_names_backlog_and_causes() => Assert.StartsWith(
-        "it has not begun its part, and has yet to apply 7 of this site's revisions. Its disk may be low",
-        SiteCompareCommand.WhyNotBegun(backlog: 7),
-        StringComparison.Ordinal);
+    public void Comparison_that_does_not_begin_names_backlog_and_causes() =>
+        Assert.StartsWith(
+            "it has not begun its part, and has yet to apply 7 of this site's revisions. Its disk may be low",
+            SiteCompareCommand.WhyNotBegun(backlog: 7),
+            StringComparison.Ordinal
+        );
 
     [Fact]
     public void Nothing_is_green_while_rows_differ()
     {
         var sites = new SiteList
         {
-            Items = [new SiteInfo { Name = "us", Comparison = new SiteComparison { Differing = 3 } }],
+            Items =
+            [
+                new SiteInfo
+                {
+                    Name = "us",
+                    Comparison = new SiteComparison { Differing = 3 },
+                },
+            ],
         };
         Assert.Equal(ExitCodes.ReplicasDiffer, SiteCommand.ExitCodeOf(sites));
         Assert.StartsWith("us    differs", SiteCommand.Lines(sites).ElementAt(2), StringComparison.Ordinal);
@@ -68,7 +94,12 @@ public sealed class SiteReportTests
     }
 
     [Fact]
-    public void Doctor_warns_of_the_link_the_backlog_and_the_clock() => Assert.Equal(
-        ["the link to us waits: it refuses", "us has not confirmed the last 40s", "the clock of us is 2s ahead"],
-        SiteChecks.Of(_sites).Where(finding => finding.Severity == Severity.Warning).Select(finding => finding.What.Split(',')[0]));
+    public void Doctor_warns_of_the_link_the_backlog_and_the_clock() =>
+        Assert.Equal(
+            ["the link to us waits: it refuses", "us has not confirmed the last 40s", "the clock of us is 2s ahead"],
+            SiteChecks
+                .Of(_sites)
+                .Where(finding => finding.Severity == Severity.Warning)
+                .Select(finding => finding.What.Split(',')[0])
+        );
 }

@@ -94,7 +94,8 @@ public sealed class SlipTests : IAsyncLifetime
     {
         var (code, output, _) = await RunAsync(
             "import - --format raftctl",
-            "[{\"key\":\"a\",\"value\":\"1\"}]\r\n\uFEFF{\"key\":\"b\",\"value\":\"\uFEFF2\"}\uFEFF");
+            "[{\"key\":\"a\",\"value\":\"1\"}]\r\n\uFEFF{\"key\":\"b\",\"value\":\"\uFEFF2\"}\uFEFF"
+        );
 
         Assert.Equal((ExitCodes.Ok, "2 rows written"), (code, output.Trim()));
         Assert.Equal("\uFEFF2", (await _node.GetAsync("/v1/kv/b")).Text);
@@ -114,10 +115,18 @@ public sealed class SlipTests : IAsyncLifetime
     public async Task Comments_and_trailing_commas_are_read()
     {
         Assert.Equal(
-            ExitCodes.Ok, (await RunAsync("table create t --definition -", "{ // none yet\n\"maxRows\":5,}")).Code);
-        Assert.Equal(ExitCodes.Ok, (await RunAsync(
-            "txn -",
-            """{"then":[{"op":"put","table":"t","key":"a","value":{"n":9007199254740993,"u":"a//b"}},/**/],}""")).Code);
+            ExitCodes.Ok,
+            (await RunAsync("table create t --definition -", "{ // none yet\n\"maxRows\":5,}")).Code
+        );
+        Assert.Equal(
+            ExitCodes.Ok,
+            (
+                await RunAsync(
+                    "txn -",
+                    """{"then":[{"op":"put","table":"t","key":"a","value":{"n":9007199254740993,"u":"a//b"}},/**/],}"""
+                )
+            ).Code
+        );
 
         Assert.Equal("""{"n":9007199254740993,"u":"a//b"}""", (await _node.GetAsync("/v1/tables/t/rows/a")).Text);
     }
@@ -194,8 +203,10 @@ public sealed class SlipTests : IAsyncLifetime
     public async Task Filter_for_null_finds_the_word_too_where_any_type_may_be()
     {
         _ = await RunAsync("table create t");
-        _ = await RunAsync("import - --table t",
-            """{"key":"a","value":{"z":"null"}} {"key":"b","value":{"z":null}} {"key":"c","value":{"z":1}}""");
+        _ = await RunAsync(
+            "import - --table t",
+            """{"key":"a","value":{"z":"null"}} {"key":"b","value":{"z":null}} {"key":"c","value":{"z":1}}"""
+        );
 
         Assert.Equal("a\nb\n", (await RunAsync("row list t --keys --where z:eq:null")).Output);
         Assert.Equal("c\n", (await RunAsync("row list t --keys --where z:ne:null")).Output);
@@ -205,9 +216,15 @@ public sealed class SlipTests : IAsyncLifetime
     public async Task Parameter_version_is_taken_for_rev_and_never_for_session()
     {
         Assert.Contains(
-            "did you mean rev?", (await _node.GetAsync("/v1/kv/a?version=1")).Text, StringComparison.Ordinal);
+            "did you mean rev?",
+            (await _node.GetAsync("/v1/kv/a?version=1")).Text,
+            StringComparison.Ordinal
+        );
         Assert.DoesNotContain(
-            "did you mean", (await _node.SendAsync("PUT", "/v1/kv/a?version=1", "x")).Text, StringComparison.Ordinal);
+            "did you mean",
+            (await _node.SendAsync("PUT", "/v1/kv/a?version=1", "x")).Text,
+            StringComparison.Ordinal
+        );
     }
 
     [Theory]

@@ -13,9 +13,15 @@ public sealed class StatusTests
         var gone = await FakeNode.StartAsync();
         var away = gone.Url;
         await gone.DisposeAsync();
-        var members = $$"""[{"id":"n1","url":"{{one.Url}}"},{"id":"n2","url":"{{two.Url}}"},{"id":"n3","url":"{{away}}"}]""";
+        var members =
+            $$"""[{"id":"n1","url":"{{one.Url}}"},{"id":"n2","url":"{{two.Url}}"},{"id":"n3","url":"{{away}}"}]""";
         _ = one.On("GET", "/v1/cluster", 200, View("n1", "leader", commit: 50, applied: 50, "aa", members));
-        _ = two.On("GET", "/v1/cluster", 200, View("n2", "follower", commit: 48, applied: 41, "bb", members, revision: 33));
+        _ = two.On(
+            "GET",
+            "/v1/cluster",
+            200,
+            View("n2", "follower", commit: 48, applied: 41, "bb", members, revision: 33)
+        );
         var (table, json) = (new Prompt { Endpoints = one.Url }, new Prompt { Endpoints = one.Url });
 
         Assert.Equal(ExitCodes.Ok, await table.RunAsync("status"));
@@ -36,8 +42,13 @@ public sealed class StatusTests
     {
         await using var one = await FakeNode.StartAsync();
         await using var two = await FakeNode.StartAsync();
-        string Of(string node, string role, string version, int own) => View(node, role, 50, 50, "aa", "[]")
-            .Replace("\"members\"", $"\"version\":\"{version}\",\"stateVersion\":2,\"ownStateVersion\":{own},\"members\"", StringComparison.Ordinal);
+        string Of(string node, string role, string version, int own) =>
+            View(node, role, 50, 50, "aa", "[]")
+                .Replace(
+                    "\"members\"",
+                    $"\"version\":\"{version}\",\"stateVersion\":2,\"ownStateVersion\":{own},\"members\"",
+                    StringComparison.Ordinal
+                );
         _ = one.On("GET", "/v1/cluster", 200, Of("n1", "leader", "1.0.0", 2));
         _ = two.On("GET", "/v1/cluster", 200, Of("n2", "follower", "1.1.0", 3));
         var (mixed, same, json) = (new Prompt(), new Prompt { Endpoints = one.Url }, new Prompt());
@@ -46,7 +57,8 @@ public sealed class StatusTests
         Assert.Contains(
             "the nodes run different versions: n1 1.0.0 (applies state version 2), n2 1.1.0 (applies state version 3); the cluster's state version is 2",
             mixed.Error,
-            StringComparison.Ordinal);
+            StringComparison.Ordinal
+        );
 
         Assert.Equal(ExitCodes.Ok, await same.RunAsync("status"));
         Assert.Empty(same.Error);
@@ -56,8 +68,12 @@ public sealed class StatusTests
         using var said = JsonDocument.Parse(json.Out);
         Assert.Equal(
             ["1.0.0 2 2", "1.1.0 2 3"],
-            said.RootElement.GetProperty("nodes").EnumerateArray().Select(node =>
-                $"{node.GetProperty("version")} {node.GetProperty("stateVersion")} {node.GetProperty("ownStateVersion")}"));
+            said.RootElement.GetProperty("nodes")
+                .EnumerateArray()
+                .Select(node =>
+                    $"{node.GetProperty("version")} {node.GetProperty("stateVersion")} {node.GetProperty("ownStateVersion")}"
+                )
+        );
     }
 
     [Theory]
@@ -81,8 +97,24 @@ public sealed class StatusTests
     public async Task Status_can_be_read_in_80_columns_and_no_address_is_broken()
     {
         await using var one = await FakeNode.StartAsync();
-        _ = one.On("GET", "/v1/cluster", 200, View("n1", "leader", 123_456_789, 123_456_789, "0123456789abcdef0123456789abcdef", "[]", revision: 98_765_432));
-        var (narrow, plain) = (new Prompt { Endpoints = one.Url, IsInteractive = true }, new Prompt { Endpoints = one.Url });
+        _ = one.On(
+            "GET",
+            "/v1/cluster",
+            200,
+            View(
+                "n1",
+                "leader",
+                123_456_789,
+                123_456_789,
+                "0123456789abcdef0123456789abcdef",
+                "[]",
+                revision: 98_765_432
+            )
+        );
+        var (narrow, plain) = (
+            new Prompt { Endpoints = one.Url, IsInteractive = true },
+            new Prompt { Endpoints = one.Url }
+        );
 
         Assert.Equal(ExitCodes.Ok, await narrow.RunAsync("status"));
         Assert.Contains(one.Url, narrow.Out, StringComparison.Ordinal);
@@ -129,8 +161,16 @@ public sealed class StatusTests
     }
 
     private static string View(
-        string node, string role, long commit, long applied, string hash, string members, long revision = 40) => $$"""
-        {"id":"c","epoch":1,"node":"{{node}}","role":"{{role}}","leader":null,"term":3,"commitIndex":{{commit}},
-        "appliedIndex":{{applied}},"revision":{{revision}},"stateHash":"{{hash}}","members":{{members}}}
-        """;
+        string node,
+        string role,
+        long commit,
+        long applied,
+        string hash,
+        string members,
+        long revision = 40
+    ) =>
+        $$"""
+            {"id":"c","epoch":1,"node":"{{node}}","role":"{{role}}","leader":null,"term":3,"commitIndex":{{commit}},
+            "appliedIndex":{{applied}},"revision":{{revision}},"stateHash":"{{hash}}","members":{{members}}}
+            """;
 }

@@ -19,15 +19,30 @@ public sealed class SubscriptionCommandTests
         receiver.AnswerWith(500);
         var secret = await SayAsync(
             node,
-            ["create", "paid", "{\"retries\":[],}", "--on", "insert, update", "--url", receiver.Url.ToString(),
-                "--header", "X-Key: a:b", "--push-timeout", "5m"]);
+            [
+                "create",
+                "paid",
+                "{\"retries\":[],}",
+                "--on",
+                "insert, update",
+                "--url",
+                receiver.Url.ToString(),
+                "--header",
+                "X-Key: a:b",
+                "--push-timeout",
+                "5m",
+            ]
+        );
         await node.PutAsync($"a%1B{new string('k', 500)}", "1");
 
         var push = await receiver.NextAsync();
         Assert.True(push.IsSignedWith(secret));
         Assert.Equal("a:b", push.Headers["X-Key"]);
-        await Eventually.HoldsAsync("a dead letter", TimeSpan.FromMinutes(1), async () =>
-            (await SayAsync(node, "show", "paid")).Contains(" 1 dead", StringComparison.Ordinal));
+        await Eventually.HoldsAsync(
+            "a dead letter",
+            TimeSpan.FromMinutes(1),
+            async () => (await SayAsync(node, "show", "paid")).Contains(" 1 dead", StringComparison.Ordinal)
+        );
         var letter = await SayAsync(node, "dead", "paid");
         Assert.StartsWith($"{push.Id}\t", letter, StringComparison.Ordinal);
         Assert.DoesNotContain('\e', letter);
@@ -57,7 +72,18 @@ public sealed class SubscriptionCommandTests
         await using var node = await TestNode.LeaderAsync();
         node.Subscriptions.Pusher = new Node.Features.Subscriptions.TestPusher();
         string[] create =
-            ["create", "paid", "--prefix", "o/", "--from", "0", "--url", "https://a.example", "--header", "X-Key: a"];
+        [
+            "create",
+            "paid",
+            "--prefix",
+            "o/",
+            "--from",
+            "0",
+            "--url",
+            "https://a.example",
+            "--header",
+            "X-Key: a",
+        ];
         await SayAsync(node, create);
         var made = await DefinitionAsync();
 
@@ -66,7 +92,8 @@ public sealed class SubscriptionCommandTests
         var refused = PromptOf(node);
         Assert.Equal(
             ExitCodes.PreconditionFailed,
-            await refused.RunAsync("--timeout", "2m", "subscription", "create", "paid", "--retries", "1m"));
+            await refused.RunAsync("--timeout", "2m", "subscription", "create", "paid", "--retries", "1m")
+        );
         Assert.Contains("--or-change", refused.Error, StringComparison.Ordinal);
         Assert.Equal(made, await DefinitionAsync());
 

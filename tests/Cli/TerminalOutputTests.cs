@@ -23,8 +23,9 @@ public sealed class TerminalOutputTests
         Assert.All(prompt.Lines, line => Assert.InRange(line.Length, 0, 80));
         Assert.All(
             root.Subcommands.Where(command => !command.Hidden),
-            command => Assert.Single(
-                prompt.Lines, line => line.StartsWith($"  {command.Name}  ", StringComparison.Ordinal)));
+            command =>
+                Assert.Single(prompt.Lines, line => line.StartsWith($"  {command.Name}  ", StringComparison.Ordinal))
+        );
         Assert.All(root.Options, option => Assert.Contains(option.Name, prompt.Out, StringComparison.Ordinal));
     }
 
@@ -54,7 +55,10 @@ public sealed class TerminalOutputTests
 
         Assert.Equal(ExitCodes.Ok, await prompt.RunAsync("table", "list"));
         Assert.StartsWith(
-            "kv\t-\t-\ncarts\t4\t-\norders\t7\tcustomer_name:string ", prompt.Out, StringComparison.Ordinal);
+            "kv\t-\t-\ncarts\t4\t-\norders\t7\tcustomer_name:string ",
+            prompt.Out,
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]
@@ -78,10 +82,15 @@ public sealed class TerminalOutputTests
     public async Task Members_with_zones_keep_their_addresses_on_one_line()
     {
         await using var node = await FakeNode.StartAsync();
-        _ = node.On("GET", "/v1/members", 200, """
+        _ = node.On(
+            "GET",
+            "/v1/members",
+            200,
+            """
             {"index":9,"committed":true,"members":[
             {"id":"n1","role":"voter","url":"http://127.0.0.1:8001","peer":"127.0.0.1:7001","zone":"n1","weight":100}]}
-            """);
+            """
+        );
         var prompt = new Prompt { Endpoints = node.Url, IsInteractive = true };
 
         Assert.Equal(ExitCodes.Ok, await prompt.RunAsync("member", "list"));
@@ -117,7 +126,8 @@ public sealed class TerminalOutputTests
             await File.WriteAllLinesAsync(
                 file,
                 ((string[])["a/1", "a/2", "b"]).Select(key => $$"""{"key":"{{key}}","value":"?"}"""),
-                TestContext.Current.CancellationToken);
+                TestContext.Current.CancellationToken
+            );
             var prompt = new Prompt { Endpoints = node.Self.Url.AbsoluteUri, IsInteractive = true };
 
             Assert.Equal(ExitCodes.Ok, await prompt.RunAsync("import", file, "--prefix", "a/"));
@@ -135,23 +145,28 @@ public sealed class TerminalOutputTests
     public async Task Long_work_shows_progress_only_on_a_terminal(bool isInteractive, string shown)
     {
         using var error = new StringWriter();
-        var line = new ProgressLine(new Terminal
-        {
-            Out = TextWriter.Null,
-            OutBytes = Stream.Null,
-            Error = error,
-            In = Stream.Null,
-            IsInteractive = isInteractive,
-            Environment = _ => null,
-            Time = new Client.VirtualTime(),
-        });
+        var line = new ProgressLine(
+            new Terminal
+            {
+                Out = TextWriter.Null,
+                OutBytes = Stream.Null,
+                Error = error,
+                In = Stream.Null,
+                IsInteractive = isInteractive,
+                Environment = _ => null,
+                Time = new Client.VirtualTime(),
+            }
+        );
         var work = new TaskCompletionSource<int>();
 
-        var waiting = line.WhileAsync(work.Task, () =>
-        {
-            _ = work.TrySetResult(7);
-            return "comparing";
-        });
+        var waiting = line.WhileAsync(
+            work.Task,
+            () =>
+            {
+                _ = work.TrySetResult(7);
+                return "comparing";
+            }
+        );
         _ = isInteractive || work.TrySetResult(7);
 
         Assert.Equal(7, await waiting);

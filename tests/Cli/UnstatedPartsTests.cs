@@ -20,17 +20,19 @@ public sealed class UnstatedPartsTests
     public async Task Stated_quorums_count_and_the_rest_stays(string stated, string terms, string warning)
     {
         await using var node = await FakeNode.StartAsync();
-        _ = node
-            .On("GET", "/v1/tables/t", 200, Found, ("ETag", "\"3\""))
+        _ = node.On("GET", "/v1/tables/t", 200, Found, ("ETag", "\"3\""))
             .On("PUT", "/v1/tables/t", 200, """{"revision":5}""", ("ETag", "\"5\""));
         var prompt = new Prompt { Endpoints = node.Url };
 
         Assert.Equal(
-            ExitCodes.Ok, await prompt.RunAsync(["table", "create", "t", "--or-change", .. stated.Split(' ')]));
+            ExitCodes.Ok,
+            await prompt.RunAsync(["table", "create", "t", "--or-change", .. stated.Split(' ')])
+        );
 
         Assert.Equal(
             $$"""{"columns":[{"name":"n","type":"number","nullable":false,"merge":"sum","later":1}],"leaderless":{{{terms}}"later":2},"conflicts":"merge","later":3}""",
-            Encoding.UTF8.GetString(node.Requests.Last().Body));
+            Encoding.UTF8.GetString(node.Requests.Last().Body)
+        );
         Assert.Contains(warning, prompt.Error, StringComparison.Ordinal);
     }
 }

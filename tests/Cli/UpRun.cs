@@ -29,7 +29,11 @@ internal sealed partial class UpRun : IAsyncDisposable
     internal static ProcessStartInfo Raftctl(params string[] args)
     {
         var start = new ProcessStartInfo("dotnet", [Program(), .. args]);
-        foreach (var name in start.Environment.Keys.Where(name => name.StartsWith("RAFT_", StringComparison.Ordinal)).ToList())
+        foreach (
+            var name in start
+                .Environment.Keys.Where(name => name.StartsWith("RAFT_", StringComparison.Ordinal))
+                .ToList()
+        )
         {
             // What is meant for the tests is no option of raftctl or of a node.
             start.Environment.Remove(name);
@@ -42,11 +46,15 @@ internal sealed partial class UpRun : IAsyncDisposable
     {
         var line = await NextAsync();
         Assert.Equal("ready", line.GetProperty("event").GetString());
-        var nodes = line.GetProperty("nodes").EnumerateArray().Select(node => new Node(
-            node.GetProperty("id").GetString()!,
-            node.GetProperty("http").GetString()!,
-            node.GetProperty("pid").GetInt32(),
-            node.GetProperty("data").GetString()!)).ToArray();
+        var nodes = line.GetProperty("nodes")
+            .EnumerateArray()
+            .Select(node => new Node(
+                node.GetProperty("id").GetString()!,
+                node.GetProperty("http").GetString()!,
+                node.GetProperty("pid").GetInt32(),
+                node.GetProperty("data").GetString()!
+            ))
+            .ToArray();
         _nodes = [.. nodes.Select(node => node.Pid)];
         return new Ready(line.GetProperty("leader").GetString()!, nodes);
     }
@@ -127,7 +135,8 @@ internal sealed partial class UpRun : IAsyncDisposable
 
     private async Task<JsonElement> NextAsync()
     {
-        var line = await _process.StandardOutput.ReadLineAsync().WaitAsync(_hang)
+        var line =
+            await _process.StandardOutput.ReadLineAsync().WaitAsync(_hang)
             ?? throw new InvalidOperationException("raftctl ended: " + await ErrorAsync());
         return JsonDocument.Parse(line).RootElement;
     }

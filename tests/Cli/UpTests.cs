@@ -24,12 +24,17 @@ public sealed class UpTests : IDisposable
             var ready = await up.ReadyAsync();
             Assert.Equal(["n1", "n2", "n3"], ready.Nodes.Select(node => node.Id));
             using var client = ClientOf(ready);
-            _ = Assert.IsType<PutResult.Written>(await client.PutAsync("a", "v"u8.ToArray(), cancellation: Cancellation));
+            _ = Assert.IsType<PutResult.Written>(
+                await client.PutAsync("a", "v"u8.ToArray(), cancellation: Cancellation)
+            );
 
             var victim = ready.Nodes.Single(node => node.Id == ready.Leader);
             Process.GetProcessById(victim.Pid).Kill();
             var exited = await up.UntilAsync("exited");
-            Assert.Equal((victim.Id, victim.Pid, 137), (Text(exited, "node"), Number(exited, "pid"), Number(exited, "exitCode")));
+            Assert.Equal(
+                (victim.Id, victim.Pid, 137),
+                (Text(exited, "node"), Number(exited, "pid"), Number(exited, "exitCode"))
+            );
             var restarted = await up.UntilAsync("restarted");
             Assert.Equal(victim.Id, Text(restarted, "node"));
             Assert.NotEqual(victim.Pid, Number(restarted, "pid"));
@@ -63,11 +68,24 @@ public sealed class UpTests : IDisposable
         using var taken = new TcpListener(IPAddress.Loopback, 0);
         taken.Start();
         var port = ((IPEndPoint)taken.LocalEndpoint).Port;
-        await using var up = UpRun.Start("--data", _folder, "--nodes", "1", "--http-port", $"{port}", "--peer-port", $"{FreePorts.FindRow(1)}");
+        await using var up = UpRun.Start(
+            "--data",
+            _folder,
+            "--nodes",
+            "1",
+            "--http-port",
+            $"{port}",
+            "--peer-port",
+            $"{FreePorts.FindRow(1)}"
+        );
 
         var said = await up.ErrorAsync();
         Assert.Equal(ExitCodes.Local, await up.ExitAsync());
-        Assert.Contains($"port {port}, which n1 needs", Assert.Single(said.TrimEnd().Split('\n')), StringComparison.Ordinal);
+        Assert.Contains(
+            $"port {port}, which n1 needs",
+            Assert.Single(said.TrimEnd().Split('\n')),
+            StringComparison.Ordinal
+        );
         Assert.False(File.Exists(Path.Combine(_folder, "raftctl.json")));
     }
 
@@ -91,11 +109,14 @@ public sealed class UpTests : IDisposable
         }
     }
 
-    private static RaftClusterClient ClientOf(UpRun.Ready ready) => new(new RaftClusterOptions
-    {
-        Endpoints = [.. ready.Nodes.Select(node => new Uri(node.Http))],
-        Patience = TimeSpan.FromMinutes(1),
-    });
+    private static RaftClusterClient ClientOf(UpRun.Ready ready) =>
+        new(
+            new RaftClusterOptions
+            {
+                Endpoints = [.. ready.Nodes.Select(node => new Uri(node.Http))],
+                Patience = TimeSpan.FromMinutes(1),
+            }
+        );
 
     private static string Text(System.Text.Json.JsonElement line, string name) => line.GetProperty(name).GetString()!;
 

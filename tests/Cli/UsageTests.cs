@@ -5,91 +5,95 @@ namespace RaftCluster.Tests.Cli;
 
 public sealed class UsageTests
 {
-    public static TheoryData<string, string> Wrong => new()
-    {
-        { "", "command" },
-        { "frobnicate", "frobnicate" },
-        { "get", "Required argument 'key' missing" },
-        { "get a b", "'raftctl get' does not accept 'b'" },
-        { "ls", "did you mean 'list'?" },
-        { "PUT a b", "did you mean 'put'?" },
-        { "tables list", "'raftctl' has no command 'tables'; did you mean 'table'?" },
-        { "list config/", "--prefix config/ takes the keys with that prefix" },
-        { "list --endpoint x", "did you mean '--endpoints'?" },
-        { "list --limit 1,000", "--limit is an integer, as 1000, not '1,000'" },
-        { "get a --consistency strong", "--consistency is one of linearizable, session, bounded, local, not 'strong'" },
-        { "get a --endpoints http://h:1/v1/kv", "a path of the API in it: write http://h:1." },
-        { "get a --rev soon", "soon" },
-        { "get a --consistency perhaps", "perhaps" },
-        { "get a --timeout 5parsecs", "'5parsecs' is not a time" },
-        { "get a --timeout 0s", "'0s' is not a time" },
-        { "get a --timeout 60d", "'60d' is too long; it is at most 24d" },
-        { "get a --endpoints ftp://x", "'ftp://x' is not an endpoint" },
-        { "get a --endpoints ,", "names no node" },
-        { "put a v --if-match x", "'x' is not a revision" },
-        { "put a v --if-match 0", "'0' is not a revision" },
-        { "put a v --if-match 1 --if-none-match *", "exclude each other" },
-        { "put a v --durability strong", "strong" },
-        { "delete", "Name a key" },
-        { "delete a --prefix b", "Name a key" },
-        { "delete --prefix", "--prefix" },
-        { "list --limit many", "many" },
-        { "list --limit", "--limit" },
-        { "up --nodes three", "three" },
-        { "delete --prefix a --all", "choose one" },
-        { "list --prefix a --start b", "exclude each other" },
-        { "list --limit 0", "--limit is 1 or more" },
-        { "up --nodes 0", "--nodes is 1 to 9" },
-        { "up --http-port 70000", "--http-port is 1 to" },
-        { "put a v --ttl 1s --lease 4", "--ttl and --lease exclude each other" },
-        { "put a v --fence jobs", "'jobs' is not a fence" },
-        { "put a v --idempotency-key a☕", "printable ASCII" },
-        { "add a one", "'one' is not a number" },
-        { "add a 1 --table t", "go together" },
-        { "table create t --column n", "'n' is no column" },
-        { "table create t --column n:integer", "type one of string, number" },
-        { "table create t --max-rows few", "--max-rows is an integer from 0, or none" },
-        { "table create t --max-bytes -1", "--max-bytes is a number of bytes, or one with a unit" },
-        { "table create t --definition {} --column n:any", "--definition is the complete definition" },
-        { "table create t --definition [1]", "the definition is a JSON object, not an array" },
-        { "row put t 1 {", "the row: line 1, byte 2, is not JSON" },
-        { "row put t 1 7", "the row is a JSON object, not a number" },
-        { "row list t --where age:18", "'age:18' is no filter" },
-        { "txn", "Required argument 'file' missing" },
-        { "lease grant", "Required argument 'ttl' missing" },
-        { "lease get 0", "number from 1" },
-        { "lease get x", "'x' is not a lease id" },
-        { "lock", "Required argument 'name' missing" },
-        { "lock jobs", "Required argument 'command' missing" },
-        { "lock jobs --ttl 0s -- true", "'0s' is not a time" },
-        { "lock release jobs", "Say whose hold ends" },
-        { "lock release jobs --force --owner me", "Say whose hold ends" },
-        { "lock jobs systemctl status nginx", "raftctl lock NAME -- COMMAND" },
-        { "lock jobs ./clean release x", "raftctl lock NAME -- COMMAND" },
-        { "lock jobs status", "raftctl lock NAME -- COMMAND" },
-        { "lock jobs ls -l", "raftctl lock NAME -- COMMAND" },
-        { "lock jobs sh -- -c true", "raftctl lock NAME -- COMMAND" },
-        { "elect boss -- true", "--value" },
-        { "elect boss --value x ./follow the leader now", "raftctl elect NAME --value TEXT -- COMMAND" },
-        { "elect boss --value x true", "raftctl elect NAME --value TEXT -- COMMAND" },
-        { "backup verify /", "/ is a folder: name the backup's file in it" },
-        { "member", "command" },
-        { "member add", "Required argument 'id' missing" },
-        { "member add n4", "Required argument 'url' missing" },
-        { "member add n4 http://127.0.0.1:1", "Required argument 'peer' missing" },
-        { "member add n4 u p --promote soon", "--promote is auto, manual or never" },
-        { "member promote", "Required argument 'id' missing" },
-        { "member demote", "Required argument 'id' missing" },
-        { "member demote n1 n2", "'raftctl member demote' does not accept 'n2'" },
-        { "member move n1", "State --url, --peer or both" },
-        { "member remove", "Required argument 'id' missing" },
-        { "member remove n1 --force", "--force" },
-        { "member replace n1 n2 u", "Required argument 'peer' missing" },
-        { "member replace n1 n2 u p --within soon", "'soon' is not a time" },
-        { "member expel n1", "expel" },
-        { "rolling-restart --within soon", "'soon' is not a time" },
-        { "rolling-restart n1", "'raftctl rolling-restart' does not accept 'n1'" },
-    };
+    public static TheoryData<string, string> Wrong =>
+        new()
+        {
+            { "", "command" },
+            { "frobnicate", "frobnicate" },
+            { "get", "Required argument 'key' missing" },
+            { "get a b", "'raftctl get' does not accept 'b'" },
+            { "ls", "did you mean 'list'?" },
+            { "PUT a b", "did you mean 'put'?" },
+            { "tables list", "'raftctl' has no command 'tables'; did you mean 'table'?" },
+            { "list config/", "--prefix config/ takes the keys with that prefix" },
+            { "list --endpoint x", "did you mean '--endpoints'?" },
+            { "list --limit 1,000", "--limit is an integer, as 1000, not '1,000'" },
+            {
+                "get a --consistency strong",
+                "--consistency is one of linearizable, session, bounded, local, not 'strong'"
+            },
+            { "get a --endpoints http://h:1/v1/kv", "a path of the API in it: write http://h:1." },
+            { "get a --rev soon", "soon" },
+            { "get a --consistency perhaps", "perhaps" },
+            { "get a --timeout 5parsecs", "'5parsecs' is not a time" },
+            { "get a --timeout 0s", "'0s' is not a time" },
+            { "get a --timeout 60d", "'60d' is too long; it is at most 24d" },
+            { "get a --endpoints ftp://x", "'ftp://x' is not an endpoint" },
+            { "get a --endpoints ,", "names no node" },
+            { "put a v --if-match x", "'x' is not a revision" },
+            { "put a v --if-match 0", "'0' is not a revision" },
+            { "put a v --if-match 1 --if-none-match *", "exclude each other" },
+            { "put a v --durability strong", "strong" },
+            { "delete", "Name a key" },
+            { "delete a --prefix b", "Name a key" },
+            { "delete --prefix", "--prefix" },
+            { "list --limit many", "many" },
+            { "list --limit", "--limit" },
+            { "up --nodes three", "three" },
+            { "delete --prefix a --all", "choose one" },
+            { "list --prefix a --start b", "exclude each other" },
+            { "list --limit 0", "--limit is 1 or more" },
+            { "up --nodes 0", "--nodes is 1 to 9" },
+            { "up --http-port 70000", "--http-port is 1 to" },
+            { "put a v --ttl 1s --lease 4", "--ttl and --lease exclude each other" },
+            { "put a v --fence jobs", "'jobs' is not a fence" },
+            { "put a v --idempotency-key a☕", "printable ASCII" },
+            { "add a one", "'one' is not a number" },
+            { "add a 1 --table t", "go together" },
+            { "table create t --column n", "'n' is no column" },
+            { "table create t --column n:integer", "type one of string, number" },
+            { "table create t --max-rows few", "--max-rows is an integer from 0, or none" },
+            { "table create t --max-bytes -1", "--max-bytes is a number of bytes, or one with a unit" },
+            { "table create t --definition {} --column n:any", "--definition is the complete definition" },
+            { "table create t --definition [1]", "the definition is a JSON object, not an array" },
+            { "row put t 1 {", "the row: line 1, byte 2, is not JSON" },
+            { "row put t 1 7", "the row is a JSON object, not a number" },
+            { "row list t --where age:18", "'age:18' is no filter" },
+            { "txn", "Required argument 'file' missing" },
+            { "lease grant", "Required argument 'ttl' missing" },
+            { "lease get 0", "number from 1" },
+            { "lease get x", "'x' is not a lease id" },
+            { "lock", "Required argument 'name' missing" },
+            { "lock jobs", "Required argument 'command' missing" },
+            { "lock jobs --ttl 0s -- true", "'0s' is not a time" },
+            { "lock release jobs", "Say whose hold ends" },
+            { "lock release jobs --force --owner me", "Say whose hold ends" },
+            { "lock jobs systemctl status nginx", "raftctl lock NAME -- COMMAND" },
+            { "lock jobs ./clean release x", "raftctl lock NAME -- COMMAND" },
+            { "lock jobs status", "raftctl lock NAME -- COMMAND" },
+            { "lock jobs ls -l", "raftctl lock NAME -- COMMAND" },
+            { "lock jobs sh -- -c true", "raftctl lock NAME -- COMMAND" },
+            { "elect boss -- true", "--value" },
+            { "elect boss --value x ./follow the leader now", "raftctl elect NAME --value TEXT -- COMMAND" },
+            { "elect boss --value x true", "raftctl elect NAME --value TEXT -- COMMAND" },
+            { "backup verify /", "/ is a folder: name the backup's file in it" },
+            { "member", "command" },
+            { "member add", "Required argument 'id' missing" },
+            { "member add n4", "Required argument 'url' missing" },
+            { "member add n4 http://127.0.0.1:1", "Required argument 'peer' missing" },
+            { "member add n4 u p --promote soon", "--promote is auto, manual or never" },
+            { "member promote", "Required argument 'id' missing" },
+            { "member demote", "Required argument 'id' missing" },
+            { "member demote n1 n2", "'raftctl member demote' does not accept 'n2'" },
+            { "member move n1", "State --url, --peer or both" },
+            { "member remove", "Required argument 'id' missing" },
+            { "member remove n1 --force", "--force" },
+            { "member replace n1 n2 u", "Required argument 'peer' missing" },
+            { "member replace n1 n2 u p --within soon", "'soon' is not a time" },
+            { "member expel n1", "expel" },
+            { "rolling-restart --within soon", "'soon' is not a time" },
+            { "rolling-restart n1", "'raftctl rolling-restart' does not accept 'n1'" },
+        };
 
     [Theory]
     [MemberData(nameof(Wrong))]
@@ -137,7 +141,10 @@ public sealed class UsageTests
         var prompt = new Prompt();
 
         Assert.Equal(ExitCodes.Ok, await prompt.RunAsync("--help"));
-        foreach (var word in (string[])["up", "status", "get", "put", "delete", "list", "--endpoints", "RAFT_ENDPOINTS", "outcome unknown"])
+        foreach (
+            var word in (string[])
+                ["up", "status", "get", "put", "delete", "list", "--endpoints", "RAFT_ENDPOINTS", "outcome unknown"]
+        )
         {
             Assert.Contains(word, prompt.Out, StringComparison.Ordinal);
         }
@@ -149,8 +156,13 @@ public sealed class UsageTests
         var prompt = new Prompt();
 
         Assert.Equal(ExitCodes.Ok, await prompt.RunAsync("exit-codes"));
-        var declared = typeof(ExitCodes).GetFields().Where(field => field.IsLiteral).Select(field => (int)field.GetRawConstantValue()!);
-        var told = prompt.Out.Split('\n', StringSplitOptions.RemoveEmptyEntries).Select(line => int.Parse(line.AsSpan(0, 3), provider: null));
+        var declared = typeof(ExitCodes)
+            .GetFields()
+            .Where(field => field.IsLiteral)
+            .Select(field => (int)field.GetRawConstantValue()!);
+        var told = prompt
+            .Out.Split('\n', StringSplitOptions.RemoveEmptyEntries)
+            .Select(line => int.Parse(line.AsSpan(0, 3), provider: null));
         Assert.Equal(declared.Order(), told.Order());
     }
 
@@ -160,7 +172,9 @@ public sealed class UsageTests
         var prompt = new Prompt();
 
         Assert.Equal(ExitCodes.Ok, await prompt.RunAsync("exit-codes", "--json"));
-        var told = JsonDocument.Parse(prompt.Out).RootElement.EnumerateArray()
+        var told = JsonDocument
+            .Parse(prompt.Out)
+            .RootElement.EnumerateArray()
             .Select(line => (line.GetProperty("code").GetInt32(), line.GetProperty("meaning").GetString()!));
         Assert.Equal(ExitCodes.All, told);
     }

@@ -24,8 +24,26 @@ public sealed class WatchTests : IAsyncLifetime
         _ = _node.On("GET", "/v1/changes?from=3&table=kv&prefix=a%2F&op=insert,delete", 200, Changes);
         var prompt = Prompt();
 
-        Assert.Equal(ExitCodes.Ok, await prompt.RunAsync("watch", "--from", "3", "--table", "kv", "--prefix", "a/", "--op", "insert,delete", "--limit", "2"));
-        Assert.Equal("3\tinsert\tkv\ta\\tb\t1\\n2\n3\tdelete\tusers\t7\t{\"n\":1}\n5\tupdate\tkv\tc\tbase64:/wA=\n", prompt.Out);
+        Assert.Equal(
+            ExitCodes.Ok,
+            await prompt.RunAsync(
+                "watch",
+                "--from",
+                "3",
+                "--table",
+                "kv",
+                "--prefix",
+                "a/",
+                "--op",
+                "insert,delete",
+                "--limit",
+                "2"
+            )
+        );
+        Assert.Equal(
+            "3\tinsert\tkv\ta\\tb\t1\\n2\n3\tdelete\tusers\t7\t{\"n\":1}\n5\tupdate\tkv\tc\tbase64:/wA=\n",
+            prompt.Out
+        );
     }
 
     [Fact]
@@ -35,13 +53,23 @@ public sealed class WatchTests : IAsyncLifetime
         var prompt = Prompt();
 
         Assert.Equal(ExitCodes.Ok, await prompt.RunAsync("watch", "--limit", "2", "--json"));
-        Assert.Equal(string.Concat(Changes.Split('\n').Where(line => line.Contains("changes", StringComparison.Ordinal)).Select(line => line + "\n")), prompt.Out);
+        Assert.Equal(
+            string.Concat(
+                Changes
+                    .Split('\n')
+                    .Where(line => line.Contains("changes", StringComparison.Ordinal))
+                    .Select(line => line + "\n")
+            ),
+            prompt.Out
+        );
     }
 
     [Fact]
     public async Task Without_a_node_it_says_where_to_go_on()
     {
-        _ = _node.On("GET", "/v1/changes?from=3", 200, Changes).Problem("GET", "/v1/changes?from=6", 503, "not-caught-up", "not-applied");
+        _ = _node
+            .On("GET", "/v1/changes?from=3", 200, Changes)
+            .Problem("GET", "/v1/changes?from=6", 503, "not-caught-up", "not-applied");
         var prompt = Prompt();
 
         Assert.Equal(ExitCodes.Unavailable, await prompt.RunAsync("watch", "--from", "3", "--timeout", "1s"));

@@ -6,7 +6,9 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Tests.Client;
 
-/// <summary>Tokens and authorities that are renewed while a program runs, and whom the client takes for a node.</summary>
+/// <summary>
+/// Tokens and authorities that are renewed while a program runs, and whom the client takes for a node.
+/// </summary>
 public sealed class AccessTests : IDisposable
 {
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory();
@@ -26,7 +28,8 @@ public sealed class AccessTests : IDisposable
     {
         var file = Path.Combine(_folder.FullName, "token");
         await File.WriteAllTextAsync(file, "\uFEFFbilling.old\r\n", Cancellation);
-        _ = _script.Json(200, "", ("ETag", "\"1\""), ("Raft-Version", "1"))
+        _ = _script
+            .Json(200, "", ("ETag", "\"1\""), ("Raft-Version", "1"))
             .Then(async _ =>
             {
                 // It is replaced and revoked between two requests, sooner than the client would look again.
@@ -39,7 +42,10 @@ public sealed class AccessTests : IDisposable
         _ = await client.GetAsync("a", cancellation: Cancellation);
         _ = await client.GetAsync("a", cancellation: Cancellation);
 
-        Assert.Equal(["Bearer billing.old", "Bearer billing.old", "Bearer billing.new"], _script.Requests.Select(asked => asked.Header("Authorization")));
+        Assert.Equal(
+            ["Bearer billing.old", "Bearer billing.old", "Bearer billing.new"],
+            _script.Requests.Select(asked => asked.Header("Authorization"))
+        );
     }
 
     [Fact]
@@ -47,7 +53,9 @@ public sealed class AccessTests : IDisposable
     {
         _ = _script.Afterwards(_ => Task.FromResult(Script.Response(404, "", "text/plain", [])));
         var lent = 0;
-        using var client = Client(new() { Endpoints = [Script.N1], TokenProvider = _ => ValueTask.FromResult<string?>($"t.{++lent}") });
+        using var client = Client(
+            new() { Endpoints = [Script.N1], TokenProvider = _ => ValueTask.FromResult<string?>($"t.{++lent}") }
+        );
 
         _ = await client.GetAsync("a", cancellation: Cancellation);
         _ = await client.GetAsync("a", cancellation: Cancellation);
@@ -59,17 +67,49 @@ public sealed class AccessTests : IDisposable
     public void Server_is_known_by_its_certificates_addresses_not_its_common_name()
     {
         using var authority = Certificate("CN=cluster", null, null);
-        using var named = Certificate("CN=n1", authority, names => { names.AddIpAddress(IPAddress.Loopback); names.AddDnsName("n1.example"); });
+        using var named = Certificate(
+            "CN=n1",
+            authority,
+            names =>
+            {
+                names.AddIpAddress(IPAddress.Loopback);
+                names.AddDnsName("n1.example");
+            }
+        );
         using var other = Certificate("CN=127.0.0.1", authority, names => names.AddDnsName("other.example"));
         using var bare = Certificate("CN=127.0.0.1", authority, null);
         var trust = new ServerTrust(() => new X509Certificate2Collection(authority));
 
         Assert.Null(trust.ValidationError("127.0.0.1", named, null, SslPolicyErrors.RemoteCertificateChainErrors));
         Assert.Null(trust.ValidationError("n1.example", named, null, SslPolicyErrors.None));
-        Assert.All((X509Certificate2[])[other, bare], shown => Assert.Contains("does not name 127.0.0.1", trust.ValidationError("127.0.0.1", shown, null, SslPolicyErrors.None), StringComparison.Ordinal));
+        Assert.All(
+            (X509Certificate2[])[other, bare],
+            shown =>
+                Assert.Contains(
+                    "does not name 127.0.0.1",
+                    trust.ValidationError("127.0.0.1", shown, null, SslPolicyErrors.None),
+                    StringComparison.Ordinal
+                )
+        );
         using var stranger = Certificate("CN=others", null, null);
-        Assert.Contains("by no authority", new ServerTrust(() => new X509Certificate2Collection(stranger)).ValidationError("127.0.0.1", named, null, SslPolicyErrors.None), StringComparison.Ordinal);
-        Assert.NotNull(new ServerTrust(null).ValidationError("127.0.0.1", named, null, SslPolicyErrors.RemoteCertificateChainErrors));
+        Assert.Contains(
+            "by no authority",
+            new ServerTrust(() => new X509Certificate2Collection(stranger)).ValidationError(
+                "127.0.0.1",
+                named,
+                null,
+                SslPolicyErrors.None
+            ),
+            StringComparison.Ordinal
+        );
+        Assert.NotNull(
+            new ServerTrust(null).ValidationError(
+                "127.0.0.1",
+                named,
+                null,
+                SslPolicyErrors.RemoteCertificateChainErrors
+            )
+        );
     }
 
     [Fact]
@@ -83,16 +123,25 @@ public sealed class AccessTests : IDisposable
         Assert.Equal(["CN=old"], file.Newest().Select(authority => authority.Subject));
 
         // 'cat old.crt new.crt', the first without a line end, the second with a byte-order mark.
-        await File.WriteAllTextAsync(path, first.ExportCertificatePem() + "\uFEFF" + second.ExportCertificatePem().ReplaceLineEndings("\r\n"), Cancellation);
+        await File.WriteAllTextAsync(
+            path,
+            first.ExportCertificatePem() + "\uFEFF" + second.ExportCertificatePem().ReplaceLineEndings("\r\n"),
+            Cancellation
+        );
         Assert.Equal(["CN=old", "CN=new"], file.Newest().Select(authority => authority.Subject));
 
         File.Delete(path);
         Assert.Equal(2, file.Newest().Count);
     }
 
-    private RaftClusterClient Client(RaftClusterOptions options) => new(options with { Handler = _script, Time = _time, Jitter = new Random(1) });
+    private RaftClusterClient Client(RaftClusterOptions options) =>
+        new(options with { Handler = _script, Time = _time, Jitter = new Random(1) });
 
-    private static X509Certificate2 Certificate(string subject, X509Certificate2? issuer, Action<SubjectAlternativeNameBuilder>? name)
+    private static X509Certificate2 Certificate(
+        string subject,
+        X509Certificate2? issuer,
+        Action<SubjectAlternativeNameBuilder>? name
+    )
     {
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         var request = new CertificateRequest(subject, key, HashAlgorithmName.SHA256);

@@ -25,7 +25,10 @@ public sealed class BackupTests
         }
 
         var result = stream.Complete(SHA256.HashData(bytes));
-        Assert.Equal((bytes.Length, "n2", 1, "full"), (result.Bytes, result.Info.Node, result.Info.Epoch, result.Info.Kind));
+        Assert.Equal(
+            (bytes.Length, "n2", 1, "full"),
+            (result.Bytes, result.Info.Node, result.Info.Epoch, result.Info.Kind)
+        );
         Assert.Equal(SHA256.HashData(bytes), result.Sha256.ToArray());
         Assert.Equal(result.Info, BackupInfo.Read(new MemoryStream(bytes)) with { Files = result.Info.Files });
     }
@@ -43,7 +46,8 @@ public sealed class BackupTests
                 Assert.Contains(
                     "the checksums differ",
                     Assert.Throws<InvalidDataException>(() => End(pieces, new byte[32])).Message,
-                    StringComparison.Ordinal);
+                    StringComparison.Ordinal
+                );
             }
         }
     }
@@ -63,7 +67,8 @@ public sealed class BackupTests
             Assert.Contains(
                 "it is incomplete",
                 Assert.Throws<InvalidDataException>(() => End([.. cut.Chunk(size)], SHA256.HashData(cut))).Message,
-                StringComparison.Ordinal);
+                StringComparison.Ordinal
+            );
         }
     }
 
@@ -84,7 +89,11 @@ public sealed class BackupTests
         }
 
         End(bytes);
-        Assert.Contains("the checksums differ", Assert.Throws<InvalidDataException>(() => End(bytes, new byte[32])).Message, StringComparison.Ordinal);
+        Assert.Contains(
+            "the checksums differ",
+            Assert.Throws<InvalidDataException>(() => End(bytes, new byte[32])).Message,
+            StringComparison.Ordinal
+        );
     }
 
     [Theory]
@@ -95,12 +104,18 @@ public sealed class BackupTests
     public async Task Backup_is_asked_for_below_the_endpoints_path(string endpoint, long? since, string target)
     {
         var bytes = await BytesAsync();
-        var script = new Script().Then(_ => Task.FromResult(new HttpResponseMessage { Content = new ByteArrayContent(bytes) }));
+        var script = new Script().Then(_ =>
+            Task.FromResult(new HttpResponseMessage { Content = new ByteArrayContent(bytes) })
+        );
         using var client = script.Client(new VirtualTime());
         using var taken = new MemoryStream();
 
         var result = await client.BackUpAsync(
-            new Uri(endpoint), taken, new BackupOptions { Since = since }, cancellation: TestContext.Current.CancellationToken);
+            new Uri(endpoint),
+            taken,
+            new BackupOptions { Since = since },
+            cancellation: TestContext.Current.CancellationToken
+        );
 
         Assert.Equal((target, bytes.Length), (Assert.Single(script.Requests).Target, result.Bytes));
         Assert.Equal(bytes, taken.ToArray());

@@ -32,8 +32,9 @@ public sealed class BlockingCallTests : NodeTests
         closed.Stop();
         using var client = new RaftClusterClient(ClientOptions with { Endpoints = [dead, Url] });
 
-        var tooLarge = Assert.Throws<RaftClusterException>(
-            () => OnThisThread(() => client.PutAsync("a", new byte[3 << 20], null, Cancellation)));
+        var tooLarge = Assert.Throws<RaftClusterException>(() =>
+            OnThisThread(() => client.PutAsync("a", new byte[3 << 20], null, Cancellation))
+        );
 
         Assert.Equal("too-large", tooLarge.Code);
         Assert.Null(OnThisThread(() => client.GetAsync("a", null, Cancellation)).Row);
@@ -44,14 +45,16 @@ public sealed class BlockingCallTests : NodeTests
     {
         var renewed = new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously);
         var lease = await Client.Leases.GrantAsync(Hour, cancellation: Cancellation);
-        using var client = new RaftClusterClient(ClientOptions with
-        {
-            TokenProvider = _ =>
+        using var client = new RaftClusterClient(
+            ClientOptions with
             {
-                renewed.TrySetResult(BlockingCalls.IsEnabled && !Thread.CurrentThread.IsThreadPoolThread);
-                return default;
-            },
-        });
+                TokenProvider = _ =>
+                {
+                    renewed.TrySetResult(BlockingCalls.IsEnabled && !Thread.CurrentThread.IsThreadPoolThread);
+                    return default;
+                },
+            }
+        );
 
         // Its first renewal is due in a second.
         var granted = TimeProvider.System.GetTimestamp() - (1199 * TimeProvider.System.TimestampFrequency);
@@ -65,7 +68,8 @@ public sealed class BlockingCallTests : NodeTests
     {
         var threads = new RenewalThreads();
         var release = new TaskCompletionSource();
-        var renewals = Enumerable.Range(0, RenewalThreads.MaximumThreads * 2)
+        var renewals = Enumerable
+            .Range(0, RenewalThreads.MaximumThreads * 2)
             .Select(_ => StartRenewal(threads, release.Task))
             .ToArray();
 
@@ -111,7 +115,8 @@ public sealed class BlockingCallTests : NodeTests
         var own = new VirtualTime();
         var services = new ServiceCollection().AddSingleton<TimeProvider>(new VirtualTime());
         services.AddRaftCluster(settings => settings.Endpoints.Add(Url.ToString()));
-        services.AddRaftCluster("own", settings => settings.Endpoints.Add(Url.ToString()))
+        services
+            .AddRaftCluster("own", settings => settings.Endpoints.Add(Url.ToString()))
             .Configure(settings => settings.Time = own);
         using var provider = services.BuildServiceProvider();
 
@@ -148,10 +153,11 @@ public sealed class BlockingCallTests : NodeTests
         }
     }
 
-    private static T OnThisThread<T>(Func<Task<T>> call) => BlockingCalls.Run(() =>
-    {
-        var task = call();
-        Assert.True(task.IsCompleted);
-        return task;
-    });
+    private static T OnThisThread<T>(Func<Task<T>> call) =>
+        BlockingCalls.Run(() =>
+        {
+            var task = call();
+            Assert.True(task.IsCompleted);
+            return task;
+        });
 }

@@ -18,8 +18,11 @@ public sealed class DefineTests
     [Theory]
     [InlineData(Shared, "{}", null)]
     [InlineData(Shared, """{"maxRows":10,"sites":["eu"],"later":{"a":1}}""", null)]
-    [InlineData(Shared, """{"maxRows":2000,"maxBytes":5,"sites":["us","eu"]}""",
-        """{"key":"given","maxRows":2000,"sites":["ap","eu","us"],"conflicts":"record","later":{"a":1},"maxBytes":5}""")]
+    [InlineData(
+        Shared,
+        """{"maxRows":2000,"maxBytes":5,"sites":["us","eu"]}""",
+        """{"key":"given","maxRows":2000,"sites":["ap","eu","us"],"conflicts":"record","later":{"a":1},"maxBytes":5}"""
+    )]
     [InlineData("""{"key":"given","leaderless":{}}""", """{"leaderless":{"w":1,"sloppy":true,"ttl":"5s"}}""", null)]
     [InlineData(Sloppy, "{}", null)]
     [InlineData(Sloppy, """{"leaderless":{}}""", null)]
@@ -71,11 +74,13 @@ public sealed class DefineTests
         await using var node = await TestNode.LeaderAsync();
         using var client = new RaftClusterClient(node.Self.Url);
 
-        foreach (var definition in (TableDefinition[])[new(), new() { MaxRows = 1000 }, new() { MaxBytes = 4096 },
-            new()])
+        foreach (
+            var definition in (TableDefinition[])[new(), new() { MaxRows = 1000 }, new() { MaxBytes = 4096 }, new()]
+        )
         {
             Assert.IsType<DefineResult.Defined>(
-                await client.Tables.DefineAsync(table, definition, cancellation: Cancellation));
+                await client.Tables.DefineAsync(table, definition, cancellation: Cancellation)
+            );
         }
 
         var found = (await client.Tables.GetAsync(table, cancellation: Cancellation))!;

@@ -4,7 +4,8 @@ namespace RaftCluster.Tests.Client;
 
 public sealed class ElectionTests : IDisposable
 {
-    private const string Granted = """{"name":"boss","owner":"me","fence":42,"lease":42,"since":"2026-11-24T08:00:00Z"}""";
+    private const string Granted =
+        """{"name":"boss","owner":"me","fence":42,"lease":42,"since":"2026-11-24T08:00:00Z"}""";
 
     private readonly VirtualTime _time = new(jumps: false);
     private readonly Script _script = new();
@@ -24,13 +25,25 @@ public sealed class ElectionTests : IDisposable
             .Json(200, """{"revision":45}""")
             .Client(_time);
 
-        var lead = await client.Elections.CampaignAsync("boss", "n1:80", new LockOptions { Owner = "me" }, Cancellation);
+        var lead = await client.Elections.CampaignAsync(
+            "boss",
+            "n1:80",
+            new LockOptions { Owner = "me" },
+            Cancellation
+        );
         await lead.ProclaimAsync("n1:81", Cancellation);
         Assert.True(await lead.ResignAsync(Cancellation));
 
         Assert.Equal(
-            ["PUT /v1/locks/boss?ttl=10000ms&owner=me&wait=1800000ms", "PUT /v1/leases/42", "PUT /v1/kv/elections/boss?lease=42", "PUT /v1/kv/elections/boss?lease=42", "DELETE /v1/locks/boss?fence=42"],
-            _script.Requests.Select(asked => $"{asked.Method} {asked.Target}"));
+            [
+                "PUT /v1/locks/boss?ttl=10000ms&owner=me&wait=1800000ms",
+                "PUT /v1/leases/42",
+                "PUT /v1/kv/elections/boss?lease=42",
+                "PUT /v1/kv/elections/boss?lease=42",
+                "DELETE /v1/locks/boss?fence=42",
+            ],
+            _script.Requests.Select(asked => $"{asked.Method} {asked.Target}")
+        );
         Assert.Equal(("n1:80", "boss;42"), (_script.Requests[2].Body, _script.Requests[2].Header("Raft-Fence")));
         Assert.Equal(new Fence("boss", 42), lead.Fence);
     }
@@ -45,8 +58,9 @@ public sealed class ElectionTests : IDisposable
             .Problem(409, "held", "not-applied", retryable: false)
             .Client(_time);
 
-        _ = await Assert.ThrowsAsync<FencedException>(
-            () => client.Elections.CampaignAsync("boss", "n1:80", new LockOptions { Owner = "me" }, Cancellation));
+        _ = await Assert.ThrowsAsync<FencedException>(() =>
+            client.Elections.CampaignAsync("boss", "n1:80", new LockOptions { Owner = "me" }, Cancellation)
+        );
 
         Assert.Equal("DELETE", _script.Requests[^1].Method);
     }
@@ -83,11 +97,19 @@ public sealed class ElectionTests : IDisposable
 
         Assert.Equal([null, new ElectedLeader("n1:80", 43), new ElectedLeader("n2:80", 60)], seen);
         Assert.Equal(
-            ["/v1/changes?from=41&table=kv&prefix=elections%2Fboss&wait=30000ms", "/v1/changes?from=44&table=kv&prefix=elections%2Fboss&wait=30000ms", "/v1/changes?from=51&table=kv&prefix=elections%2Fboss&wait=30000ms"],
-            _script.Requests.Where(asked => asked.Target.StartsWith("/v1/changes", StringComparison.Ordinal)).Select(asked => asked.Target));
+            [
+                "/v1/changes?from=41&table=kv&prefix=elections%2Fboss&wait=30000ms",
+                "/v1/changes?from=44&table=kv&prefix=elections%2Fboss&wait=30000ms",
+                "/v1/changes?from=51&table=kv&prefix=elections%2Fboss&wait=30000ms",
+            ],
+            _script
+                .Requests.Where(asked => asked.Target.StartsWith("/v1/changes", StringComparison.Ordinal))
+                .Select(asked => asked.Target)
+        );
         Assert.All(
             _script.Requests.Where(asked => asked.Target.StartsWith("/v1/changes", StringComparison.Ordinal)),
-            asked => Assert.Equal("application/json", asked.Header("Accept")));
+            asked => Assert.Equal("application/json", asked.Header("Accept"))
+        );
     }
 
     [Fact]
@@ -98,7 +120,10 @@ public sealed class ElectionTests : IDisposable
             .Problem(404, "absent", "not-applied", retryable: false)
             .Client(_time);
 
-        Assert.Equal(new ElectedLeader("n1:80", 43), await client.Elections.GetLeaderAsync("boss", cancellation: Cancellation));
+        Assert.Equal(
+            new ElectedLeader("n1:80", 43),
+            await client.Elections.GetLeaderAsync("boss", cancellation: Cancellation)
+        );
         Assert.Null(await client.Elections.GetLeaderAsync("boss", cancellation: Cancellation));
     }
 }

@@ -20,11 +20,28 @@ public sealed class FeedTests : IDisposable
     {
         _script.Answer(200, Change(5) + Change(7) + Change(8)[..20]).Refuse().Answer(200, Change(8) + Change(9));
 
-        Assert.Equal((long[])[5, 7, 8, 9], await TakeAsync(new FeedQuery { From = 5, Table = "a b", Prefix = "k&", Kinds = [ChangeKind.Update, ChangeKind.Delete] }, 4));
+        Assert.Equal(
+            (long[])[5, 7, 8, 9],
+            await TakeAsync(
+                new FeedQuery
+                {
+                    From = 5,
+                    Table = "a b",
+                    Prefix = "k&",
+                    Kinds = [ChangeKind.Update, ChangeKind.Delete],
+                },
+                4
+            )
+        );
         Assert.Equal(["n1", "n2", "n3"], _script.Hosts);
         Assert.Equal(
             ["from=5&", "from=8&", "from=8&"],
-            _script.Requests.Select(asked => asked.Target.Replace("/v1/changes?", "", StringComparison.Ordinal).Replace("table=a%20b&prefix=k%26&op=update,delete", "", StringComparison.Ordinal)));
+            _script.Requests.Select(asked =>
+                asked
+                    .Target.Replace("/v1/changes?", "", StringComparison.Ordinal)
+                    .Replace("table=a%20b&prefix=k%26&op=update,delete", "", StringComparison.Ordinal)
+            )
+        );
         Assert.All(_script.Requests, asked => Assert.Equal("application/x-ndjson", asked.Header("Accept")));
     }
 
@@ -46,7 +63,10 @@ public sealed class FeedTests : IDisposable
     [Fact]
     public async Task Progress_is_handed_out_where_it_is_asked_for()
     {
-        _script.Answer(200, Rows(10, "a") + Progress(10) + Change(12) + Progress(20) + Progress(19) + Progress(20) + Change(21));
+        _script.Answer(
+            200,
+            Rows(10, "a") + Progress(10) + Change(12) + Progress(20) + Progress(19) + Progress(20) + Change(21)
+        );
         var feed = _script.Client(_time).Follow(new FeedQuery { From = 0, WithProgress = true });
 
         var seen = new List<string>();
@@ -59,7 +79,10 @@ public sealed class FeedTests : IDisposable
             }
         }
 
-        Assert.Equal(["10, next ", "10 only, next 11", "12, next 13", "20 only, next 21", "20 only, next 21", "21, next 22"], seen);
+        Assert.Equal(
+            ["10, next ", "10 only, next 11", "12, next 13", "20 only, next 21", "20 only, next 21", "21, next 22"],
+            seen
+        );
     }
 
     [Fact]
@@ -108,7 +131,9 @@ public sealed class FeedTests : IDisposable
         var seen = new List<string>();
         await foreach (var change in feed.WithCancellation(Cancellation))
         {
-            seen.Add($"{change.Revision} {change.IsSnapshot} {change.BeginsSnapshot} {string.Join(' ', change.Changes.Select(row => row.Key))} {feed.Next}");
+            seen.Add(
+                $"{change.Revision} {change.IsSnapshot} {change.BeginsSnapshot} {string.Join(' ', change.Changes.Select(row => row.Key))} {feed.Next}"
+            );
             if (!change.IsSnapshot)
             {
                 break;
@@ -116,17 +141,25 @@ public sealed class FeedTests : IDisposable
         }
 
         Assert.Equal(["10 True True a ", "12 True True a b ", "12 True False c ", "13 False False k 14"], seen);
-        Assert.Equal(["/v1/changes?from=0", "/v1/changes?from=0", "/v1/changes?from=13"], _script.Requests.Select(asked => asked.Target));
+        Assert.Equal(
+            ["/v1/changes?from=0", "/v1/changes?from=0", "/v1/changes?from=13"],
+            _script.Requests.Select(asked => asked.Target)
+        );
     }
 
     [Fact]
     public async Task Feed_ends_when_its_history_is_compacted()
     {
-        _script.Then(_ => Task.FromResult(Gone("""{"title":"t","status":410,"code":"compacted","oldestRevision":7,"revision":9}""")));
+        _script.Then(_ =>
+            Task.FromResult(Gone("""{"title":"t","status":410,"code":"compacted","oldestRevision":7,"revision":9}"""))
+        );
         var refused = await Assert.ThrowsAsync<RaftClusterException>(() => TakeAsync(new FeedQuery { From = 3 }, 1));
         Assert.Equal(("compacted", 7), (refused.Code, refused.Problem!.OldestRevision));
 
-        _script.Answer(200, Change(3) + """{"event":"error","status":410,"code":"compacted","oldestRevision":70}""" + "\n");
+        _script.Answer(
+            200,
+            Change(3) + """{"event":"error","status":410,"code":"compacted","oldestRevision":70}""" + "\n"
+        );
         var ended = await Assert.ThrowsAsync<RaftClusterException>(() => TakeAsync(new FeedQuery { From = 3 }, 2));
         Assert.Equal(("compacted", 70), (ended.Code, ended.Problem!.OldestRevision));
     }
@@ -136,7 +169,10 @@ public sealed class FeedTests : IDisposable
     {
         for (var attempt = 0; attempt < 30; attempt++)
         {
-            _ = attempt % 3 == 0 ? _script.Refuse() : _script.Problem(503, "not-caught-up", "not-applied", retryable: true);
+            _ =
+                attempt % 3 == 0
+                    ? _script.Refuse()
+                    : _script.Problem(503, "not-caught-up", "not-applied", retryable: true);
         }
 
         _script.Answer(200, Change(3));
@@ -144,8 +180,9 @@ public sealed class FeedTests : IDisposable
         Assert.Equal(10, _time.Pauses.Count);
 
         _script.Refuse().Refuse().Refuse();
-        var given = await Assert.ThrowsAsync<ClusterUnavailableException>(
-            () => TakeAsync(new FeedQuery { From = 3, Patience = TimeSpan.FromMilliseconds(1) }, 1));
+        var given = await Assert.ThrowsAsync<ClusterUnavailableException>(() =>
+            TakeAsync(new FeedQuery { From = 3, Patience = TimeSpan.FromMilliseconds(1) }, 1)
+        );
         Assert.Contains("Connection refused", given.Message, StringComparison.Ordinal);
     }
 
@@ -161,18 +198,34 @@ public sealed class FeedTests : IDisposable
     [Fact]
     public async Task Values_are_what_was_written()
     {
-        _script.Answer(200,
+        _script.Answer(
+            200,
             """{"revision":3,"term":2,"index":4,"at":"2026-11-22T21:45:00.123Z","changes":[{"op":"insert","table":"kv","key":"t","before":null,"after":{"value":"é","contentType":"text/plain"}},{"op":"update","table":"kv","key":"b","before":{"value64":"/wA=","contentType":null},"after":{"value":"","contentType":null},"lease":1},{"op":"delete","table":"users","key":"1","before":{"value":1.50},"after":null}]}"""
-            + "\n");
-        await foreach (var change in _script.Client(_time).Follow(new FeedQuery { From = 3 }).WithCancellation(Cancellation))
+                + "\n"
+        );
+        await foreach (
+            var change in _script.Client(_time).Follow(new FeedQuery { From = 3 }).WithCancellation(Cancellation)
+        )
         {
             Assert.Equal((3, 2, 4), (change.Revision, change.Term, change.Index));
             Assert.Equal(new DateTimeOffset(2026, 11, 22, 21, 45, 0, 123, TimeSpan.Zero), change.At);
-            Assert.Equal([ChangeKind.Insert, ChangeKind.Update, ChangeKind.Delete], change.Changes.Select(row => row.Kind));
-            Assert.Equal((null, "é", "text/plain"), (change.Changes[0].Before, change.Changes[0].After!.Text, change.Changes[0].After!.ContentType));
+            Assert.Equal(
+                [ChangeKind.Insert, ChangeKind.Update, ChangeKind.Delete],
+                change.Changes.Select(row => row.Kind)
+            );
+            Assert.Equal(
+                (null, "é", "text/plain"),
+                (change.Changes[0].Before, change.Changes[0].After!.Text, change.Changes[0].After!.ContentType)
+            );
             Assert.Equal([0xff, 0], change.Changes[1].Before!.Value.ToArray());
-            Assert.Equal(("", null, 1), (change.Changes[1].After!.Text, change.Changes[1].After!.ContentType, change.Changes[1].Lease));
-            Assert.Equal(("""{"value":1.50}""", "application/json", null), (change.Changes[2].Before!.Text, change.Changes[2].Before!.ContentType, change.Changes[2].After));
+            Assert.Equal(
+                ("", null, 1),
+                (change.Changes[1].After!.Text, change.Changes[1].After!.ContentType, change.Changes[1].Lease)
+            );
+            Assert.Equal(
+                ("""{"value":1.50}""", "application/json", null),
+                (change.Changes[2].Before!.Text, change.Changes[2].Before!.ContentType, change.Changes[2].After)
+            );
             Assert.Equal(3, JsonDocument.Parse(change.Json).RootElement.GetProperty("revision").GetInt32());
             break;
         }
@@ -182,7 +235,11 @@ public sealed class FeedTests : IDisposable
     public async Task Feeds_caller_can_end_it_while_it_waits()
     {
         using var stop = new CancellationTokenSource();
-        _script.Then(_ => Task.FromResult(new HttpResponseMessage(HttpStatusCode.OK) { Content = new StreamContent(new Silence(Change(3))) }));
+        _script.Then(_ =>
+            Task.FromResult(
+                new HttpResponseMessage(HttpStatusCode.OK) { Content = new StreamContent(new Silence(Change(3))) }
+            )
+        );
         var feed = _script.Client(_time).Follow(new FeedQuery { From = 3 });
         await Assert.ThrowsAnyAsync<OperationCanceledException>(async () =>
         {
@@ -197,19 +254,23 @@ public sealed class FeedTests : IDisposable
     }
 
     private static string Change(long revision) =>
-        $$"""{"revision":{{revision}},"term":1,"index":{{revision}},"at":"2026-11-22T21:45:00.123Z","changes":[{"op":"update","table":"kv","key":"k","before":null,"after":null}]}""" + "\n";
+        $$"""{"revision":{{revision}},"term":1,"index":{{revision}},"at":"2026-11-22T21:45:00.123Z","changes":[{"op":"update","table":"kv","key":"k","before":null,"after":null}]}"""
+        + "\n";
 
     private static string Rows(long revision, params string[] keys) =>
         $$"""{"revision":{{revision}},"term":1,"index":{{revision}},"at":"2026-11-22T21:45:00.123Z","changes":["""
-        + string.Join(',', keys.Select(key => $$"""{"op":"snapshot","table":"kv","key":"{{key}}","before":null,"after":{"value":"v","contentType":null},"revision":1}"""))
+        + string.Join(
+            ',',
+            keys.Select(key =>
+                $$"""{"op":"snapshot","table":"kv","key":"{{key}}","before":null,"after":{"value":"v","contentType":null},"revision":1}"""
+            )
+        )
         + "]}\n";
 
     private static string Progress(long revision) => $$"""{"event":"progress","revision":{{revision}}}""" + "\n";
 
-    private static HttpResponseMessage Gone(string body) => new(HttpStatusCode.Gone)
-    {
-        Content = new StringContent(body, Encoding.UTF8, "application/problem+json"),
-    };
+    private static HttpResponseMessage Gone(string body) =>
+        new(HttpStatusCode.Gone) { Content = new StringContent(body, Encoding.UTF8, "application/problem+json") };
 
     private Task<long[]> TakeAsync(FeedQuery query, int count) => TakeAsync(_script.Client(_time).Follow(query), count);
 
@@ -247,7 +308,10 @@ public sealed class FeedTests : IDisposable
             set => throw new NotSupportedException();
         }
 
-        public override async ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default)
+        public override async ValueTask<int> ReadAsync(
+            Memory<byte> buffer,
+            CancellationToken cancellationToken = default
+        )
         {
             if (await _begin.ReadAsync(buffer, cancellationToken) is > 0 and var count)
             {

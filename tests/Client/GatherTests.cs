@@ -19,14 +19,19 @@ public sealed class GatherTests : IDisposable
     [Fact]
     public async Task Calls_made_during_a_request_form_the_next_request()
     {
-        var (gate, sent) = (new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously), new ConcurrentQueue<JsonElement>());
-        using var client = Client(_script.Afterwards(async request =>
-        {
-            var items = await ItemsAsync(request);
-            sent.Enqueue(items);
-            await gate.Task;
-            return Done(items);
-        }));
+        var (gate, sent) = (
+            new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously),
+            new ConcurrentQueue<JsonElement>()
+        );
+        using var client = Client(
+            _script.Afterwards(async request =>
+            {
+                var items = await ItemsAsync(request);
+                sent.Enqueue(items);
+                await gate.Task;
+                return Done(items);
+            })
+        );
 
         var first = PutAsync(client, 0);
         var later = Enumerable.Range(1, 27).Select(at => PutAsync(client, at)).ToList();
@@ -36,8 +41,16 @@ public sealed class GatherTests : IDisposable
 
         Assert.Equal([1, 27], sent.Select(items => items.GetArrayLength()));
         Assert.Equal(
-            Enumerable.Range(1, 27).Select(at => $"k{at}"), sent.Last().EnumerateArray().Select(item => item.GetProperty("key").GetString()));
-        Assert.Equal(28, sent.SelectMany(items => items.EnumerateArray()).Select(item => item.GetProperty("idempotencyKey").GetString()).Distinct().Count());
+            Enumerable.Range(1, 27).Select(at => $"k{at}"),
+            sent.Last().EnumerateArray().Select(item => item.GetProperty("key").GetString())
+        );
+        Assert.Equal(
+            28,
+            sent.SelectMany(items => items.EnumerateArray())
+                .Select(item => item.GetProperty("idempotencyKey").GetString())
+                .Distinct()
+                .Count()
+        );
         Assert.All(_script.Requests, asked => Assert.Equal(("POST", "/v1/batch"), (asked.Method, asked.Target)));
     }
 
@@ -45,7 +58,10 @@ public sealed class GatherTests : IDisposable
     public async Task A_node_far_away_is_not_waited_for()
     {
         var standing = new VirtualTime(jumps: false);
-        var (gate, sent) = (new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously), new ConcurrentQueue<int>());
+        var (gate, sent) = (
+            new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously),
+            new ConcurrentQueue<int>()
+        );
         using var client = Client(
             _script.Afterwards(async request =>
             {
@@ -54,7 +70,8 @@ public sealed class GatherTests : IDisposable
                 await gate.Task;
                 return Done(items);
             }),
-            standing);
+            standing
+        );
 
         var puts = Enumerable.Range(0, 4).Select(at => PutAsync(client, at)).ToList();
         standing.Advance(TimeSpan.FromMilliseconds(9));
@@ -73,9 +90,12 @@ public sealed class GatherTests : IDisposable
     [Fact]
     public async Task Put_that_is_refused_is_refused_alone_and_one_that_is_absent_is_so()
     {
-        using var client = Client(Blocked(
-            """{"revision":9,"items":[{"status":201,"revision":8,"version":1},{"status":507,"problem":{"code":"disk-full","outcome":"not-applied","retryable":true}},{"status":200,"revision":9,"deleted":false},{"status":200,"replayed":true,"revision":9,"deleted":true}]}""",
-            out var gate));
+        using var client = Client(
+            Blocked(
+                """{"revision":9,"items":[{"status":201,"revision":8,"version":1},{"status":507,"problem":{"code":"disk-full","outcome":"not-applied","retryable":true}},{"status":200,"revision":9,"deleted":false},{"status":200,"replayed":true,"revision":9,"deleted":true}]}""",
+                out var gate
+            )
+        );
         var blockers = Block(client);
 
         var good = PutAsync(client, 1);
@@ -107,9 +127,14 @@ public sealed class GatherTests : IDisposable
     [Fact]
     public async Task Put_whose_outcome_a_node_does_not_know_is_sent_again_alone_of_all()
     {
-        using var client = Client(_script
-            .Json(200, """{"revision":9,"items":[{"status":504,"problem":{"code":"commit-timeout","outcome":"unknown","retryable":true}}]}""")
-            .Then(async request => Done(await ItemsAsync(request))));
+        using var client = Client(
+            _script
+                .Json(
+                    200,
+                    """{"revision":9,"items":[{"status":504,"problem":{"code":"commit-timeout","outcome":"unknown","retryable":true}}]}"""
+                )
+                .Then(async request => Done(await ItemsAsync(request)))
+        );
 
         Assert.IsType<PutResult.Written>(await PutAsync(client, 1));
         Assert.Equal(2, _script.Requests.Count);
@@ -118,8 +143,20 @@ public sealed class GatherTests : IDisposable
     [Fact]
     public async Task A_key_that_may_have_been_used_together_with_others_is_not_used_alone()
     {
-        using var client = Client(_script.Break().Afterwards(request => Task.FromResult(
-            Script.Response(404, """{"code":"no-such-resource","outcome":"not-applied"}""", "application/problem+json", []))));
+        using var client = Client(
+            _script
+                .Break()
+                .Afterwards(request =>
+                    Task.FromResult(
+                        Script.Response(
+                            404,
+                            """{"code":"no-such-resource","outcome":"not-applied"}""",
+                            "application/problem+json",
+                            []
+                        )
+                    )
+                )
+        );
 
         await Assert.ThrowsAsync<OutcomeUnknownException>(() => PutAsync(client, 1));
 
@@ -129,13 +166,17 @@ public sealed class GatherTests : IDisposable
     [Fact]
     public async Task A_request_of_many_is_in_no_callers_trace_and_on_no_callers_thread()
     {
-        using var trace = new System.Diagnostics.Activity("caller").SetIdFormat(System.Diagnostics.ActivityIdFormat.W3C).Start();
+        using var trace = new System.Diagnostics.Activity("caller")
+            .SetIdFormat(System.Diagnostics.ActivityIdFormat.W3C)
+            .Start();
         var seen = new List<(System.Diagnostics.Activity?, SynchronizationContext?)>();
-        using var client = Client(_script.Then(async request =>
-        {
-            seen.Add((System.Diagnostics.Activity.Current, SynchronizationContext.Current));
-            return Done(await ItemsAsync(request));
-        }));
+        using var client = Client(
+            _script.Then(async request =>
+            {
+                seen.Add((System.Diagnostics.Activity.Current, SynchronizationContext.Current));
+                return Done(await ItemsAsync(request));
+            })
+        );
 
         Assert.IsType<PutResult.Written>(await PutAsync(client, 1));
 
@@ -144,7 +185,16 @@ public sealed class GatherTests : IDisposable
     }
 
     /// <summary>what a node is not</summary>
-    public static TheoryData<string> Nonsense => ["", "<html>", "{}", """{"items":{}}""", """{"items":[]}""", """{"items":[{}]}""", """{"items":[{"status":"x"}]}"""];
+    public static TheoryData<string> Nonsense =>
+        [
+            "",
+            "<html>",
+            "{}",
+            """{"items":{}}""",
+            """{"items":[]}""",
+            """{"items":[{}]}""",
+            """{"items":[{"status":"x"}]}""",
+        ];
 
     [Theory]
     [MemberData(nameof(Nonsense))]
@@ -159,16 +209,24 @@ public sealed class GatherTests : IDisposable
     [Fact]
     public async Task Call_that_has_a_whole_batch_refused_fails_alone()
     {
-        using var client = Client(_script
-            .Then(async request =>
-            {
-                _ = await ItemsAsync(request);
-                return Script.Response(400, """{"code":"malformed","outcome":"not-applied","field":"items[0].contentType"}""", "application/problem+json", []);
-            })
-            .Problem(400, "malformed", "not-applied", retryable: false));
+        using var client = Client(
+            _script
+                .Then(async request =>
+                {
+                    _ = await ItemsAsync(request);
+                    return Script.Response(
+                        400,
+                        """{"code":"malformed","outcome":"not-applied","field":"items[0].contentType"}""",
+                        "application/problem+json",
+                        []
+                    );
+                })
+                .Problem(400, "malformed", "not-applied", retryable: false)
+        );
 
-        var failure = await Assert.ThrowsAsync<RaftClusterException>(
-            () => client.PutAsync("a", "v"u8.ToArray(), new WriteOptions { ContentType = "text" }, Cancellation));
+        var failure = await Assert.ThrowsAsync<RaftClusterException>(() =>
+            client.PutAsync("a", "v"u8.ToArray(), new WriteOptions { ContentType = "text" }, Cancellation)
+        );
 
         Assert.Equal("malformed", failure.Code);
         Assert.Equal(["/v1/batch", "/v1/kv/a"], _script.Requests.Select(asked => asked.Target));
@@ -177,10 +235,12 @@ public sealed class GatherTests : IDisposable
     [Fact]
     public async Task Of_a_node_that_knows_no_batches_each_is_asked_alone_for_a_while()
     {
-        using var client = Client(_script
-            .Problem(404, "no-such-resource", "not-applied", retryable: false)
-            .Json(201, """{"revision":7,"version":1}""")
-            .Json(200, """{"revision":8,"version":2}"""));
+        using var client = Client(
+            _script
+                .Problem(404, "no-such-resource", "not-applied", retryable: false)
+                .Json(201, """{"revision":7,"version":1}""")
+                .Json(200, """{"revision":8,"version":2}""")
+        );
 
         Assert.Equal(new PutResult.Written(7, 1, Created: true), await PutAsync(client, 1));
         Assert.Equal(new PutResult.Written(8, 2, Created: false), await PutAsync(client, 1));
@@ -195,7 +255,9 @@ public sealed class GatherTests : IDisposable
     [Fact]
     public async Task Put_that_its_caller_cancels_while_it_waits_is_not_sent()
     {
-        using var client = Client(Blocked("""{"revision":9,"items":[{"status":201,"revision":9,"version":1}]}""", out var gate));
+        using var client = Client(
+            Blocked("""{"revision":9,"items":[{"status":201,"revision":9,"version":1}]}""", out var gate)
+        );
         using var left = new CancellationTokenSource();
         var blockers = Block(client);
         var cancelled = client.PutAsync("left", "v"u8.ToArray(), cancellation: left.Token);
@@ -238,12 +300,36 @@ public sealed class GatherTests : IDisposable
     public async Task Many_writes_of_any_bytes_at_a_real_node_are_as_if_each_had_gone_alone()
     {
         await using var node = await TestNode.LeaderAsync();
-        using var client = new RaftClusterClient(new RaftClusterOptions { Endpoints = [node.Self.Url], FollowLeader = false, GatherWrites = true });
-        static byte[] Value(int at) => [.. Enumerable.Range(0, 1 + (at * 7 % 600)).Select(place => (byte)(at % 3 == 0 ? place * at : 1 + ((place + at) % 127)))];
+        using var client = new RaftClusterClient(
+            new RaftClusterOptions
+            {
+                Endpoints = [node.Self.Url],
+                FollowLeader = false,
+                GatherWrites = true,
+            }
+        );
+        static byte[] Value(int at) =>
+            [
+                .. Enumerable
+                    .Range(0, 1 + (at * 7 % 600))
+                    .Select(place => (byte)(at % 3 == 0 ? place * at : 1 + ((place + at) % 127))),
+            ];
 
-        var results = await Task.WhenAll(Enumerable.Range(0, 2_000).Select(
-            at => client.PutAsync($"k/{at} é\"", Value(at), new WriteOptions { ContentType = at % 2 == 0 ? "text/x" : null }, Cancellation)));
-        var deletes = await Task.WhenAll(Enumerable.Range(0, 100).Select(at => client.DeleteAsync($"k/{at * 25} é\"", cancellation: Cancellation)));
+        var results = await Task.WhenAll(
+            Enumerable
+                .Range(0, 2_000)
+                .Select(at =>
+                    client.PutAsync(
+                        $"k/{at} é\"",
+                        Value(at),
+                        new WriteOptions { ContentType = at % 2 == 0 ? "text/x" : null },
+                        Cancellation
+                    )
+                )
+        );
+        var deletes = await Task.WhenAll(
+            Enumerable.Range(0, 100).Select(at => client.DeleteAsync($"k/{at * 25} é\"", cancellation: Cancellation))
+        );
 
         Assert.All(results, result => Assert.True(result is PutResult.Written { Version: 1, Created: true }));
         Assert.Equal(2_000, results.Select(result => ((PutResult.Written)result).Revision).Distinct().Count());
@@ -260,16 +346,20 @@ public sealed class GatherTests : IDisposable
         Assert.InRange(node.Consensus.Proposed, 2_100, 2_100);
     }
 
-    private RaftClusterClient Client(Script script, TimeProvider? time = null) => new(new RaftClusterOptions
-    {
-        Endpoints = [Script.N1, Script.N2, Script.N3],
-        Handler = script,
-        Time = time ?? _time,
-        Jitter = new Random(1),
-        GatherWrites = true,
-    });
+    private RaftClusterClient Client(Script script, TimeProvider? time = null) =>
+        new(
+            new RaftClusterOptions
+            {
+                Endpoints = [Script.N1, Script.N2, Script.N3],
+                Handler = script,
+                Time = time ?? _time,
+                Jitter = new Random(1),
+                GatherWrites = true,
+            }
+        );
 
-    private static Task<PutResult> PutAsync(RaftClusterClient client, int at) => client.PutAsync($"k{at}", "v"u8.ToArray(), cancellation: Cancellation);
+    private static Task<PutResult> PutAsync(RaftClusterClient client, int at) =>
+        client.PutAsync($"k{at}", "v"u8.ToArray(), cancellation: Cancellation);
 
     /// <summary>A request that is held until the gate is open, and what the one after it is answered.</summary>
     private Script Blocked(string then, out TaskCompletionSource gate)
@@ -290,9 +380,11 @@ public sealed class GatherTests : IDisposable
     private static async Task<JsonElement> ItemsAsync(HttpRequestMessage request) =>
         JsonDocument.Parse(await request.Content!.ReadAsByteArrayAsync(Cancellation)).RootElement.GetProperty("items");
 
-    private static HttpResponseMessage Done(JsonElement items) => Script.Response(
-        (int)HttpStatusCode.OK,
-        $"{{\"revision\":9,\"items\":[{string.Join(',', Enumerable.Repeat("""{"status":201,"revision":9,"version":1}""", items.GetArrayLength()))}]}}",
-        "application/json",
-        []);
+    private static HttpResponseMessage Done(JsonElement items) =>
+        Script.Response(
+            (int)HttpStatusCode.OK,
+            $"{{\"revision\":9,\"items\":[{string.Join(',', Enumerable.Repeat("""{"status":201,"revision":9,"version":1}""", items.GetArrayLength()))}]}}",
+            "application/json",
+            []
+        );
 }

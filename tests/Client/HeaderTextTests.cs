@@ -3,7 +3,9 @@ using RaftCluster.Tests.Architecture;
 
 namespace RaftCluster.Tests.Client;
 
-/// <summary>Text from files, shells and configurations that becomes a header: a line end in it would cut the request short.</summary>
+/// <summary>
+/// Text from files, shells and configurations that becomes a header: a line end in it would cut the request short.
+/// </summary>
 public sealed class HeaderTextTests : IDisposable
 {
     private readonly VirtualTime _time = new();
@@ -41,25 +43,43 @@ public sealed class HeaderTextTests : IDisposable
         Assert.Throws<ArgumentException>(() => client.SessionToken = text);
         var options = new WriteOptions { ContentType = text };
 
-        var wrong = await Assert.ThrowsAsync<ArgumentException>(() => client.PutAsync("a", default, options, Cancellation));
-        Assert.Throws<ArgumentException>(() => client.Transaction().Then(RowAddress.Kv("a").PutText("v", options)).CommitAsync(null, Cancellation).GetAwaiter().GetResult());
+        var wrong = await Assert.ThrowsAsync<ArgumentException>(() =>
+            client.PutAsync("a", default, options, Cancellation)
+        );
+        Assert.Throws<ArgumentException>(() =>
+            client
+                .Transaction()
+                .Then(RowAddress.Kv("a").PutText("v", options))
+                .CommitAsync(null, Cancellation)
+                .GetAwaiter()
+                .GetResult()
+        );
 
         Assert.Contains(said, wrong.Message, StringComparison.Ordinal);
         Assert.Empty(_script.Requests);
     }
 
     [Fact]
-    public void Every_header_of_a_request_is_checked_in_one_place() => Assert.Equal(
-        ["src/Client/Wire/HeaderText.cs"],
-        Repository.Sources("src/Client").Concat(Repository.Sources("src/Cli"))
-            .Where(source => source.Names("TryAddWithoutValidation") || source.Names("AuthenticationHeaderValue"))
-            .Select(source => source.Path));
+    public void Every_header_of_a_request_is_checked_in_one_place() =>
+        Assert.Equal(
+            ["src/Client/Wire/HeaderText.cs"],
+            Repository
+                .Sources("src/Client")
+                .Concat(Repository.Sources("src/Cli"))
+                .Where(source => source.Names("TryAddWithoutValidation") || source.Names("AuthenticationHeaderValue"))
+                .Select(source => source.Path)
+        );
 
-    private RaftClusterClient Client(string token) => new(new RaftClusterOptions
-    {
-        Endpoints = [Script.N1],
-        Handler = _script.Afterwards(_ => Task.FromResult(Script.Response(201, """{"revision":7,"version":1}""", "application/json", []))),
-        Time = _time,
-        Token = token,
-    });
+    private RaftClusterClient Client(string token) =>
+        new(
+            new RaftClusterOptions
+            {
+                Endpoints = [Script.N1],
+                Handler = _script.Afterwards(_ =>
+                    Task.FromResult(Script.Response(201, """{"revision":7,"version":1}""", "application/json", []))
+                ),
+                Time = _time,
+                Token = token,
+            }
+        );
 }

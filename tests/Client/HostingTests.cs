@@ -32,13 +32,15 @@ public sealed class HostingTests
     public async Task Settings_come_from_configuration()
     {
         var builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
-        _ = builder.Configuration.AddInMemoryCollection(new Dictionary<string, string?>
-        {
-            ["Raft:Endpoints:0"] = "http://n1:8001",
-            ["Raft:Endpoints:1"] = "http://n2:8002",
-            ["Raft:Patience"] = "00:00:03",
-            ["Raft:Consistency"] = "Session",
-        });
+        _ = builder.Configuration.AddInMemoryCollection(
+            new Dictionary<string, string?>
+            {
+                ["Raft:Endpoints:0"] = "http://n1:8001",
+                ["Raft:Endpoints:1"] = "http://n2:8002",
+                ["Raft:Patience"] = "00:00:03",
+                ["Raft:Consistency"] = "Session",
+            }
+        );
         _ = builder.Services.AddRaftCluster().BindConfiguration("Raft");
         using var host = builder.Build();
         await host.StartAsync(Cancellation);
@@ -53,17 +55,23 @@ public sealed class HostingTests
     public async Task Wrong_settings_stop_the_host_at_its_start_and_all_are_named()
     {
         var builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
-        _ = builder.Services.AddRaftCluster("billing", settings =>
-        {
-            settings.Endpoints.Add("n1:8001");
-            settings.Patience = TimeSpan.Zero;
-            settings.Consistency = Consistency.Bounded;
-        });
+        _ = builder.Services.AddRaftCluster(
+            "billing",
+            settings =>
+            {
+                settings.Endpoints.Add("n1:8001");
+                settings.Patience = TimeSpan.Zero;
+                settings.Consistency = Consistency.Bounded;
+            }
+        );
         using var host = builder.Build();
 
         var wrong = await Assert.ThrowsAsync<OptionsValidationException>(() => host.StartAsync(Cancellation));
 
-        Assert.Contains(wrong.Failures, failure => failure.Contains("'n1:8001' is not an endpoint", StringComparison.Ordinal));
+        Assert.Contains(
+            wrong.Failures,
+            failure => failure.Contains("'n1:8001' is not an endpoint", StringComparison.Ordinal)
+        );
         Assert.Contains(wrong.Failures, failure => failure.Contains("Patience", StringComparison.Ordinal));
         Assert.Contains(wrong.Failures, failure => failure.Contains("Consistency", StringComparison.Ordinal));
     }
@@ -91,9 +99,18 @@ public sealed class HostingTests
         var healthy = await checks.CheckHealthAsync(Cancellation);
         Assert.Equal((HealthStatus.Healthy, 7L), (healthy.Status, healthy.Entries["raftcluster"].Data["revision"]));
 
-        _ = node.Respond("GET", "/v1/kv/health", asked => asked.Headers["Raft-Consistency"] == "local"
-            ? (404, "", [])
-            : (503, """{"code":"no-leader","outcome":"not-applied","retryable":false}""", [("Content-Type", "application/problem+json")]));
+        _ = node.Respond(
+            "GET",
+            "/v1/kv/health",
+            asked =>
+                asked.Headers["Raft-Consistency"] == "local"
+                    ? (404, "", [])
+                    : (
+                        503,
+                        """{"code":"no-leader","outcome":"not-applied","retryable":false}""",
+                        [("Content-Type", "application/problem+json")]
+                    )
+        );
         var degraded = await checks.CheckHealthAsync(Cancellation);
         Assert.Equal(HealthStatus.Degraded, degraded.Status);
         Assert.Contains("no-leader", degraded.Entries["raftcluster"].Description, StringComparison.Ordinal);
@@ -107,7 +124,9 @@ public sealed class HostingTests
     {
         using var script = new Script();
         var time = new VirtualTime();
-        _ = script.Afterwards(_ => throw new HttpRequestException(HttpRequestError.ConnectionError, "Connection refused"));
+        _ = script.Afterwards(_ =>
+            throw new HttpRequestException(HttpRequestError.ConnectionError, "Connection refused")
+        );
         using var client = script.Client(time);
         var services = new ServiceCollection();
         _ = services.AddLogging().AddSingleton(client).AddHealthChecks().AddRaftCluster();
@@ -127,7 +146,9 @@ public sealed class HostingTests
         await using var node = await FakeNode.StartAsync();
         _ = node.On("GET", "/v1/kv/a", 404);
         var builder = Host.CreateEmptyApplicationBuilder(new HostApplicationBuilderSettings());
-        _ = builder.Configuration.AddInMemoryCollection(new Dictionary<string, string?> { ["Raft:Endpoints:0"] = node.Url, ["Raft:Token"] = "a.old" });
+        _ = builder.Configuration.AddInMemoryCollection(
+            new Dictionary<string, string?> { ["Raft:Endpoints:0"] = node.Url, ["Raft:Token"] = "a.old" }
+        );
         _ = builder.Services.AddRaftCluster().BindConfiguration("Raft");
         using var host = builder.Build();
         var client = host.Services.GetRequiredService<RaftClusterClient>();
@@ -144,7 +165,10 @@ public sealed class HostingTests
     [Fact]
     public void Bare_number_read_as_days_is_reported_with_the_seconds_meant()
     {
-        var settings = new RaftClusterSettings { Patience = TimeSpan.Parse("30", System.Globalization.CultureInfo.InvariantCulture) };
+        var settings = new RaftClusterSettings
+        {
+            Patience = TimeSpan.Parse("30", System.Globalization.CultureInfo.InvariantCulture),
+        };
         settings.Endpoints.Add("http://n1:8001");
 
         // It has always been taken, so a service that has it goes on.
@@ -153,7 +177,11 @@ public sealed class HostingTests
         Assert.Equal(SettingsTimes.MaxDuration, settings.ToUncheckedOptions().Patience);
 
         settings.ConnectTimeout = TimeSpan.FromDays(30);
-        Assert.Contains("ConnectTimeout is 30 days; 30 seconds are written 00:00:30", new SettingsValidation().Validate(null, settings).FailureMessage, StringComparison.Ordinal);
+        Assert.Contains(
+            "ConnectTimeout is 30 days; 30 seconds are written 00:00:30",
+            new SettingsValidation().Validate(null, settings).FailureMessage,
+            StringComparison.Ordinal
+        );
     }
 
     private static ServiceProvider Checked(string url)

@@ -47,7 +47,10 @@ public sealed class IdempotencyTests : IDisposable
     [Fact]
     public async Task A_node_that_keeps_silent_does_not_use_up_all_patience()
     {
-        using var client = _script.FallSilent(_time, _timeLimit / 2).Json(200, """{"revision":7,"version":2}""").Client(_time);
+        using var client = _script
+            .FallSilent(_time, _timeLimit / 2)
+            .Json(200, """{"revision":7,"version":2}""")
+            .Client(_time);
 
         var result = await client.PutAsync("a", "v"u8.ToArray(), cancellation: Cancellation);
 
@@ -58,11 +61,14 @@ public sealed class IdempotencyTests : IDisposable
     [Fact]
     public async Task Write_that_may_be_applied_is_unknown_when_the_patience_ends()
     {
-        _ = _script.Break().Afterwards(_ => throw new HttpRequestException(HttpRequestError.ConnectionError, "Connection refused"));
+        _ = _script
+            .Break()
+            .Afterwards(_ => throw new HttpRequestException(HttpRequestError.ConnectionError, "Connection refused"));
         using var client = _script.Client(_time);
 
-        var unknown = await Assert.ThrowsAsync<OutcomeUnknownException>(
-            () => client.PutAsync("a", "v"u8.ToArray(), cancellation: Cancellation));
+        var unknown = await Assert.ThrowsAsync<OutcomeUnknownException>(() =>
+            client.PutAsync("a", "v"u8.ToArray(), cancellation: Cancellation)
+        );
 
         Assert.Equal(Outcome.Unknown, unknown.Outcome);
         Assert.Contains("n2:8002: Connection refused", unknown.Message, StringComparison.Ordinal);
@@ -74,8 +80,9 @@ public sealed class IdempotencyTests : IDisposable
     {
         using var client = _script.Break().Problem(413, "too-large", "not-applied", retryable: false).Client(_time);
 
-        var unknown = await Assert.ThrowsAsync<OutcomeUnknownException>(
-            () => client.PutAsync("a", "v"u8.ToArray(), cancellation: Cancellation));
+        var unknown = await Assert.ThrowsAsync<OutcomeUnknownException>(() =>
+            client.PutAsync("a", "v"u8.ToArray(), cancellation: Cancellation)
+        );
 
         Assert.Contains("too-large", unknown.Message, StringComparison.Ordinal);
         Assert.Equal(Outcome.NotApplied, Assert.IsType<RaftClusterException>(unknown.InnerException).Outcome);
@@ -87,15 +94,21 @@ public sealed class IdempotencyTests : IDisposable
     [InlineData(412, "precondition-failed", "not-applied", "Raft-Resolve")]
     [InlineData(404, "absent", "unknown", "")]
     public async Task Refusal_without_a_leader_leaves_an_earlier_attempt_unknown(
-        int status, string code, string outcome, string field)
+        int status,
+        string code,
+        string outcome,
+        string field
+    )
     {
         var problem = $$"""{"status":{{status}},"code":"{{code}}","outcome":"{{outcome}}","field":"{{field}}"}""";
-        using var client = _script.Break()
+        using var client = _script
+            .Break()
             .Afterwards(_ => Task.FromResult(Script.Response(status, problem, "application/problem+json", [])))
             .Client(_time);
 
-        var unknown = await Assert.ThrowsAsync<OutcomeUnknownException>(
-            () => client.Table("t").DeleteAsync("a", cancellation: Cancellation));
+        var unknown = await Assert.ThrowsAsync<OutcomeUnknownException>(() =>
+            client.Table("t").DeleteAsync("a", cancellation: Cancellation)
+        );
 
         Assert.Equal(code, Assert.IsType<RaftClusterException>(unknown.InnerException).Code);
     }
@@ -103,10 +116,14 @@ public sealed class IdempotencyTests : IDisposable
     [Fact]
     public async Task An_answer_that_says_applied_settles_what_an_earlier_attempt_left_open()
     {
-        using var client = _script.Break().Problem(504, "durability-timeout", "applied", retryable: false).Client(_time);
+        using var client = _script
+            .Break()
+            .Problem(504, "durability-timeout", "applied", retryable: false)
+            .Client(_time);
 
-        var late = await Assert.ThrowsAsync<RaftClusterException>(
-            () => client.PutAsync("a", "v"u8.ToArray(), new() { Durability = Durability.All }, Cancellation));
+        var late = await Assert.ThrowsAsync<RaftClusterException>(() =>
+            client.PutAsync("a", "v"u8.ToArray(), new() { Durability = Durability.All }, Cancellation)
+        );
 
         Assert.Equal((Outcome.Applied, "durability-timeout"), (late.Outcome, late.Code));
     }
@@ -116,11 +133,14 @@ public sealed class IdempotencyTests : IDisposable
     [InlineData(403, "forbidden")]
     public async Task Write_that_is_applied_at_its_home_stays_applied(int status, string code)
     {
-        using var client = _script.Problem(504, "durability-timeout", "applied", retryable: true)
-            .Problem(status, code, "not-applied", retryable: false).Client(_time);
+        using var client = _script
+            .Problem(504, "durability-timeout", "applied", retryable: true)
+            .Problem(status, code, "not-applied", retryable: false)
+            .Client(_time);
 
-        var late = await Assert.ThrowsAsync<RaftClusterException>(
-            () => client.PutAsync("a", "v"u8.ToArray(), null, Cancellation));
+        var late = await Assert.ThrowsAsync<RaftClusterException>(() =>
+            client.PutAsync("a", "v"u8.ToArray(), null, Cancellation)
+        );
 
         Assert.Equal((Outcome.Applied, "durability-timeout"), (late.Outcome, late.Code));
     }
@@ -128,7 +148,10 @@ public sealed class IdempotencyTests : IDisposable
     [Fact]
     public async Task A_refusal_by_precondition_is_what_became_of_the_key()
     {
-        using var client = _script.Break().Problem(412, "precondition-failed", "not-applied", retryable: false, ("ETag", "\"5\"")).Client(_time);
+        using var client = _script
+            .Break()
+            .Problem(412, "precondition-failed", "not-applied", retryable: false, ("ETag", "\"5\""))
+            .Client(_time);
 
         var put = await client.PutAsync("a", "v"u8.ToArray(), new() { When = Precondition.Absent }, Cancellation);
 
@@ -139,29 +162,44 @@ public sealed class IdempotencyTests : IDisposable
     public async Task Absent_row_settles_a_repeated_write_but_an_absent_table_does_not()
     {
         using var client = _script
-            .Break().Problem(404, "absent", "not-applied", retryable: false)
-            .Break().Problem(404, "absent", "not-applied", retryable: false)
-            .Break().Problem(404, "absent", "not-applied", retryable: false)
-            .Break().Problem(404, "lease-absent", "not-applied", retryable: false)
-            .Break().Problem(404, "table-absent", "not-applied", retryable: false)
-            .Break().Problem(404, "table-absent", "not-applied", retryable: false)
-            .Break().Problem(404, "table-absent", "not-applied", retryable: false)
-            .Break().Problem(404, "table-absent", "not-applied", retryable: false)
+            .Break()
+            .Problem(404, "absent", "not-applied", retryable: false)
+            .Break()
+            .Problem(404, "absent", "not-applied", retryable: false)
+            .Break()
+            .Problem(404, "absent", "not-applied", retryable: false)
+            .Break()
+            .Problem(404, "lease-absent", "not-applied", retryable: false)
+            .Break()
+            .Problem(404, "table-absent", "not-applied", retryable: false)
+            .Break()
+            .Problem(404, "table-absent", "not-applied", retryable: false)
+            .Break()
+            .Problem(404, "table-absent", "not-applied", retryable: false)
+            .Break()
+            .Problem(404, "table-absent", "not-applied", retryable: false)
             // A definition is read before it is written.
             .Problem(404, "table-absent", "not-applied", retryable: false)
-            .Break().Problem(409, "table-conflict", "not-applied", retryable: false)
-            .Break().Answer(404, "not found")
+            .Break()
+            .Problem(409, "table-conflict", "not-applied", retryable: false)
+            .Break()
+            .Answer(404, "not found")
             .Client(_time);
         var table = client.Table("t");
 
         Assert.Equal(new DeleteResult.NotFound(), await client.DeleteAsync("a", cancellation: Cancellation));
         Assert.Equal(new DeleteResult.NotFound(), await table.DeleteAsync("a", cancellation: Cancellation));
-        Assert.Equal(new PutResult.NotFound(), await table.PatchAsync("a", "{}"u8.ToArray(), cancellation: Cancellation));
+        Assert.Equal(
+            new PutResult.NotFound(),
+            await table.PatchAsync("a", "{}"u8.ToArray(), cancellation: Cancellation)
+        );
         Assert.False(await client.Leases.RevokeAsync(7, cancellation: Cancellation));
         Assert.Equal(new DeleteResult.NotFound(), await client.Tables.DropAsync("t", cancellation: Cancellation));
         await UnknownAsync(() => table.DeleteAsync("a", cancellation: Cancellation));
         await UnknownAsync(() => table.InsertAsync("{}"u8.ToArray(), cancellation: Cancellation));
-        await UnknownAsync(() => client.Transaction().Then(RowAddress.In("t", "a").Delete()).CommitAsync(cancellation: Cancellation));
+        await UnknownAsync(() =>
+            client.Transaction().Then(RowAddress.In("t", "a").Delete()).CommitAsync(cancellation: Cancellation)
+        );
         await UnknownAsync(() => client.Tables.DefineAsync("t", new TableDefinition(), cancellation: Cancellation));
         // Some other server, between the node and this one.
         await UnknownAsync(() => client.DeleteAsync("a", cancellation: Cancellation));
@@ -172,8 +210,17 @@ public sealed class IdempotencyTests : IDisposable
     [Fact]
     public async Task Write_has_its_own_key_the_given_one_or_none_and_a_read_has_none()
     {
-        using var client = _script.Afterwards(_ => Task.FromResult(
-            Script.Response(200, """{"revision":7,"version":1,"deleted":true,"succeeded":true}""", "application/json", [("ETag", "\"7\""), ("Raft-Version", "1")])))
+        using var client = _script
+            .Afterwards(_ =>
+                Task.FromResult(
+                    Script.Response(
+                        200,
+                        """{"revision":7,"version":1,"deleted":true,"succeeded":true}""",
+                        "application/json",
+                        [("ETag", "\"7\""), ("Raft-Version", "1")]
+                    )
+                )
+            )
             .Client(_time);
 
         _ = await client.PutAsync("a", default, cancellation: Cancellation);
@@ -192,13 +239,17 @@ public sealed class IdempotencyTests : IDisposable
     [Fact]
     public async Task A_client_that_is_not_idempotent_makes_no_keys_but_sends_given_ones()
     {
-        using var client = new RaftClusterClient(new RaftClusterOptions
-        {
-            Endpoints = [Script.N1],
-            Handler = _script.Json(200, """{"revision":7,"version":1}""").Json(200, """{"revision":7,"version":1}"""),
-            Time = _time,
-            Idempotent = false,
-        });
+        using var client = new RaftClusterClient(
+            new RaftClusterOptions
+            {
+                Endpoints = [Script.N1],
+                Handler = _script
+                    .Json(200, """{"revision":7,"version":1}""")
+                    .Json(200, """{"revision":7,"version":1}"""),
+                Time = _time,
+                Idempotent = false,
+            }
+        );
 
         _ = await client.PutAsync("a", default, cancellation: Cancellation);
         _ = await client.PutAsync("a", default, new() { Idempotency = Idempotency.Key("k") }, Cancellation);
@@ -211,7 +262,8 @@ public sealed class IdempotencyTests : IDisposable
     [InlineData("two words")]
     [InlineData("tea☕")]
     [InlineData("line\n")]
-    public void Not_every_text_is_a_key(string text) => Assert.ThrowsAny<ArgumentException>(() => Idempotency.Key(text));
+    public void Not_every_text_is_a_key(string text) =>
+        Assert.ThrowsAny<ArgumentException>(() => Idempotency.Key(text));
 
     [Fact]
     public void A_key_has_a_longest_length()
@@ -226,8 +278,14 @@ public sealed class IdempotencyTests : IDisposable
     {
         using var client = _script.Problem(412, "fenced", "not-applied", retryable: false).Client(_time);
 
-        var fenced = await Assert.ThrowsAsync<FencedException>(() => client.PutAsync(
-            "a", default, new() { Fences = [new Fence("jobs/a;b", 17), new Fence("x", 3)] }, Cancellation));
+        var fenced = await Assert.ThrowsAsync<FencedException>(() =>
+            client.PutAsync(
+                "a",
+                default,
+                new() { Fences = [new Fence("jobs/a;b", 17), new Fence("x", 3)] },
+                Cancellation
+            )
+        );
 
         Assert.Equal(Outcome.NotApplied, fenced.Outcome);
         Assert.Contains("jobs/a%3Bb;17", _script.Requests[0].Header("Raft-Fence"), StringComparison.Ordinal);

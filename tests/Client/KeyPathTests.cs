@@ -10,21 +10,28 @@ public sealed class KeyPathTests
             Gen.Char['a', 'z'].Select(letter => letter.ToString()),
             Gen.Char["/.%?#&=+ ;:@~\\\"'\u0001\r\n"].Select(letter => letter.ToString()),
             Gen.Int[0x80, 0xD7FF].Select(char.ConvertFromUtf32),
-            Gen.Int[0x1_0000, 0x10_FFFF].Select(char.ConvertFromUtf32))
-        .Array[1, 40].Select(string.Concat);
+            Gen.Int[0x1_0000, 0x10_FFFF].Select(char.ConvertFromUtf32)
+        )
+        .Array[1, 40]
+        .Select(string.Concat);
 
     [Fact]
-    public void A_key_comes_back_when_its_path_is_decoded() => _keys.Seeded().Sample(key =>
-        Uri.UnescapeDataString(KeyPath.Encode(key)) == key);
+    public void A_key_comes_back_when_its_path_is_decoded() =>
+        _keys.Seeded().Sample(key => Uri.UnescapeDataString(KeyPath.Encode(key)) == key);
 
     [Fact]
-    public void A_path_survives_what_URL_libraries_and_proxies_do_to_one() => _keys.Seeded().Sample(key =>
-    {
-        var path = KeyPath.Encode(key);
-        // What a normalising library would make of it: folded dots and slashes would be another key.
-        var normalised = key is "." or ".." ? path : new Uri($"http://h/v1/kv/{path}").AbsolutePath["/v1/kv/".Length..];
-        return Uri.UnescapeDataString(normalised) == key && path.All(char.IsAscii);
-    });
+    public void A_path_survives_what_URL_libraries_and_proxies_do_to_one() =>
+        _keys
+            .Seeded()
+            .Sample(key =>
+            {
+                var path = KeyPath.Encode(key);
+                // What a normalising library would make of it: folded dots and slashes would be another key.
+                var normalised = key is "." or ".."
+                    ? path
+                    : new Uri($"http://h/v1/kv/{path}").AbsolutePath["/v1/kv/".Length..];
+                return Uri.UnescapeDataString(normalised) == key && path.All(char.IsAscii);
+            });
 
     [Theory]
     [InlineData("plain/key-1_2.3~", "plain/key-1_2.3~")]

@@ -7,8 +7,9 @@ public sealed class KeyTextTests
 {
     [Fact]
     public void Every_key_has_a_text_of_its_own_and_comes_back_from_it() =>
-        Gen.OneOf(Gen.Byte.Array[0, 12], Gen.String.Select(System.Text.Encoding.UTF8.GetBytes)).Seeded().Sample(key =>
-            KeyText.ToBytes(KeyText.Of(key)).AsSpan().SequenceEqual(key));
+        Gen.OneOf(Gen.Byte.Array[0, 12], Gen.String.Select(System.Text.Encoding.UTF8.GetBytes))
+            .Seeded()
+            .Sample(key => KeyText.ToBytes(KeyText.Of(key)).AsSpan().SequenceEqual(key));
 
     [Fact]
     public void Text_stays_what_it_is_and_a_byte_that_is_none_is_one_character()

@@ -51,7 +51,11 @@ public sealed class LeaderTests : IDisposable
     {
         using var client = _script
             .Json(200, Written, ("Raft-Leader", "n3"))
-            .Json(200, """{"node":"n1","role":"follower","leader":{"id":"n3","url":"http://n3:8003"},"members":[{"id":"n2","url":"http://n2:8002"},{"id":"n3","url":"http://n3:8003"}]}""", ("Raft-Leader", "n3"))
+            .Json(
+                200,
+                """{"node":"n1","role":"follower","leader":{"id":"n3","url":"http://n3:8003"},"members":[{"id":"n2","url":"http://n2:8002"},{"id":"n3","url":"http://n3:8003"}]}""",
+                ("Raft-Leader", "n3")
+            )
             .Json(200, Written, ("Raft-Leader", "n3"))
             .Json(200, Written, ("Raft-Leader", "n2"))
             .Json(200, Written, ("Raft-Leader", "n2"))
@@ -88,13 +92,18 @@ public sealed class LeaderTests : IDisposable
     public async Task A_refusing_node_that_names_the_leader_sends_the_write_there()
     {
         using var client = _script
-            .Then(_ => Task.FromResult(new HttpResponseMessage(System.Net.HttpStatusCode.ServiceUnavailable)
-            {
-                Content = new StringContent(
-                    """{"code":"not-leader","outcome":"not-applied","retryable":true,"leader":{"id":"n3","url":"http://n3:8003"}}""",
-                    System.Text.Encoding.UTF8,
-                    "application/problem+json"),
-            }))
+            .Then(_ =>
+                Task.FromResult(
+                    new HttpResponseMessage(System.Net.HttpStatusCode.ServiceUnavailable)
+                    {
+                        Content = new StringContent(
+                            """{"code":"not-leader","outcome":"not-applied","retryable":true,"leader":{"id":"n3","url":"http://n3:8003"}}""",
+                            System.Text.Encoding.UTF8,
+                            "application/problem+json"
+                        ),
+                    }
+                )
+            )
             .Json(200, Written)
             .Client(_time);
 
@@ -106,13 +115,15 @@ public sealed class LeaderTests : IDisposable
     [Fact]
     public async Task A_client_that_may_not_follow_asks_only_its_endpoints()
     {
-        using var client = new RaftClusterClient(new RaftClusterOptions
-        {
-            Endpoints = [Script.N1],
-            FollowLeader = false,
-            Handler = _script.Json(200, Written, ("Raft-Leader", "http://n3:8003")).Json(200, Written),
-            Time = _time,
-        });
+        using var client = new RaftClusterClient(
+            new RaftClusterOptions
+            {
+                Endpoints = [Script.N1],
+                FollowLeader = false,
+                Handler = _script.Json(200, Written, ("Raft-Leader", "http://n3:8003")).Json(200, Written),
+                Time = _time,
+            }
+        );
 
         _ = await client.PutAsync("a", "v"u8.ToArray(), cancellation: Cancellation);
         _ = await client.PutAsync("a", "v"u8.ToArray(), cancellation: Cancellation);

@@ -17,9 +17,10 @@ public sealed class LeaseTests : IDisposable
     public void Dispose() => _script.Dispose();
 
     /// <summary>A clock that stands still would never end the attempts to revoke.</summary>
-    private static Task<HttpResponseMessage> NobodyButForRevoking(HttpRequestMessage request) => request.Method == HttpMethod.Delete
-        ? Task.FromResult(Script.Response(200, """{"revision":99}""", "application/json", []))
-        : throw new HttpRequestException(HttpRequestError.ConnectionError, "Connection refused");
+    private static Task<HttpResponseMessage> NobodyButForRevoking(HttpRequestMessage request) =>
+        request.Method == HttpMethod.Delete
+            ? Task.FromResult(Script.Response(200, """{"revision":99}""", "application/json", []))
+            : throw new HttpRequestException(HttpRequestError.ConnectionError, "Connection refused");
 
     [Fact]
     public async Task A_lease_is_granted_shown_kept_alive_and_revoked()
@@ -36,7 +37,10 @@ public sealed class LeaseTests : IDisposable
 
         Assert.Equal(new LeaseGrant(17, _ttl), await client.Leases.GrantAsync(_ttl, "me", cancellation: Cancellation));
         var status = await client.Leases.GetAsync(17, Cancellation);
-        Assert.Equal((_ttl, TimeSpan.FromSeconds(8.5), new LeaseRow("kv", "a")), (status!.TimeToLive, status.Remaining!.Value, Assert.Single(status.Rows)));
+        Assert.Equal(
+            (_ttl, TimeSpan.FromSeconds(8.5), new LeaseRow("kv", "a")),
+            (status!.TimeToLive, status.Remaining!.Value, Assert.Single(status.Rows))
+        );
         Assert.True(await client.Leases.KeepAliveAsync(17, Cancellation));
         Assert.True(await client.Leases.RevokeAsync(17, cancellation: Cancellation));
         Assert.False(await client.Leases.KeepAliveAsync(17, Cancellation));
@@ -46,9 +50,13 @@ public sealed class LeaseTests : IDisposable
         Assert.Equal("""{"ttl":"9000ms","owner":"me"}""", _script.Requests[0].Body);
         Assert.Equal(
             ["POST /v1/leases", "GET /v1/leases/17", "PUT /v1/leases/17", "DELETE /v1/leases/17"],
-            _script.Requests.Take(4).Select(asked => $"{asked.Method} {asked.Target}"));
+            _script.Requests.Take(4).Select(asked => $"{asked.Method} {asked.Target}")
+        );
         // Keeping alive twice is as good as once; granting and revoking are not.
-        Assert.Equal([true, false, false, true], _script.Requests.Take(4).Select(asked => asked.Header("Idempotency-Key") is not null));
+        Assert.Equal(
+            [true, false, false, true],
+            _script.Requests.Take(4).Select(asked => asked.Header("Idempotency-Key") is not null)
+        );
     }
 
     [Fact]
@@ -56,7 +64,9 @@ public sealed class LeaseTests : IDisposable
     {
         using var client = _script
             .Json(201, """{"id":17,"ttl":"9s","revision":17}""")
-            .Afterwards(_ => Task.FromResult(Script.Response(200, """{"id":17,"ttl":"9s","revision":20}""", "application/json", [])))
+            .Afterwards(_ =>
+                Task.FromResult(Script.Response(200, """{"id":17,"ttl":"9s","revision":20}""", "application/json", []))
+            )
             .Client(_time);
 
         var lease = await client.Leases.HoldAsync(_ttl, cancellation: Cancellation);
@@ -85,7 +95,9 @@ public sealed class LeaseTests : IDisposable
             {
                 // The answer takes two seconds of the nine.
                 _time.Advance(TimeSpan.FromSeconds(2));
-                return Task.FromResult(Script.Response(201, """{"id":17,"ttl":"9s","revision":17}""", "application/json", []));
+                return Task.FromResult(
+                    Script.Response(201, """{"id":17,"ttl":"9s","revision":17}""", "application/json", [])
+                );
             })
             .Afterwards(NobodyButForRevoking)
             .Client(_time);
@@ -152,9 +164,13 @@ public sealed class LeaseTests : IDisposable
         var down = true;
         using var client = _script
             .Json(201, """{"id":17,"ttl":"9s","revision":17}""")
-            .Afterwards(_ => down
-                ? throw new HttpRequestException(HttpRequestError.ConnectionError, "Connection refused")
-                : Task.FromResult(Script.Response(200, """{"id":17,"ttl":"9s","revision":20}""", "application/json", [])))
+            .Afterwards(_ =>
+                down
+                    ? throw new HttpRequestException(HttpRequestError.ConnectionError, "Connection refused")
+                    : Task.FromResult(
+                        Script.Response(200, """{"id":17,"ttl":"9s","revision":20}""", "application/json", [])
+                    )
+            )
             .Client(_time);
 
         await using var lease = await client.Leases.HoldAsync(_ttl, cancellation: Cancellation);
@@ -206,6 +222,10 @@ public sealed class LeaseTests : IDisposable
         _ = await _time.NextPauseAsync(Cancellation);
 
         Assert.Contains(caller.TraceId.ToString(), _script.Requests[0].Header("traceparent"), StringComparison.Ordinal);
-        Assert.DoesNotContain(caller.TraceId.ToString(), _script.Requests[1].Header("traceparent") ?? "", StringComparison.Ordinal);
+        Assert.DoesNotContain(
+            caller.TraceId.ToString(),
+            _script.Requests[1].Header("traceparent") ?? "",
+            StringComparison.Ordinal
+        );
     }
 }

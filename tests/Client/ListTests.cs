@@ -15,22 +15,30 @@ public sealed class ListTests : IDisposable
     public async Task Pages_follow_each_other_by_their_token_with_the_same_question()
     {
         using var client = _script
-            .Json(200, """
+            .Json(
+                200,
+                """
                 {"revision":9,"items":[{"key":"a/1","value":"x","contentType":"text/plain","revision":3,"created":2,"version":2},
                 {"key":"a/2","value64":"/w==","revision":4,"created":4,"version":1}],"next":"t+k/n="}
-                """)
+                """
+            )
             .Json(200, """{"revision":9,"items":[{"key":"a/3","value":"z","revision":5,"created":5,"version":1}]}""")
             .Client(_time);
 
         var rows = new List<Row>();
-        await foreach (var row in client.ListAsync(RangeQuery.ForPrefix("a/") with { PageSize = 2 }, cancellation: Cancellation))
+        await foreach (
+            var row in client.ListAsync(RangeQuery.ForPrefix("a/") with { PageSize = 2 }, cancellation: Cancellation)
+        )
         {
             rows.Add(row);
         }
 
         Assert.Equal(["a/1", "a/2", "a/3"], rows.Select(row => row.Key));
         Assert.Equal(new byte[] { 255 }, rows[1].Value.ToArray());
-        Assert.Equal((3L, 2L, 2L, "text/plain"), (rows[0].Revision, rows[0].Created!.Value, rows[0].Version, rows[0].ContentType!));
+        Assert.Equal(
+            (3L, 2L, 2L, "text/plain"),
+            (rows[0].Revision, rows[0].Created!.Value, rows[0].Version, rows[0].ContentType!)
+        );
         Assert.Equal("/v1/kv?prefix=a%2F&limit=2", _script.Requests[0].Target);
         Assert.Equal("/v1/kv?prefix=a%2F&limit=2&after=t%2Bk%2Fn%3D", _script.Requests[1].Target);
     }
@@ -39,11 +47,24 @@ public sealed class ListTests : IDisposable
     public async Task A_limit_ends_the_listing_even_when_the_node_gives_more()
     {
         using var client = _script
-            .Json(200, """{"revision":9,"items":[{"key":"a","revision":3,"version":2},{"key":"b","revision":4,"version":1}],"next":"t"}""")
+            .Json(
+                200,
+                """{"revision":9,"items":[{"key":"a","revision":3,"version":2},{"key":"b","revision":4,"version":1}],"next":"t"}"""
+            )
             .Client(_time);
 
         var keys = new List<string>();
-        await foreach (var row in client.ListAsync(new RangeQuery { Limit = 1, KeysOnly = true, Descending = true }, cancellation: Cancellation))
+        await foreach (
+            var row in client.ListAsync(
+                new RangeQuery
+                {
+                    Limit = 1,
+                    KeysOnly = true,
+                    Descending = true,
+                },
+                cancellation: Cancellation
+            )
+        )
         {
             keys.Add(row.Key);
         }
@@ -61,19 +82,25 @@ public sealed class ListTests : IDisposable
             .Client(_time);
 
         var keys = new List<string>();
-        await foreach (var row in client.ListAsync(new RangeQuery { Limit = 100_001, KeysOnly = true }, cancellation: Cancellation))
+        await foreach (
+            var row in client.ListAsync(new RangeQuery { Limit = 100_001, KeysOnly = true }, cancellation: Cancellation)
+        )
         {
             keys.Add(row.Key);
         }
 
         Assert.Equal(["a", "b"], keys);
-        Assert.Equal(["/v1/kv?limit=256&keys=true", "/v1/kv?limit=2048&keys=true&after=t"], _script.Requests.Select(asked => asked.Target));
+        Assert.Equal(
+            ["/v1/kv?limit=256&keys=true", "/v1/kv?limit=2048&keys=true&after=t"],
+            _script.Requests.Select(asked => asked.Target)
+        );
     }
 
     [Fact]
     public async Task Rows_that_are_long_come_in_smaller_pages()
     {
-        var row = $$"""{"key":"a","value":"{{new string('x', PageSizes.MaxResponseLength)}}","revision":3,"version":1}""";
+        var row =
+            $$"""{"key":"a","value":"{{new string('x', PageSizes.MaxResponseLength)}}","revision":3,"version":1}""";
         using var client = _script
             .Json(200, $$"""{"revision":9,"items":[{{row}}]}""")
             .Json(200, """{"revision":9,"items":[{"key":"a","value":"x","revision":3,"version":1}],"next":"t"}""")
@@ -87,7 +114,10 @@ public sealed class ListTests : IDisposable
         }
 
         Assert.Equal(["a"], keys);
-        Assert.Equal(["/v1/kv?limit=256", "/v1/kv?limit=16", "/v1/kv?limit=128&after=t"], _script.Requests.Select(asked => asked.Target));
+        Assert.Equal(
+            ["/v1/kv?limit=256", "/v1/kv?limit=16", "/v1/kv?limit=128&after=t"],
+            _script.Requests.Select(asked => asked.Target)
+        );
     }
 
     [Fact]
@@ -100,7 +130,9 @@ public sealed class ListTests : IDisposable
             .Client(_time);
 
         var keys = new List<string>();
-        await foreach (var row in client.ListAsync(new RangeQuery { Start = "a", End = "ü" }, cancellation: Cancellation))
+        await foreach (
+            var row in client.ListAsync(new RangeQuery { Start = "a", End = "ü" }, cancellation: Cancellation)
+        )
         {
             keys.Add(row.Key);
         }
@@ -120,11 +152,15 @@ public sealed class ListTests : IDisposable
             .Client(_time);
 
         Assert.Equal(12, await client.CountAsync(RangeQuery.ForPrefix("a&b"), cancellation: Cancellation));
-        Assert.Equal(new DeleteResult.Deleted(10, 12), await client.DeletePrefixAsync("a&b", cancellation: Cancellation));
+        Assert.Equal(
+            new DeleteResult.Deleted(10, 12),
+            await client.DeletePrefixAsync("a&b", cancellation: Cancellation)
+        );
         Assert.Equal(new DeleteResult.Deleted(11, 0), await client.DeletePrefixAsync("", cancellation: Cancellation));
         Assert.Equal(new DeleteResult.Deleted(12, 1), await client.DeleteAsync("a", cancellation: Cancellation));
         Assert.Equal(
             ["/v1/kv?prefix=a%26b&count=true", "/v1/kv?prefix=a%26b", "/v1/kv?prefix=&all=true", "/v1/kv/a"],
-            _script.Requests.Select(asked => asked.Target));
+            _script.Requests.Select(asked => asked.Target)
+        );
     }
 }

@@ -5,7 +5,8 @@ namespace RaftCluster.Tests.Client;
 /// <summary>Locks acquired, held, lost and handed over, on a clock that only the test moves.</summary>
 public sealed class LockTests : IDisposable
 {
-    private const string Granted = """{"name":"jobs","owner":"me","fence":42,"lease":42,"since":"2026-11-24T08:00:00Z"}""";
+    private const string Granted =
+        """{"name":"jobs","owner":"me","fence":42,"lease":42,"since":"2026-11-24T08:00:00Z"}""";
     private const string Alive = """{"id":42,"ttl":"9s"}""";
     private const string Held =
         """{"title":"t","status":409,"code":"held","outcome":"not-applied","retryable":true,"holder":"you","fence":41,"since":"2026-11-24T08:00:00Z"}""";
@@ -23,7 +24,12 @@ public sealed class LockTests : IDisposable
     [Fact]
     public async Task A_lock_is_acquired_kept_by_its_lease_and_released_by_its_fence()
     {
-        using var client = _script.Json(200, Granted).Json(200, Alive).Json(200, Alive).Json(200, """{"revision":43}""").Client(_time);
+        using var client = _script
+            .Json(200, Granted)
+            .Json(200, Alive)
+            .Json(200, Alive)
+            .Json(200, """{"revision":43}""")
+            .Client(_time);
 
         await using (var held = await client.Locks.AcquireAsync("jobs", _options, Cancellation))
         {
@@ -35,8 +41,14 @@ public sealed class LockTests : IDisposable
         }
 
         Assert.Equal(
-            ["PUT /v1/locks/jobs?ttl=9000ms&owner=me&wait=1800000ms", "PUT /v1/leases/42", "PUT /v1/leases/42", "DELETE /v1/locks/jobs?fence=42"],
-            _script.Requests.Select(asked => $"{asked.Method} {asked.Target}"));
+            [
+                "PUT /v1/locks/jobs?ttl=9000ms&owner=me&wait=1800000ms",
+                "PUT /v1/leases/42",
+                "PUT /v1/leases/42",
+                "DELETE /v1/locks/jobs?fence=42",
+            ],
+            _script.Requests.Select(asked => $"{asked.Method} {asked.Target}")
+        );
         // The wait is in the query, and the owner makes it repeatable.
         Assert.Null(_script.Requests[0].Header("Raft-Wait"));
         Assert.Null(_script.Requests[0].Header("Idempotency-Key"));
@@ -70,8 +82,9 @@ public sealed class LockTests : IDisposable
         using var client = _script.Then(_ => Problem(Held)).Then(_ => Problem(Held)).Client(_time);
 
         var held = Assert.IsType<LockResult.Held>(await client.Locks.TryAcquireAsync("jobs", _options, Cancellation));
-        var thrown = await Assert.ThrowsAsync<LockHeldException>(
-            () => client.Locks.AcquireAsync("jobs", _options with { Wait = TimeSpan.Zero }, Cancellation));
+        var thrown = await Assert.ThrowsAsync<LockHeldException>(() =>
+            client.Locks.AcquireAsync("jobs", _options with { Wait = TimeSpan.Zero }, Cancellation)
+        );
 
         Assert.Equal(new LockResult.Held("you", 41, new DateTimeOffset(2026, 11, 24, 8, 0, 0, TimeSpan.Zero)), held);
         Assert.Equal("The lock 'jobs' is held by 'you' since 2026-11-24T08:00:00Z.", thrown.Message);
@@ -97,14 +110,22 @@ public sealed class LockTests : IDisposable
             .Json(200, """{"revision":43}""")
             .Client(_time);
 
-        var acquiring = client.Locks.AcquireAsync("jobs", _options with { Wait = TimeSpan.FromSeconds(10) }, Cancellation);
+        var acquiring = client.Locks.AcquireAsync(
+            "jobs",
+            _options with
+            {
+                Wait = TimeSpan.FromSeconds(10),
+            },
+            Cancellation
+        );
         _time.Advance(await _time.NextPauseAsync(Cancellation));
         await using var held = await acquiring;
 
         Assert.Equal(42, held.Fence.Number);
         Assert.Equal(
             ["/v1/locks/jobs?ttl=9000ms&owner=me&wait=10000ms", "/v1/locks/jobs?ttl=9000ms&owner=me&wait=5900ms"],
-            _script.Requests.Take(2).Select(asked => asked.Target));
+            _script.Requests.Take(2).Select(asked => asked.Target)
+        );
     }
 
     [Fact]
@@ -121,7 +142,14 @@ public sealed class LockTests : IDisposable
             .Json(200, """{"revision":43}""")
             .Client(_time);
 
-        await using var held = await client.Locks.AcquireAsync("jobs", _options with { Wait = TimeSpan.FromSeconds(10) }, Cancellation);
+        await using var held = await client.Locks.AcquireAsync(
+            "jobs",
+            _options with
+            {
+                Wait = TimeSpan.FromSeconds(10),
+            },
+            Cancellation
+        );
 
         Assert.Equal(["n1", "n2"], _script.Hosts.Take(2));
         Assert.EndsWith("&wait=6000ms", _script.Requests[1].Target, StringComparison.Ordinal);
@@ -218,8 +246,9 @@ public sealed class LockTests : IDisposable
             })
             .Client(_time);
 
-        await Assert.ThrowsAnyAsync<OperationCanceledException>(
-            () => client.Locks.AcquireAsync("jobs", _nameless, givenUp.Token));
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() =>
+            client.Locks.AcquireAsync("jobs", _nameless, givenUp.Token)
+        );
 
         Assert.Equal(HttpMethod.Delete, await repeated.Task.WaitAsync(Cancellation));
     }
@@ -258,11 +287,20 @@ public sealed class LockTests : IDisposable
             .Json(200, """{"revision":43}""")
             .Client(_time);
 
-        _ = await Assert.ThrowsAnyAsync<OperationCanceledException>(() => client.Locks.AcquireAsync("jobs", cancellation: stop.Token));
+        _ = await Assert.ThrowsAnyAsync<OperationCanceledException>(() =>
+            client.Locks.AcquireAsync("jobs", cancellation: stop.Token)
+        );
 
         var owner = _script.Requests[0].Target.Split("owner=")[1].Split('&')[0];
-        Assert.Equal(("DELETE", $"/v1/locks/jobs?owner={owner}"), (_script.Requests[1].Method, _script.Requests[1].Target));
-        Assert.Contains(Environment.ProcessId.ToString(System.Globalization.CultureInfo.InvariantCulture), owner, StringComparison.Ordinal);
+        Assert.Equal(
+            ("DELETE", $"/v1/locks/jobs?owner={owner}"),
+            (_script.Requests[1].Method, _script.Requests[1].Target)
+        );
+        Assert.Contains(
+            Environment.ProcessId.ToString(System.Globalization.CultureInfo.InvariantCulture),
+            owner,
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]
@@ -277,7 +315,9 @@ public sealed class LockTests : IDisposable
             })
             .Client(_time);
 
-        _ = await Assert.ThrowsAnyAsync<OperationCanceledException>(() => client.Locks.AcquireAsync("jobs", _options, stop.Token));
+        _ = await Assert.ThrowsAnyAsync<OperationCanceledException>(() =>
+            client.Locks.AcquireAsync("jobs", _options, stop.Token)
+        );
 
         _ = Assert.Single(_script.Requests);
     }
@@ -288,27 +328,51 @@ public sealed class LockTests : IDisposable
         using var client = _script.Json(200, Granted).Json(200, Alive).Json(200, """{"revision":43}""").Client(_time);
 
         await using var held = await client.Locks.AcquireAsync(
-            "a b", _options with { Guard = [new("users", "x/"), new("users", "y&")], Wait = TimeSpan.Zero }, Cancellation);
-        _ = await Assert.ThrowsAsync<ArgumentException>(() => client.Locks.AcquireAsync(
-            "a", _options with { Guard = [LockGuard.Kv("x"), new("users", "y")] }, Cancellation));
+            "a b",
+            _options with
+            {
+                Guard = [new("users", "x/"), new("users", "y&")],
+                Wait = TimeSpan.Zero,
+            },
+            Cancellation
+        );
+        _ = await Assert.ThrowsAsync<ArgumentException>(() =>
+            client.Locks.AcquireAsync(
+                "a",
+                _options with
+                {
+                    Guard = [LockGuard.Kv("x"), new("users", "y")],
+                },
+                Cancellation
+            )
+        );
 
-        Assert.Equal("/v1/locks/a%20b?ttl=9000ms&owner=me&guard=x%2F&guard=y%26&guard-table=users", _script.Requests[0].Target);
+        Assert.Equal(
+            "/v1/locks/a%20b?ttl=9000ms&owner=me&guard=x%2F&guard=y%26&guard-table=users",
+            _script.Requests[0].Target
+        );
     }
 
     [Fact]
     public async Task A_lock_is_shown_with_holder_guard_and_waiters()
     {
         using var client = _script
-            .Json(200, """
+            .Json(
+                200,
+                """
                 {"name":"jobs","owner":"you","fence":41,"lease":41,"since":"2026-11-24T08:00:00Z",
                  "guard":[{"table":"kv","prefix":"jobs/"}],"waiters":[{"owner":"me","lease":43,"since":"2026-11-24T08:00:01Z"}]}
-                """)
+                """
+            )
             .Json(200, """{"name":"jobs","fence":41,"guard":[],"waiters":[]}""")
             .Problem(404, "absent", "not-applied", retryable: false)
             .Client(_time);
 
         var status = await client.Locks.GetAsync("jobs", cancellation: Cancellation);
-        Assert.Equal(("you", 41L, LockGuard.Kv("jobs/"), "me"), (status!.Owner, status.Fence, Assert.Single(status.Guard), Assert.Single(status.Waiters).Owner));
+        Assert.Equal(
+            ("you", 41L, LockGuard.Kv("jobs/"), "me"),
+            (status!.Owner, status.Fence, Assert.Single(status.Guard), Assert.Single(status.Waiters).Owner)
+        );
         Assert.Null((await client.Locks.GetAsync("jobs", cancellation: Cancellation))!.Owner);
         Assert.Null(await client.Locks.GetAsync("jobs", cancellation: Cancellation));
     }
@@ -322,14 +386,20 @@ public sealed class LockTests : IDisposable
             .Problem(409, "held", "not-applied", retryable: false)
             .Client(_time);
 
-        Assert.True(await client.Locks.ReleaseAsync("jobs", new LockRelease { Force = true, DropGuard = true }, Cancellation));
+        Assert.True(
+            await client.Locks.ReleaseAsync("jobs", new LockRelease { Force = true, DropGuard = true }, Cancellation)
+        );
         Assert.False(await client.Locks.ReleaseAsync("jobs", new LockRelease { Owner = "me" }, Cancellation));
         Assert.False(await client.Locks.ReleaseAsync("jobs", new LockRelease { Fence = 1 }, Cancellation));
-        _ = await Assert.ThrowsAsync<ArgumentException>(() => client.Locks.ReleaseAsync("jobs", new LockRelease(), Cancellation));
+        _ = await Assert.ThrowsAsync<ArgumentException>(() =>
+            client.Locks.ReleaseAsync("jobs", new LockRelease(), Cancellation)
+        );
         Assert.Equal(
             ["/v1/locks/jobs?force=true&guard=drop", "/v1/locks/jobs?owner=me", "/v1/locks/jobs?fence=1"],
-            _script.Requests.Select(asked => asked.Target));
+            _script.Requests.Select(asked => asked.Target)
+        );
     }
 
-    private static Task<HttpResponseMessage> Problem(string json) => Task.FromResult(Script.Response(409, json, "application/problem+json", []));
+    private static Task<HttpResponseMessage> Problem(string json) =>
+        Task.FromResult(Script.Response(409, json, "application/problem+json", []));
 }

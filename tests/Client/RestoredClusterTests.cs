@@ -47,8 +47,9 @@ public sealed class RestoredClusterTests : IDisposable
         using var client = Refuses(_script).Client(_time);
         client.SessionToken = _old;
 
-        var refused = await Assert.ThrowsAsync<RaftClusterException>(
-            () => client.GetAsync("a", new() { Consistency = Consistency.Session }, Cancellation));
+        var refused = await Assert.ThrowsAsync<RaftClusterException>(() =>
+            client.GetAsync("a", new() { Consistency = Consistency.Session }, Cancellation)
+        );
 
         Assert.Equal(("malformed", _old), (refused.Code, client.SessionToken));
     }
@@ -59,11 +60,13 @@ public sealed class RestoredClusterTests : IDisposable
     public async Task New_feed_begins_anew_unless_it_names_a_revision(long? from, string end)
     {
         using var client = Refuses(Writes(_script, _old, 70))
-            .Problem(403, "forbidden", "not-applied", retryable: false).Client(_time);
+            .Problem(403, "forbidden", "not-applied", retryable: false)
+            .Client(_time);
         _ = await client.PutAsync("a", "v"u8.ToArray(), cancellation: Cancellation);
 
-        var refused = await Assert.ThrowsAsync<RaftClusterException>(
-            async () => await client.Follow(new FeedQuery { From = from }).FirstAsync(Cancellation));
+        var refused = await Assert.ThrowsAsync<RaftClusterException>(async () =>
+            await client.Follow(new FeedQuery { From = from }).FirstAsync(Cancellation)
+        );
 
         Assert.Equal((end, _new), (refused.Code, client.SessionToken));
     }
@@ -85,12 +88,23 @@ public sealed class RestoredClusterTests : IDisposable
         Assert.Equal(Fence.Parse("jobs;70"), held.Fence);
     }
 
-    private static Script Writes(Script script, string token, long revision) => script.Json(
-        200, $$"""{"revision":{{revision}},"version":1}""", ("Raft-Session", token), ("Raft-Revision", $"{revision}"));
+    private static Script Writes(Script script, string token, long revision) =>
+        script.Json(
+            200,
+            $$"""{"revision":{{revision}},"version":1}""",
+            ("Raft-Session", token),
+            ("Raft-Revision", $"{revision}")
+        );
 
-    private static Script Refuses(Script script) => script.Then(_ => Task.FromResult(Script.Response(
-        400,
-        """{"title":"t","status":400,"code":"malformed","outcome":"not-applied","field":"Raft-Session"}""",
-        "application/problem+json",
-        [("Raft-Session", _new), ("Raft-Revision", "5")])));
+    private static Script Refuses(Script script) =>
+        script.Then(_ =>
+            Task.FromResult(
+                Script.Response(
+                    400,
+                    """{"title":"t","status":400,"code":"malformed","outcome":"not-applied","field":"Raft-Session"}""",
+                    "application/problem+json",
+                    [("Raft-Session", _new), ("Raft-Revision", "5")]
+                )
+            )
+        );
 }

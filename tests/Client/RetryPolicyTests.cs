@@ -9,46 +9,67 @@ namespace RaftCluster.Tests.Client;
 public sealed class RetryPolicyTests
 {
     // status, outcome, retryable → verdict for a read, for a write, for a write that may be repeated
-    public static TheoryData<int, string?, bool, string, string, string> Answers => new()
-    {
-        { 200, null, false, "Done", "Done", "Done" },
-        { 201, null, false, "Done", "Done", "Done" },
-        { 202, null, false, "Done", "Done", "Done" },
-        { 304, null, false, "Done", "Done", "Done" },
-        { 404, "not-applied", false, "Done", "Done", "Done" },
-        { 412, "not-applied", false, "Done", "Done", "Done" },
-        { 307, null, false, "Fail", "Fail", "Fail" },
-        { 400, "not-applied", false, "Fail", "Fail", "Fail" },
-        { 400, null, false, "Fail", "Fail", "Fail" },
-        { 409, "not-applied", false, "Fail", "Fail", "Fail" },
-        { 409, "not-applied", true, "Retry", "Retry", "Retry" },
-        { 410, null, false, "Fail", "Fail", "Fail" },
-        { 413, "not-applied", false, "Fail", "Fail", "Fail" },
-        { 429, "not-applied", true, "Retry", "Retry", "Retry" },
-        { 429, null, false, "Retry", "Retry", "Retry" },
-        { 500, "unknown", false, "Retry", "Unknown", "Retry" },
-        { 500, null, false, "Retry", "Unknown", "Retry" },
-        { 502, null, false, "Retry", "Unknown", "Retry" },
-        { 503, "not-applied", true, "Retry", "Retry", "Retry" },
-        { 503, "not-applied", false, "Retry", "Fail", "Fail" },
-        { 503, null, false, "Retry", "Unknown", "Retry" },
-        { 503, "unknown", true, "Retry", "Unknown", "Retry" },
-        { 504, "unknown", false, "Retry", "Unknown", "Retry" },
-        // A node that holds an unknown write to be repeatable had a key from it; without one it is not.
-        { 504, "unknown", true, "Retry", "Unknown", "Retry" },
-        { 504, "applied", false, "Retry", "Fail", "Fail" },
-        { 504, null, false, "Retry", "Unknown", "Retry" },
-        { 507, "not-applied", false, "Fail", "Fail", "Fail" },
-        { 507, "not-applied", true, "Retry", "Retry", "Retry" },
-    };
+    public static TheoryData<int, string?, bool, string, string, string> Answers =>
+        new()
+        {
+            { 200, null, false, "Done", "Done", "Done" },
+            { 201, null, false, "Done", "Done", "Done" },
+            { 202, null, false, "Done", "Done", "Done" },
+            { 304, null, false, "Done", "Done", "Done" },
+            { 404, "not-applied", false, "Done", "Done", "Done" },
+            { 412, "not-applied", false, "Done", "Done", "Done" },
+            { 307, null, false, "Fail", "Fail", "Fail" },
+            { 400, "not-applied", false, "Fail", "Fail", "Fail" },
+            { 400, null, false, "Fail", "Fail", "Fail" },
+            { 409, "not-applied", false, "Fail", "Fail", "Fail" },
+            { 409, "not-applied", true, "Retry", "Retry", "Retry" },
+            { 410, null, false, "Fail", "Fail", "Fail" },
+            { 413, "not-applied", false, "Fail", "Fail", "Fail" },
+            { 429, "not-applied", true, "Retry", "Retry", "Retry" },
+            { 429, null, false, "Retry", "Retry", "Retry" },
+            { 500, "unknown", false, "Retry", "Unknown", "Retry" },
+            { 500, null, false, "Retry", "Unknown", "Retry" },
+            { 502, null, false, "Retry", "Unknown", "Retry" },
+            { 503, "not-applied", true, "Retry", "Retry", "Retry" },
+            { 503, "not-applied", false, "Retry", "Fail", "Fail" },
+            { 503, null, false, "Retry", "Unknown", "Retry" },
+            { 503, "unknown", true, "Retry", "Unknown", "Retry" },
+            { 504, "unknown", false, "Retry", "Unknown", "Retry" },
+            // A node that holds an unknown write to be repeatable had a key from it; without one it is not.
+            { 504, "unknown", true, "Retry", "Unknown", "Retry" },
+            { 504, "applied", false, "Retry", "Fail", "Fail" },
+            { 504, null, false, "Retry", "Unknown", "Retry" },
+            { 507, "not-applied", false, "Fail", "Fail", "Fail" },
+            { 507, "not-applied", true, "Retry", "Retry", "Retry" },
+        };
 
     [Theory]
     [MemberData(nameof(Answers))]
-    public void An_answer_decides(int status, string? outcome, bool retryable, string read, string write, string repeatable)
+    public void An_answer_decides(
+        int status,
+        string? outcome,
+        bool retryable,
+        string read,
+        string write,
+        string repeatable
+    )
     {
-        var problem = outcome is null && !retryable ? null : new Problem { Status = status, Outcome = Named(outcome), Retryable = retryable };
+        var problem =
+            outcome is null && !retryable
+                ? null
+                : new Problem
+                {
+                    Status = status,
+                    Outcome = Named(outcome),
+                    Retryable = retryable,
+                };
         var attempt = new Attempt.Answered(
-            (HttpStatusCode)status, new AnswerHeaders(null, null, null, null, null, null, null, null, null), [], problem, RetryAfter: null);
+            (HttpStatusCode)status,
+            new AnswerHeaders(null, null, null, null, null, null, null, null, null),
+            [],
+            problem,
+            RetryAfter: null
+        );
 
         Assert.Equal(read, RetryPolicy.Decide(CallKind.Read, attempt).ToString());
         Assert.Equal(write, RetryPolicy.Decide(CallKind.Write, attempt).ToString());
@@ -60,11 +81,14 @@ public sealed class RetryPolicyTests
     {
         var attempt = new Attempt.NotSent("refused", new IOException());
 
-        Assert.All(Enum.GetValues<CallKind>(), kind =>
-        {
-            Assert.Equal(Verdict.Retry, RetryPolicy.Decide(kind, attempt));
-            Assert.False(RetryPolicy.MayHaveApplied(kind, attempt));
-        });
+        Assert.All(
+            Enum.GetValues<CallKind>(),
+            kind =>
+            {
+                Assert.Equal(Verdict.Retry, RetryPolicy.Decide(kind, attempt));
+                Assert.False(RetryPolicy.MayHaveApplied(kind, attempt));
+            }
+        );
     }
 
     [Fact]
@@ -92,11 +116,12 @@ public sealed class RetryPolicyTests
         Assert.Equal(longest, Backoff.Of(1_000_000, first, longest, spread: 1));
     }
 
-    private static Outcome Named(string? outcome) => outcome switch
-    {
-        "not-applied" => Outcome.NotApplied,
-        "applied" => Outcome.Applied,
-        "unknown" => Outcome.Unknown,
-        _ => Outcome.Unspecified,
-    };
+    private static Outcome Named(string? outcome) =>
+        outcome switch
+        {
+            "not-applied" => Outcome.NotApplied,
+            "applied" => Outcome.Applied,
+            "unknown" => Outcome.Unknown,
+            _ => Outcome.Unspecified,
+        };
 }

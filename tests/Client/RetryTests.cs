@@ -34,8 +34,9 @@ public sealed class RetryTests : IDisposable
     {
         using var client = _script.Client(_time);
 
-        var failure = await Assert.ThrowsAsync<ClusterUnavailableException>(
-            () => client.PutAsync("a", "v"u8.ToArray(), new() { Patience = TimeSpan.FromMilliseconds(left) }, Cancellation));
+        var failure = await Assert.ThrowsAsync<ClusterUnavailableException>(() =>
+            client.PutAsync("a", "v"u8.ToArray(), new() { Patience = TimeSpan.FromMilliseconds(left) }, Cancellation)
+        );
 
         Assert.Equal(Outcome.NotApplied, failure.Outcome);
         Assert.Contains("no time was left", failure.Message, StringComparison.Ordinal);
@@ -64,10 +65,22 @@ public sealed class RetryTests : IDisposable
     public async Task A_pause_that_outlasts_the_patience_ends_the_call_as_any_other_does(int lateness)
     {
         var late = new VirtualTime { Lateness = TimeSpan.FromMilliseconds(lateness) };
-        using var client = _script.Afterwards(_ => Task.FromResult(Script.Response(
-            503, """{"status":503,"code":"no-leader","outcome":"not-applied","retryable":true}""", "application/problem+json", []))).Client(late);
+        using var client = _script
+            .Afterwards(_ =>
+                Task.FromResult(
+                    Script.Response(
+                        503,
+                        """{"status":503,"code":"no-leader","outcome":"not-applied","retryable":true}""",
+                        "application/problem+json",
+                        []
+                    )
+                )
+            )
+            .Client(late);
 
-        var failure = await Assert.ThrowsAsync<ClusterUnavailableException>(() => client.PutAsync("a", "v"u8.ToArray(), cancellation: Cancellation));
+        var failure = await Assert.ThrowsAsync<ClusterUnavailableException>(() =>
+            client.PutAsync("a", "v"u8.ToArray(), cancellation: Cancellation)
+        );
 
         Assert.Equal("no-leader", failure.Code);
     }
@@ -77,8 +90,9 @@ public sealed class RetryTests : IDisposable
     {
         using var client = _script.Break().Client(_time);
 
-        var unknown = await Assert.ThrowsAsync<OutcomeUnknownException>(
-            () => client.PutAsync("a", "v"u8.ToArray(), _withoutKey, Cancellation));
+        var unknown = await Assert.ThrowsAsync<OutcomeUnknownException>(() =>
+            client.PutAsync("a", "v"u8.ToArray(), _withoutKey, Cancellation)
+        );
 
         Assert.Equal(Outcome.Unknown, unknown.Outcome);
         Assert.Equal(Script.N1, unknown.Endpoint);
@@ -100,8 +114,9 @@ public sealed class RetryTests : IDisposable
     {
         using var client = _script.Problem(504, "commit-timeout", "unknown", retryable: false).Client(_time);
 
-        var unknown = await Assert.ThrowsAsync<OutcomeUnknownException>(
-            () => client.PutAsync("a", "v"u8.ToArray(), _withoutKey, Cancellation));
+        var unknown = await Assert.ThrowsAsync<OutcomeUnknownException>(() =>
+            client.PutAsync("a", "v"u8.ToArray(), _withoutKey, Cancellation)
+        );
 
         Assert.Equal("commit-timeout", unknown.Code);
         _ = Assert.Single(_script.Requests);
@@ -144,8 +159,9 @@ public sealed class RetryTests : IDisposable
 
         using var client = _script.Client(_time);
 
-        var unavailable = await Assert.ThrowsAsync<ClusterUnavailableException>(
-            () => client.PutAsync("a", "v"u8.ToArray(), cancellation: Cancellation));
+        var unavailable = await Assert.ThrowsAsync<ClusterUnavailableException>(() =>
+            client.PutAsync("a", "v"u8.ToArray(), cancellation: Cancellation)
+        );
 
         Assert.Equal(Outcome.NotApplied, unavailable.Outcome);
         Assert.Contains("n1:8001: Connection refused", unavailable.Message, StringComparison.Ordinal);
@@ -165,8 +181,9 @@ public sealed class RetryTests : IDisposable
 
         using var client = _script.Client(_time);
 
-        var unavailable = await Assert.ThrowsAsync<ClusterUnavailableException>(
-            () => client.PutAsync("a", "v"u8.ToArray(), cancellation: Cancellation));
+        var unavailable = await Assert.ThrowsAsync<ClusterUnavailableException>(() =>
+            client.PutAsync("a", "v"u8.ToArray(), cancellation: Cancellation)
+        );
 
         Assert.Equal("no-leader", unavailable.Code);
         Assert.Equal(Outcome.NotApplied, unavailable.Outcome);
@@ -191,8 +208,9 @@ public sealed class RetryTests : IDisposable
     {
         using var client = _script.Problem(413, "too-large", "not-applied", retryable: false).Client(_time);
 
-        var refused = await Assert.ThrowsAsync<RaftClusterException>(
-            () => client.PutAsync("a", "v"u8.ToArray(), cancellation: Cancellation));
+        var refused = await Assert.ThrowsAsync<RaftClusterException>(() =>
+            client.PutAsync("a", "v"u8.ToArray(), cancellation: Cancellation)
+        );
 
         Assert.Equal("too-large", refused.Code);
         Assert.Equal(413, refused.Problem!.Status);
@@ -228,7 +246,9 @@ public sealed class RetryTests : IDisposable
             })
             .Client(_time, Script.N1);
 
-        _ = await Assert.ThrowsAnyAsync<OperationCanceledException>(() => client.GetAsync("a", cancellation: stop.Token));
+        _ = await Assert.ThrowsAnyAsync<OperationCanceledException>(() =>
+            client.GetAsync("a", cancellation: stop.Token)
+        );
         _ = Assert.Single(_script.Requests);
     }
 
@@ -240,7 +260,9 @@ public sealed class RetryTests : IDisposable
             .Answer(404)
             .Client(_time);
 
-        var stranger = await Assert.ThrowsAsync<RaftClusterException>(() => client.GetAsync("a", cancellation: Cancellation));
+        var stranger = await Assert.ThrowsAsync<RaftClusterException>(() =>
+            client.GetAsync("a", cancellation: Cancellation)
+        );
         Assert.Contains("n1:8001", stranger.Message, StringComparison.Ordinal);
 
         Assert.Null((await client.GetAsync("a", cancellation: Cancellation)).Row);
@@ -251,8 +273,9 @@ public sealed class RetryTests : IDisposable
     {
         using var client = _script.Json(200, "<html>").Client(_time);
 
-        var strange = await Assert.ThrowsAsync<RaftClusterException>(
-            () => client.PutAsync("a", "v"u8.ToArray(), cancellation: Cancellation));
+        var strange = await Assert.ThrowsAsync<RaftClusterException>(() =>
+            client.PutAsync("a", "v"u8.ToArray(), cancellation: Cancellation)
+        );
 
         Assert.Equal(Outcome.Applied, strange.Outcome);
     }

@@ -39,41 +39,70 @@ internal sealed class Script : HttpMessageHandler
     internal Script Json(int status, string body, params (string Name, string Value)[] headers) =>
         Then(_ => Task.FromResult(Response(status, body, "application/json", headers)));
 
-    internal Script Problem(int status, string code, string outcome, bool retryable, params (string Name, string Value)[] headers) =>
-        Then(_ => Task.FromResult(Response(
-            status,
-            $$"""{"title":"t","status":{{status}},"code":"{{code}}","outcome":"{{outcome}}","retryable":{{(retryable ? "true" : "false")}}}""",
-            "application/problem+json",
-            headers)));
+    internal Script Problem(
+        int status,
+        string code,
+        string outcome,
+        bool retryable,
+        params (string Name, string Value)[] headers
+    ) =>
+        Then(_ =>
+            Task.FromResult(
+                Response(
+                    status,
+                    $$"""{"title":"t","status":{{status}},"code":"{{code}}","outcome":"{{outcome}}","retryable":{{(retryable ? "true" : "false")}}}""",
+                    "application/problem+json",
+                    headers
+                )
+            )
+        );
 
     /// <summary>Nobody listens there.</summary>
-    internal Script Refuse() => Then(_ => throw new HttpRequestException(
-        HttpRequestError.ConnectionError, "Connection refused", new IOException("Connection refused")));
+    internal Script Refuse() =>
+        Then(_ =>
+            throw new HttpRequestException(
+                HttpRequestError.ConnectionError,
+                "Connection refused",
+                new IOException("Connection refused")
+            )
+        );
 
     /// <summary>The request went out whole, and then the connection died.</summary>
-    internal Script Break() => Then(async request =>
-    {
-        await SendWholeAsync(request);
-        throw new HttpRequestException(HttpRequestError.ResponseEnded, "The response ended", new IOException("The response ended"));
-    });
+    internal Script Break() =>
+        Then(async request =>
+        {
+            await SendWholeAsync(request);
+            throw new HttpRequestException(
+                HttpRequestError.ResponseEnded,
+                "The response ended",
+                new IOException("The response ended")
+            );
+        });
 
     /// <summary>The request went out whole, and no answer comes before the deadline has passed.</summary>
-    internal Script FallSilent(VirtualTime time, TimeSpan timeLimit) => Then(async request =>
-    {
-        await SendWholeAsync(request);
-        time.Advance(timeLimit);
-        throw new OperationCanceledException();
-    });
+    internal Script FallSilent(VirtualTime time, TimeSpan timeLimit) =>
+        Then(async request =>
+        {
+            await SendWholeAsync(request);
+            time.Advance(timeLimit);
+            throw new OperationCanceledException();
+        });
 
-    internal RaftClusterClient Client(VirtualTime time, params Uri[] endpoints) => new(new RaftClusterOptions
-    {
-        Endpoints = endpoints.Length == 0 ? [N1, N2, N3] : [.. endpoints],
-        Handler = this,
-        Time = time,
-        Jitter = new Random(1),
-    });
+    internal RaftClusterClient Client(VirtualTime time, params Uri[] endpoints) =>
+        new(
+            new RaftClusterOptions
+            {
+                Endpoints = endpoints.Length == 0 ? [N1, N2, N3] : [.. endpoints],
+                Handler = this,
+                Time = time,
+                Jitter = new Random(1),
+            }
+        );
 
-    protected override async Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellationToken)
+    protected override async Task<HttpResponseMessage> SendAsync(
+        HttpRequestMessage request,
+        CancellationToken cancellationToken
+    )
     {
         if (request.RequestUri!.AbsolutePath == "/readyz")
         {
@@ -82,12 +111,15 @@ internal sealed class Script : HttpMessageHandler
 
         lock (Requests)
         {
-            Requests.Add(new Asked(
-                request.Method.Method,
-                request.RequestUri!.Host,
-                request.RequestUri.PathAndQuery,
-                request.Headers.NonValidated.ToDictionary(header => header.Key, header => header.Value.ToString()),
-                request.Content));
+            Requests.Add(
+                new Asked(
+                    request.Method.Method,
+                    request.RequestUri!.Host,
+                    request.RequestUri.PathAndQuery,
+                    request.Headers.NonValidated.ToDictionary(header => header.Key, header => header.Value.ToString()),
+                    request.Content
+                )
+            );
         }
 
         return _steps.TryDequeue(out var step) ? await step(request)
@@ -103,7 +135,12 @@ internal sealed class Script : HttpMessageHandler
         }
     }
 
-    internal static HttpResponseMessage Response(int status, string body, string type, (string Name, string Value)[] headers)
+    internal static HttpResponseMessage Response(
+        int status,
+        string body,
+        string type,
+        (string Name, string Value)[] headers
+    )
     {
         var response = new HttpResponseMessage((HttpStatusCode)status)
         {
@@ -122,13 +159,19 @@ internal sealed class Script : HttpMessageHandler
         return response;
     }
 
-    internal sealed record Asked(string Method, string Host, string Target, IReadOnlyDictionary<string, string> Headers, HttpContent? Content)
+    internal sealed record Asked(
+        string Method,
+        string Host,
+        string Target,
+        IReadOnlyDictionary<string, string> Headers,
+        HttpContent? Content
+    )
     {
         /// <summary>What was sent, or would have been.</summary>
-        internal string Body { get; } = Content is TrackedContent noted ? Encoding.UTF8.GetString(noted.Bytes.Span) : "";
+        internal string Body { get; } =
+            Content is TrackedContent noted ? Encoding.UTF8.GetString(noted.Bytes.Span) : "";
 
         internal string? ContentType => Content?.Headers.ContentType?.ToString();
-
 
         internal string? Header(string name) => Headers.GetValueOrDefault(name);
     }

@@ -51,8 +51,22 @@ public sealed class SessionTests : IDisposable
     public async Task A_token_from_elsewhere_stays_until_an_answer_is_certainly_newer()
     {
         using var client = _script
-            .Answer(200, "v", ("ETag", "\"1\""), ("Raft-Version", "1"), ("Raft-Session", "token-5"), ("Raft-Revision", "5"))
-            .Answer(200, "v", ("ETag", "\"1\""), ("Raft-Version", "1"), ("Raft-Session", "token-9"), ("Raft-Revision", "9"))
+            .Answer(
+                200,
+                "v",
+                ("ETag", "\"1\""),
+                ("Raft-Version", "1"),
+                ("Raft-Session", "token-5"),
+                ("Raft-Revision", "5")
+            )
+            .Answer(
+                200,
+                "v",
+                ("ETag", "\"1\""),
+                ("Raft-Version", "1"),
+                ("Raft-Session", "token-9"),
+                ("Raft-Revision", "9")
+            )
             .Client(_time);
         client.SessionToken = "from-elsewhere";
 
@@ -67,11 +81,16 @@ public sealed class SessionTests : IDisposable
     public async Task Tokens_observed_at_once_leave_the_newest()
     {
         var keeper = new SessionTracker();
-        await Parallel.ForAsync(0, 1_000, Cancellation, (revision, _) =>
-        {
-            keeper.Observe($"token-{revision}", revision, advances: true);
-            return ValueTask.CompletedTask;
-        });
+        await Parallel.ForAsync(
+            0,
+            1_000,
+            Cancellation,
+            (revision, _) =>
+            {
+                keeper.Observe($"token-{revision}", revision, advances: true);
+                return ValueTask.CompletedTask;
+            }
+        );
 
         Assert.Equal("token-999", keeper.Token);
     }

@@ -25,9 +25,12 @@ public sealed class SettingsTests
     [InlineData("RaftCluster:Timeout=00:00:00", "Timeout (Patience) is")]
     [InlineData("RaftCluster:Token=a\nb", "Token: The token has a line end")]
     [InlineData("RaftCluster:KeyFile=client.key", "KeyFile needs CertificateFile")]
-    public void Wrong_setting_is_refused_by_its_name(string configuration, string message) => Assert.Contains(
-        message, Assert.Throws<OptionsValidationException>(() => Read(configuration)).Message,
-        StringComparison.Ordinal);
+    public void Wrong_setting_is_refused_by_its_name(string configuration, string message) =>
+        Assert.Contains(
+            message,
+            Assert.Throws<OptionsValidationException>(() => Read(configuration)).Message,
+            StringComparison.Ordinal
+        );
 
     [Theory, InlineData("AuthoritiesFile"), InlineData("CertificateFile"), InlineData("TokenFile")]
     public void File_without_its_content_is_refused_by_the_settings_name(string setting)
@@ -44,15 +47,21 @@ public sealed class SettingsTests
     }
 
     [Fact]
-    public void Endpoints_in_code_leave_the_configuration_unread() => Assert.Equal(
-        ["http://a:1"], Read("RaftCluster:Unknown=1", settings => settings.Endpoints.Add("http://a:1")).Endpoints);
+    public void Endpoints_in_code_leave_the_configuration_unread() =>
+        Assert.Equal(
+            ["http://a:1"],
+            Read("RaftCluster:Unknown=1", settings => settings.Endpoints.Add("http://a:1")).Endpoints
+        );
 
     private static RaftClusterSettings Read(string configuration, Action<RaftClusterSettings>? configure = null)
     {
-        var values = configuration.Split('|').Select(line => line.Split('=', 2))
+        var values = configuration
+            .Split('|')
+            .Select(line => line.Split('=', 2))
             .ToDictionary(pair => pair[0], string? (pair) => pair[1]);
-        var services = new ServiceCollection()
-            .AddSingleton<IConfiguration>(new ConfigurationBuilder().AddInMemoryCollection(values).Build());
+        var services = new ServiceCollection().AddSingleton<IConfiguration>(
+            new ConfigurationBuilder().AddInMemoryCollection(values).Build()
+        );
         _ = services.AddRaftCluster(configure);
         using var provider = services.BuildServiceProvider();
         return provider.GetRequiredService<IOptions<RaftClusterSettings>>().Value;

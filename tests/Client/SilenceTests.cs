@@ -25,12 +25,14 @@ public sealed class SilenceTests : NodeTests
     {
         using var frozen = new TcpListener(IPAddress.Loopback, 0);
         frozen.Start();
-        using var client = new RaftClusterClient(ClientOptions with
-        {
-            Endpoints = [new Uri($"http://{frozen.LocalEndpoint}"), Url],
-            Patience = Hour,
-            FollowLeader = false,
-        });
+        using var client = new RaftClusterClient(
+            ClientOptions with
+            {
+                Endpoints = [new Uri($"http://{frozen.LocalEndpoint}"), Url],
+                Patience = Hour,
+                FollowLeader = false,
+            }
+        );
         await PutAsync("a", "1");
 
         var isDone = kind switch
@@ -40,10 +42,11 @@ public sealed class SilenceTests : NodeTests
             "long write" => await client.PutAsync("b", new byte[200_000], null, Cancellation) is PutResult.Written,
             "blocking write" => await Task.Run(
                 () => BlockingCalls.Run(() => client.PutAsync("b", new byte[1], null, Cancellation)),
-                Cancellation) is PutResult.Written,
+                Cancellation
+            ) is PutResult.Written,
             "lock" => await ReleasedAsync(await client.Locks.AcquireAsync("l", Long, Cancellation)),
-            "lock without wait" =>
-                await client.Locks.TryAcquireAsync("l", Long, Cancellation) is LockResult.Acquired got
+            "lock without wait" => await client.Locks.TryAcquireAsync("l", Long, Cancellation)
+                is LockResult.Acquired got
                 && await ReleasedAsync(got.Handle),
             "election" => await ElectedAsync(client),
             _ => (await client.Follow(new() { From = 1 }).FirstAsync(Cancellation)).Changes[0].Key == "a",
@@ -70,11 +73,13 @@ public sealed class SilenceTests : NodeTests
         var time = new VirtualTime(jumps: false);
         var probed = Channel.CreateUnbounded<string>();
         var link = new TaskCompletionSource();
-        using var http = new HttpMessageInvoker(new Interceptor(async request =>
-        {
-            probed.Writer.TryWrite(request.RequestUri!.Host);
-            await link.Task.WaitAsync(Cancellation);
-        }));
+        using var http = new HttpMessageInvoker(
+            new Interceptor(async request =>
+            {
+                probed.Writer.TryWrite(request.RequestUri!.Host);
+                await link.Task.WaitAsync(Cancellation);
+            })
+        );
         var monitor = new NodeMonitor(new() { Endpoints = [Script.N1, Script.N2], Time = time }, http);
 
         for (var step = 0; step < 40; step++)
@@ -101,7 +106,12 @@ public sealed class SilenceTests : NodeTests
             response.Content = new StreamContent(new SlowLink(time, new byte[100]));
             return Task.FromResult(response);
         });
-        var options = new RaftClusterOptions { Endpoints = [Script.N1, Script.N2], Handler = script, Time = time };
+        var options = new RaftClusterOptions
+        {
+            Endpoints = [Script.N1, Script.N2],
+            Handler = script,
+            Time = time,
+        };
         using var client = new RaftClusterClient(isStated ? options with { Patience = options.Patience } : options);
 
         var reading = client.GetAsync("a", cancellation: Cancellation);

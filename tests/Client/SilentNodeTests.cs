@@ -15,7 +15,8 @@ public sealed class SilentNodeTests
     {
         using var nodes = new OnlyThirdAnswers(hasMajority);
         using var client = new RaftClusterClient(
-            new RaftClusterOptions { Endpoints = [Script.N1, Script.N2, Script.N3], Handler = nodes });
+            new RaftClusterOptions { Endpoints = [Script.N1, Script.N2, Script.N3], Handler = nodes }
+        );
         var check = new RaftClusterHealthCheck(client);
         var context = new HealthCheckContext { Registration = new("raft", check, null, null, TimeSpan.FromSeconds(2)) };
 
@@ -29,8 +30,9 @@ public sealed class SilentNodeTests
     {
         var time = new VirtualTime();
         using var script = new Script();
-        using var client = script.FallSilent(time, TimeSpan.FromSeconds(10)).Problem(
-            404, "absent", "not-applied", retryable: false)
+        using var client = script
+            .FallSilent(time, TimeSpan.FromSeconds(10))
+            .Problem(404, "absent", "not-applied", retryable: false)
             .Client(time, Script.N1, Script.N2);
 
         var found = await client.GetAsync("a", new() { Patience = TimeSpan.FromTicks(ticks) }, Cancellation);
@@ -42,7 +44,9 @@ public sealed class SilentNodeTests
     private sealed class OnlyThirdAnswers(bool hasMajority) : HttpMessageHandler
     {
         protected override async Task<HttpResponseMessage> SendAsync(
-            HttpRequestMessage request, CancellationToken cancellationToken)
+            HttpRequestMessage request,
+            CancellationToken cancellationToken
+        )
         {
             var isLocal = request.Headers.TryGetValues("Raft-Consistency", out var level) && level.Single() == "local";
             if (request.RequestUri!.Host != "n3" || !(isLocal || hasMajority))

@@ -19,15 +19,19 @@ public sealed class SocketTests
         listener.Start();
         var requests = new List<string>();
         var serving = ServeAsync(listener, requests);
-        using var client = new RaftClusterClient(new Uri($"http://127.0.0.1:{((IPEndPoint)listener.LocalEndpoint).Port}"));
+        using var client = new RaftClusterClient(
+            new Uri($"http://127.0.0.1:{((IPEndPoint)listener.LocalEndpoint).Port}")
+        );
 
         var withoutKey = new WriteOptions { Idempotency = Idempotency.None };
 
         // The first answer makes the connection a kept one, on which the library repeats what it holds to be safe.
         Assert.Null((await client.GetAsync("first", cancellation: Cancellation)).Row);
-        _ = await Assert.ThrowsAsync<OutcomeUnknownException>(() => method == "PUT"
-            ? client.PutAsync("a", ReadOnlyMemory<byte>.Empty, withoutKey, Cancellation)
-            : client.DeleteAsync("a", withoutKey, Cancellation));
+        _ = await Assert.ThrowsAsync<OutcomeUnknownException>(() =>
+            method == "PUT"
+                ? client.PutAsync("a", ReadOnlyMemory<byte>.Empty, withoutKey, Cancellation)
+                : client.DeleteAsync("a", withoutKey, Cancellation)
+        );
 
         listener.Stop();
         await serving;
@@ -41,14 +45,13 @@ public sealed class SocketTests
         listener.Start();
         var port = ((IPEndPoint)listener.LocalEndpoint).Port;
         listener.Stop();
-        using var client = new RaftClusterClient(new RaftClusterOptions
-        {
-            Endpoints = [new Uri($"http://127.0.0.1:{port}")],
-            Time = new VirtualTime(),
-        });
+        using var client = new RaftClusterClient(
+            new RaftClusterOptions { Endpoints = [new Uri($"http://127.0.0.1:{port}")], Time = new VirtualTime() }
+        );
 
-        var unavailable = await Assert.ThrowsAsync<ClusterUnavailableException>(
-            () => client.PutAsync("a", "v"u8.ToArray(), cancellation: Cancellation));
+        var unavailable = await Assert.ThrowsAsync<ClusterUnavailableException>(() =>
+            client.PutAsync("a", "v"u8.ToArray(), cancellation: Cancellation)
+        );
 
         Assert.Equal(Outcome.NotApplied, unavailable.Outcome);
         Assert.Contains("refused", unavailable.Message, StringComparison.OrdinalIgnoreCase);
@@ -65,7 +68,8 @@ public sealed class SocketTests
                 await AnswerAsync(connection.GetStream(), requests);
             }
         }
-        catch (Exception stopped) when (stopped is SocketException or ObjectDisposedException or InvalidOperationException)
+        catch (Exception stopped)
+            when (stopped is SocketException or ObjectDisposedException or InvalidOperationException)
         {
             // The test is over.
         }
@@ -83,7 +87,10 @@ public sealed class SocketTests
                 return;
             }
 
-            await stream.WriteAsync("HTTP/1.1 404 Not Found\r\nRaft-Node: n1\r\nContent-Length: 0\r\n\r\n"u8.ToArray(), Cancellation);
+            await stream.WriteAsync(
+                "HTTP/1.1 404 Not Found\r\nRaft-Node: n1\r\nContent-Length: 0\r\n\r\n"u8.ToArray(),
+                Cancellation
+            );
         }
     }
 }

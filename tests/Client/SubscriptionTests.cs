@@ -48,7 +48,9 @@ public sealed class SubscriptionTests : IAsyncLifetime
 
         Assert.Equal((true, false, made.Revision), (made.IsNew, again.IsNew, again.Revision));
         Assert.Equal(
-            (TimeSpan.FromMinutes(90.5), SubscriptionOrder.Key), (status.Definition.Hold, status.Definition.Order));
+            (TimeSpan.FromMinutes(90.5), SubscriptionOrder.Key),
+            (status.Definition.Hold, status.Definition.Order)
+        );
         Assert.Equal(_definition.On, status.Definition.On);
         Assert.True(await Jobs.DeleteAsync(Cancellation));
         Assert.Null(await Jobs.GetAsync(Cancellation));
@@ -154,7 +156,9 @@ public sealed class SubscriptionTests : IAsyncLifetime
         await FillAsync(5);
         await AwaitAsync(status => status.Open == 5);
         var sizes = await Jobs.TakeBatches<Job>(new TakeOptions { Most = 3 }, Cancellation)
-            .Select(batch => batch.Count).Take(2).ToListAsync(Cancellation);
+            .Select(batch => batch.Count)
+            .Take(2)
+            .ToListAsync(Cancellation);
 
         Assert.Equal([3, 2], sizes);
         Assert.Equal(3, (await Jobs.GetAsync(Cancellation))!.Attempts!.Delivered);
@@ -163,8 +167,9 @@ public sealed class SubscriptionTests : IAsyncLifetime
     [Fact]
     public async Task Loop_on_a_missing_subscription_ends_with_the_refusal()
     {
-        var refused = await Assert.ThrowsAsync<RaftClusterException>(
-            async () => await Jobs.Take(cancellationToken: Cancellation).FirstAsync(Cancellation));
+        var refused = await Assert.ThrowsAsync<RaftClusterException>(async () =>
+            await Jobs.Take(cancellationToken: Cancellation).FirstAsync(Cancellation)
+        );
 
         Assert.Equal(404, refused.Problem!.Status);
     }
@@ -175,7 +180,9 @@ public sealed class SubscriptionTests : IAsyncLifetime
         var handled = new ConcurrentBag<int>();
         var services = new ServiceCollection().AddSingleton(_client).AddSingleton(handled);
         services.AddSubscriptionWorker<Job, Handler>(
-            "jobs", new SubscriptionWorkerOptions { Concurrency = 2, Definition = _definition });
+            "jobs",
+            new SubscriptionWorkerOptions { Concurrency = 2, Definition = _definition }
+        );
         await using var provider = services.BuildServiceProvider();
         var worker = provider.GetRequiredService<IHostedService>();
         await worker.StartAsync(Cancellation);
@@ -193,14 +200,19 @@ public sealed class SubscriptionTests : IAsyncLifetime
     {
         var time = new VirtualTime(jumps: false);
         var script = new Script()
-            .Json(200, """
+            .Json(
+                200,
+                """
                 {"claim":17,"until":"30s","events":[{"id":"1-0-3f9c","revision":1,"at":"2026-01-01T00:00:00Z",
                 "op":"insert","table":"t","key":"a","before":null,"after":{}}]}
-                """)
+                """
+            )
             .Problem(409, "conflict", "not-applied", retryable: false)
             .Afterwards(_ => Task.FromResult(Script.Response(200, "{}", "application/json", [])));
         using var client = script.Client(time, Script.N1);
-        await using var jobs = client.Subscriptions["jobs"].Take(cancellationToken: Cancellation)
+        await using var jobs = client
+            .Subscriptions["jobs"]
+            .Take(cancellationToken: Cancellation)
             .GetAsyncEnumerator(Cancellation);
         await jobs.MoveNextAsync();
 
@@ -208,7 +220,8 @@ public sealed class SubscriptionTests : IAsyncLifetime
         await Eventually.HoldsAsync("a lost claim", () => jobs.Current.Lost.IsCancellationRequested);
         Assert.Equal(
             ("/v1/subscriptions/jobs/extend", """{"claim":17}"""),
-            (script.Requests[1].Target, script.Requests[1].Body));
+            (script.Requests[1].Target, script.Requests[1].Body)
+        );
     }
 
     private async Task FillAsync(int count)
@@ -225,10 +238,12 @@ public sealed class SubscriptionTests : IAsyncLifetime
         }
     }
 
-    private Task AwaitAsync(Func<SubscriptionStatus, bool> isSo) => Eventually.HoldsAsync(
-        "the subscription's status",
-        TimeSpan.FromMinutes(1),
-        async () => await Jobs.GetAsync(Cancellation) is { } status && isSo(status));
+    private Task AwaitAsync(Func<SubscriptionStatus, bool> isSo) =>
+        Eventually.HoldsAsync(
+            "the subscription's status",
+            TimeSpan.FromMinutes(1),
+            async () => await Jobs.GetAsync(Cancellation) is { } status && isSo(status)
+        );
 
     public sealed record Job(int Number);
 

@@ -25,27 +25,31 @@ public sealed class TelemetryTests
         };
         listener.SetMeasurementEventCallback<long>((instrument, _, _, _) => measured.Add(instrument.Name));
         listener.SetMeasurementEventCallback<double>(
-            (_, _, tags, _) => measured.Add(string.Join(' ', tags[..3].ToArray().Select(tag => tag.Value))));
+            (_, _, tags, _) => measured.Add(string.Join(' ', tags[..3].ToArray().Select(tag => tag.Value)))
+        );
         listener.Start();
         using var script = new Script()
             .Json(201, Written, ("Raft-Leader", "n1"), ("Raft-Term", "1"))
             .Refuse()
             .Json(201, Written, ("Raft-Leader", "n2"), ("Raft-Term", "2"))
             .Json(201, Written, ("Raft-Leader", "n1"), ("Raft-Term", "1"));
-        using var client = new RaftClusterClient(new RaftClusterOptions
-        {
-            Endpoints = [Script.N1, Script.N2],
-            Handler = script,
-            Time = new VirtualTime(),
-            FollowLeader = false,
-            LoggerFactory = log,
-            MeterFactory = meters,
-        });
+        using var client = new RaftClusterClient(
+            new RaftClusterOptions
+            {
+                Endpoints = [Script.N1, Script.N2],
+                Handler = script,
+                Time = new VirtualTime(),
+                FollowLeader = false,
+                LoggerFactory = log,
+                MeterFactory = meters,
+            }
+        );
 
         for (var i = 0; i < 3; i++)
         {
-            await client.Table("users").PutAsync(
-                "secret", default, cancellation: TestContext.Current.CancellationToken);
+            await client
+                .Table("users")
+                .PutAsync("secret", default, cancellation: TestContext.Current.CancellationToken);
         }
 
         Assert.Equal(
@@ -53,7 +57,8 @@ public sealed class TelemetryTests
                 "rows.put failed at n1:8001 (Connection refused); trying again in 0 ms",
                 "The leader changed from n1 to n2 in term 2",
             ],
-            log.Lines);
+            log.Lines
+        );
         const string Call = "raftcluster rows.put users";
         Assert.Equal([Call, "raftcluster.client.retries", "raftcluster.client.leader_changes", Call, Call], measured);
     }
@@ -72,8 +77,12 @@ public sealed class TelemetryTests
         public bool IsEnabled(LogLevel logLevel) => true;
 
         void ILogger.Log<TState>(
-            LogLevel logLevel, EventId eventId, TState state, Exception? exception,
-            Func<TState, Exception?, string> formatter) => Lines.Add(formatter(state, exception));
+            LogLevel logLevel,
+            EventId eventId,
+            TState state,
+            Exception? exception,
+            Func<TState, Exception?, string> formatter
+        ) => Lines.Add(formatter(state, exception));
 
         public void Dispose() => Lines.Clear();
     }

@@ -54,8 +54,19 @@ public sealed class TraceTests : IDisposable
         Assert.Equal(("kv.put", ActivityKind.Client, _test.SpanId), (call.OperationName, call.Kind, call.ParentSpanId));
         Assert.Equal(
             [("n1", "not-sent"), ("n2", "commit-timeout"), ("n3", "answered")],
-            call.Events.Select(attempt => ((string)Tag(attempt, "server.address"), (string)Tag(attempt, "raftcluster.result"))));
-        Assert.Equal((3, 201, true, 7L), (call.GetTagItem("raftcluster.attempts"), call.GetTagItem("http.response.status_code"), call.GetTagItem("raftcluster.replayed"), call.GetTagItem("raftcluster.revision")));
+            call.Events.Select(attempt =>
+                ((string)Tag(attempt, "server.address"), (string)Tag(attempt, "raftcluster.result"))
+            )
+        );
+        Assert.Equal(
+            (3, 201, true, 7L),
+            (
+                call.GetTagItem("raftcluster.attempts"),
+                call.GetTagItem("http.response.status_code"),
+                call.GetTagItem("raftcluster.replayed"),
+                call.GetTagItem("raftcluster.revision")
+            )
+        );
         Assert.Equal("/v1/kv/a%3Fb", call.GetTagItem("url.path"));
         string[] database = ["db.system.name", "db.operation.name", "db.collection.name", "server.address"];
         Assert.Equal(["raftcluster", "kv.put", "kv", "n3"], database.Select(call.GetTagItem));
@@ -67,7 +78,9 @@ public sealed class TraceTests : IDisposable
     {
         using var client = _script.Problem(413, "too-large", "not-applied", retryable: false).Client(_time);
 
-        _ = await Assert.ThrowsAsync<RaftClusterException>(() => client.PutAsync("a", default, cancellation: Cancellation));
+        _ = await Assert.ThrowsAsync<RaftClusterException>(() =>
+            client.PutAsync("a", default, cancellation: Cancellation)
+        );
 
         var call = Assert.Single(_ended);
         Assert.Equal((ActivityStatusCode.Error, "too-large"), (call.Status, call.GetTagItem("error.type")));

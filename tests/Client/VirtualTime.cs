@@ -36,7 +36,8 @@ internal sealed class VirtualTime(bool jumps = true) : TimeProvider
     public override DateTimeOffset GetUtcNow() => DateTimeOffset.UnixEpoch + Now;
 
     /// <summary>Ends when the next pause has begun, each told once: then the clock may be moved to its end.</summary>
-    internal Task<TimeSpan> NextPauseAsync(CancellationToken cancellation) => _begun.Reader.ReadAsync(cancellation).AsTask();
+    internal Task<TimeSpan> NextPauseAsync(CancellationToken cancellation) =>
+        _begun.Reader.ReadAsync(cancellation).AsTask();
 
     public void Advance(TimeSpan by)
     {

@@ -11,7 +11,11 @@ namespace RaftCluster.Tests.Compatibility;
 public sealed class ClientSurfaceTests
 {
     private const BindingFlags Declared =
-        BindingFlags.Public | BindingFlags.NonPublic | BindingFlags.Instance | BindingFlags.Static | BindingFlags.DeclaredOnly;
+        BindingFlags.Public
+        | BindingFlags.NonPublic
+        | BindingFlags.Instance
+        | BindingFlags.Static
+        | BindingFlags.DeclaredOnly;
 
     [Theory]
     [InlineData("0.1.0", "client", "RaftCluster.Client")]
@@ -22,8 +26,11 @@ public sealed class ClientSurfaceTests
     [InlineData("0.3.0", "RaftCluster.Extensions.Configuration")]
     [InlineData("0.3.0", "DistributedLock.RaftCluster")]
     [InlineData("0.3.0", "RaftCluster.Testing")]
-    public void Every_public_type_and_member_of_a_release_is_there(string version, string file, string? assembly = null) =>
-        Assert.Empty(Missing(version, file, Assembly.Load(assembly ?? file)));
+    public void Every_public_type_and_member_of_a_release_is_there(
+        string version,
+        string file,
+        string? assembly = null
+    ) => Assert.Empty(Missing(version, file, Assembly.Load(assembly ?? file)));
 
     [Fact]
     public void Every_public_member_of_the_Aspire_package_is_there()
@@ -39,7 +46,10 @@ public sealed class ClientSurfaceTests
             from folder in assets["packageFolders"]!.AsObject()
             from library in assets["targets"]![0]!.AsObject()
             from asset in library.Value!["runtime"]?.AsObject() ?? []
-            select Path.Combine(folder.Key, library.Key.ToLowerInvariant(), asset.Key)).Where(File.Exists).ToList();
+            select Path.Combine(folder.Key, library.Key.ToLowerInvariant(), asset.Key)
+        )
+            .Where(File.Exists)
+            .ToList();
         var context = new AssemblyLoadContext(Package);
         context.Resolving += (_, name) =>
             libraries.Find(path => Path.GetFileNameWithoutExtension(path) == name.Name) is { } path
@@ -95,7 +105,9 @@ public sealed class ClientSurfaceTests
         var name = Name(type);
         foreach (var field in type.GetFields(Declared).Where(one => one.IsPublic))
         {
-            var value = field.IsLiteral ? " = " + Convert.ToString(field.GetRawConstantValue(), CultureInfo.InvariantCulture) : "";
+            var value = field.IsLiteral
+                ? " = " + Convert.ToString(field.GetRawConstantValue(), CultureInfo.InvariantCulture)
+                : "";
             yield return $"{name}.{field.Name}: {(field.IsStatic ? "static " : "")}{Name(field.FieldType)}{value}";
         }
 
@@ -106,8 +118,12 @@ public sealed class ClientSurfaceTests
 
         foreach (var method in type.GetMethods(Declared).Where(IsVisible))
         {
-            var generic = method.IsGenericMethodDefinition ? $"<{string.Join(", ", method.GetGenericArguments().Select(Name))}>" : "";
-            var init = method.ReturnParameter.GetRequiredCustomModifiers().Contains(typeof(IsExternalInit)) ? " (init)" : "";
+            var generic = method.IsGenericMethodDefinition
+                ? $"<{string.Join(", ", method.GetGenericArguments().Select(Name))}>"
+                : "";
+            var init = method.ReturnParameter.GetRequiredCustomModifiers().Contains(typeof(IsExternalInit))
+                ? " (init)"
+                : "";
             yield return $"{Modifiers(method)}{name}.{method.Name}{generic}({Parameters(method)}): {Name(method.ReturnType)}{init}";
             if (!type.IsSealed && method is { IsVirtual: true, IsFinal: false })
             {
@@ -116,19 +132,41 @@ public sealed class ClientSurfaceTests
         }
 
         // A property that becomes required breaks every program that leaves it out.
-        foreach (var property in type.GetProperties(Declared).Where(one => IsVisible(one.SetMethod) && !one.IsDefined(typeof(RequiredMemberAttribute))))
+        foreach (
+            var property in type.GetProperties(Declared)
+                .Where(one => IsVisible(one.SetMethod) && !one.IsDefined(typeof(RequiredMemberAttribute)))
+        )
         {
             yield return $"{name}.{property.Name} need not be given";
         }
     }
 
-    private static bool IsVisible(MethodBase? method) => method is { IsPublic: true } or { IsFamily: true } or { IsFamilyOrAssembly: true };
+    private static bool IsVisible(MethodBase? method) =>
+        method is { IsPublic: true } or { IsFamily: true } or { IsFamilyOrAssembly: true };
 
-    private static string Modifiers(MethodBase method) => (method.IsPublic ? "" : "protected ") + (method.IsStatic ? "static " : "");
+    private static string Modifiers(MethodBase method) =>
+        (method.IsPublic ? "" : "protected ") + (method.IsStatic ? "static " : "");
 
-    private static string Parameters(MethodBase method) => string.Join(", ", method.GetParameters().Select(one =>
-        $"{(one.IsDefined(typeof(ParamArrayAttribute), false) ? "params " : one.IsOut ? "out " : "")}{Name(one.ParameterType)} {one.Name}"
-        + (one.HasDefaultValue ? " = " + (Convert.ToString(one.RawDefaultValue, CultureInfo.InvariantCulture) is { Length: > 0 } given ? given : "default") : "")));
+    private static string Parameters(MethodBase method) =>
+        string.Join(
+            ", ",
+            method
+                .GetParameters()
+                .Select(one =>
+                    $"{(one.IsDefined(typeof(ParamArrayAttribute), false) ? "params " : one.IsOut ? "out " : "")}{Name(one.ParameterType)} {one.Name}"
+                    + (
+                        one.HasDefaultValue
+                            ? " = "
+                                + (
+                                    Convert.ToString(one.RawDefaultValue, CultureInfo.InvariantCulture)
+                                        is { Length: > 0 } given
+                                        ? given
+                                        : "default"
+                                )
+                            : ""
+                    )
+                )
+        );
 
     private static string Name(Type type)
     {
@@ -152,7 +190,11 @@ public sealed class ClientSurfaceTests
             return Name(inner) + "?";
         }
 
-        var whole = type.IsNested ? Name(type.DeclaringType!).Split('<')[0] + "." + type.Name : type.Namespace + "." + type.Name;
-        return type.IsGenericType ? $"{whole.Split('`')[0]}<{string.Join(", ", type.GetGenericArguments().Select(Name))}>" : whole;
+        var whole = type.IsNested
+            ? Name(type.DeclaringType!).Split('<')[0] + "." + type.Name
+            : type.Namespace + "." + type.Name;
+        return type.IsGenericType
+            ? $"{whole.Split('`')[0]}<{string.Join(", ", type.GetGenericArguments().Select(Name))}>"
+            : whole;
     }
 }

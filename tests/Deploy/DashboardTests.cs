@@ -4,7 +4,9 @@ using RaftCluster.Tests.Architecture;
 
 namespace RaftCluster.Tests.Deploy;
 
-/// <summary>The dashboards: each can be loaded, stands in a grid without overlaps, and asks for metrics that there are.</summary>
+/// <summary>
+/// The dashboards: each can be loaded, stands in a grid without overlaps, and asks for metrics that there are.
+/// </summary>
 public sealed class DashboardTests
 {
     public static TheoryData<string> Names => [.. Dashboards.Files.Select(file => Path.GetFileName(file))];
@@ -32,8 +34,11 @@ public sealed class DashboardTests
             {
                 Assert.Equal("raftcluster-prometheus", panel.GetProperty("datasource").GetProperty("uid").GetString());
                 Assert.NotEmpty(panel.GetProperty("targets").EnumerateArray());
-                Assert.NotEmpty(panel.GetProperty("fieldConfig").GetProperty("defaults").GetProperty("unit").GetString()!);
-            });
+                Assert.NotEmpty(
+                    panel.GetProperty("fieldConfig").GetProperty("defaults").GetProperty("unit").GetString()!
+                );
+            }
+        );
 
         static int Number(JsonElement at, string name) => at.GetProperty(name).GetInt32();
     }
@@ -56,7 +61,10 @@ public sealed class DashboardTests
 
         Assert.Equal(
             seldom,
-            NodeFeatures.AllSeries.Select(series => series.Name)
-                .Where(name => !shown.Contains(name, StringComparison.Ordinal)).Order(StringComparer.Ordinal));
+            NodeFeatures
+                .AllSeries.Select(series => series.Name)
+                .Where(name => !shown.Contains(name, StringComparison.Ordinal))
+                .Order(StringComparer.Ordinal)
+        );
     }
 }

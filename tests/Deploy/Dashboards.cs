@@ -11,10 +11,11 @@ internal sealed record DashboardQuery(string Dashboard, string Panel, string Exp
 {
     /// <summary>What is asked for one cluster and all of its nodes.</summary>
     /// <param name="window">In place of the window that Grafana chooses.</param>
-    public string In(string window) => Expression
-        .Replace("$job", "raftcluster", StringComparison.Ordinal)
-        .Replace("$instance", ".*", StringComparison.Ordinal)
-        .Replace("$__rate_interval", window, StringComparison.Ordinal);
+    public string In(string window) =>
+        Expression
+            .Replace("$job", "raftcluster", StringComparison.Ordinal)
+            .Replace("$instance", ".*", StringComparison.Ordinal)
+            .Replace("$__rate_interval", window, StringComparison.Ordinal);
 
     public override string ToString() => $"{Dashboard}, {Panel}: {Expression}";
 }
@@ -22,7 +23,8 @@ internal sealed record DashboardQuery(string Dashboard, string Panel, string Exp
 /// <summary>The dashboards of deploy/grafana.</summary>
 internal static class Dashboards
 {
-    public static string[] Files => Directory.GetFiles(Path.Combine(Repository.Root, "deploy/grafana/dashboards"), "*.json");
+    public static string[] Files =>
+        Directory.GetFiles(Path.Combine(Repository.Root, "deploy/grafana/dashboards"), "*.json");
 
     /// <summary>Every query of every panel, and those that mark events.</summary>
     public static IEnumerable<DashboardQuery> Queries()
@@ -33,14 +35,22 @@ internal static class Dashboards
             var (name, root) = (Path.GetFileNameWithoutExtension(file), document.RootElement);
             foreach (var mark in root.GetProperty("annotations").GetProperty("list").EnumerateArray())
             {
-                yield return new DashboardQuery(name, $"mark {mark.GetProperty("name").GetString()}", mark.GetProperty("expr").GetString()!);
+                yield return new DashboardQuery(
+                    name,
+                    $"mark {mark.GetProperty("name").GetString()}",
+                    mark.GetProperty("expr").GetString()!
+                );
             }
 
             foreach (var panel in root.GetProperty("panels").EnumerateArray())
             {
                 foreach (var target in panel.TryGetProperty("targets", out var targets) ? targets.EnumerateArray() : [])
                 {
-                    yield return new DashboardQuery(name, panel.GetProperty("title").GetString()!, target.GetProperty("expr").GetString()!);
+                    yield return new DashboardQuery(
+                        name,
+                        panel.GetProperty("title").GetString()!,
+                        target.GetProperty("expr").GetString()!
+                    );
                 }
             }
         }

@@ -3,12 +3,18 @@ using RaftCluster.Tests.Architecture;
 
 namespace RaftCluster.Tests.Deploy;
 
-/// <summary>What the programs of each platform are made of is what they are made of here, and what the platform needs beside it.</summary>
+/// <summary>
+/// What the programs of each platform are made of is what they are made of here, and what the platform needs beside it.
+/// </summary>
 public sealed class LockTests
 {
     public static TheoryData<string> Locks =>
-        [.. Directory.GetFiles(Path.Combine(Repository.Root, "deploy/locks"), "*.json", SearchOption.AllDirectories)
-            .Select(file => Path.GetRelativePath(Repository.Root, file).Replace('\\', '/')).Order(StringComparer.Ordinal)];
+        [
+            .. Directory
+                .GetFiles(Path.Combine(Repository.Root, "deploy/locks"), "*.json", SearchOption.AllDirectories)
+                .Select(file => Path.GetRelativePath(Repository.Root, file).Replace('\\', '/'))
+                .Order(StringComparer.Ordinal),
+        ];
 
     [Theory, MemberData(nameof(Locks))]
     public void Platform_lock_file_has_the_package_versions_of_the_ordinary_one(string platform)
@@ -22,7 +28,8 @@ public sealed class LockTests
             Assert.True(
                 there.TryGetValue(name, out var found) && found == version,
                 $"{platform} has {name} {found ?? "not at all"}, and src/{project} has {version}: "
-                + $"dotnet restore src/{project} -p:RuntimeIdentifier={rid} -p:{way}=true --force-evaluate");
+                    + $"dotnet restore src/{project} -p:RuntimeIdentifier={rid} -p:{way}=true --force-evaluate"
+            );
         }
     }
 
@@ -30,7 +37,12 @@ public sealed class LockTests
     {
         using var json = JsonDocument.Parse(File.ReadAllBytes(Path.Combine(Repository.Root, file)));
         var packages = new Dictionary<string, string?>(StringComparer.OrdinalIgnoreCase);
-        foreach (var package in json.RootElement.GetProperty("dependencies").EnumerateObject().SelectMany(target => target.Value.EnumerateObject()))
+        foreach (
+            var package in json
+                .RootElement.GetProperty("dependencies")
+                .EnumerateObject()
+                .SelectMany(target => target.Value.EnumerateObject())
+        )
         {
             if (package.Value.TryGetProperty("resolved", out var version))
             {

@@ -9,17 +9,24 @@ using Programs = RaftCluster.Tests.Node.Operations.Metrics.PrometheusTools;
 namespace RaftCluster.Tests.Deploy;
 
 /// <summary>
-/// The manifests of deploy/kubernetes: that a pod's environment is what a node starts with, that who is to find whom does, and that
-/// probes ask for what is there. Their form is checked by deploy/kubernetes/validate, against Kubernetes's own schemas.
+/// The manifests of deploy/kubernetes: that a pod's environment is what a node starts with, that who is to find whom
+/// does, and that probes ask for what is there. Their form is checked by deploy/kubernetes/validate, against
+/// Kubernetes's own schemas.
 /// </summary>
 public sealed partial class ManifestTests
 {
-    private static readonly Dictionary<string, string> _labelsOfPods = new() { ["app.kubernetes.io/name"] = "raftcluster" };
+    private static readonly Dictionary<string, string> _labelsOfPods = new()
+    {
+        ["app.kubernetes.io/name"] = "raftcluster",
+    };
 
     private static readonly YamlMappingNode[] _objects =
     [
-        .. Directory.GetFiles(Path.Combine(Repository.Root, "deploy/kubernetes"), "*.yaml").Order(StringComparer.Ordinal)
-            .Where(file => Path.GetFileName(file) != "kustomization.yaml").SelectMany(Documents),
+        .. Directory
+            .GetFiles(Path.Combine(Repository.Root, "deploy/kubernetes"), "*.yaml")
+            .Order(StringComparer.Ordinal)
+            .Where(file => Path.GetFileName(file) != "kustomization.yaml")
+            .SelectMany(Documents),
     ];
 
     private static YamlNode Set => One("StatefulSet");
@@ -36,14 +43,30 @@ public sealed partial class ManifestTests
         var options = Assert.IsType<OptionsRead.Sound>(OptionReader.Read([], Environment(pod))).Options;
 
         var name = $"{pod}.{Text(Set["spec"], "serviceName")}.production.svc";
-        Assert.Equal((pod, $"http://{name}:8001/", $"{name}:7001"), (options.Node, options.Http.AbsoluteUri, options.Peer.ToString()));
-        Assert.Equal(("0.0.0.0:8001", "0.0.0.0:7001"), (options.HttpEndPoint.ToString(), options.PeerEndPoint.ToString()));
         Assert.Equal(
-            Enumerable.Range(0, int.Parse(Text(Set["spec"], "replicas"), System.Globalization.CultureInfo.InvariantCulture)).Select(at => $"raftcluster-{at}"),
-            options.Members.Select(member => member.Id));
-        Assert.StartsWith(Text(At(Container, "volumeMounts")[0], "mountPath") + "/", options.Data, StringComparison.Ordinal);
+            (pod, $"http://{name}:8001/", $"{name}:7001"),
+            (options.Node, options.Http.AbsoluteUri, options.Peer.ToString())
+        );
+        Assert.Equal(
+            ("0.0.0.0:8001", "0.0.0.0:7001"),
+            (options.HttpEndPoint.ToString(), options.PeerEndPoint.ToString())
+        );
+        Assert.Equal(
+            Enumerable
+                .Range(0, int.Parse(Text(Set["spec"], "replicas"), System.Globalization.CultureInfo.InvariantCulture))
+                .Select(at => $"raftcluster-{at}"),
+            options.Members.Select(member => member.Id)
+        );
+        Assert.StartsWith(
+            Text(At(Container, "volumeMounts")[0], "mountPath") + "/",
+            options.Data,
+            StringComparison.Ordinal
+        );
         // All of them make one cluster of it.
-        Assert.Equal(Assert.IsType<OptionsRead.Sound>(OptionReader.Read([], Environment("raftcluster-1"))).Options.ClusterId, options.ClusterId);
+        Assert.Equal(
+            Assert.IsType<OptionsRead.Sound>(OptionReader.Read([], Environment("raftcluster-1"))).Options.ClusterId,
+            options.ClusterId
+        );
     }
 
     [Fact]
@@ -51,8 +74,10 @@ public sealed partial class ManifestTests
     {
         var options = Assert.IsType<OptionsRead.Sound>(OptionReader.Read([], Environment("raftcluster-3"))).Options;
 
-        var service = Assert.Single(_objects,
-            found => Text(found, "kind") == "Service" && !Map(found["spec"]).ContainsKey("publishNotReadyAddresses"));
+        var service = Assert.Single(
+            _objects,
+            found => Text(found, "kind") == "Service" && !Map(found["spec"]).ContainsKey("publishNotReadyAddresses")
+        );
         Assert.Equal(new Uri($"http://{Text(service["metadata"], "name")}.production.svc:8001"), options.Join);
         Assert.Equal("raftcluster-3.raftcluster-nodes.production.svc", options.Http.Host);
     }
@@ -64,30 +89,57 @@ public sealed partial class ManifestTests
         Assert.Equal(_labelsOfPods, Map(At(Set, "spec.selector.matchLabels")));
         Assert.Equal(_labelsOfPods, Map(At(One("PodDisruptionBudget"), "spec.selector.matchLabels")));
         Assert.Equal(_labelsOfPods, Map(At(One("NetworkPolicy"), "spec.podSelector.matchLabels")));
-        var ports = ((YamlSequenceNode)At(Container, "ports")).ToDictionary(port => Text(port, "name"), port => Text(port, "containerPort"));
+        var ports = ((YamlSequenceNode)At(Container, "ports")).ToDictionary(
+            port => Text(port, "name"),
+            port => Text(port, "containerPort")
+        );
         Assert.Equal(["http", "peer"], ports.Keys);
-        Assert.All(_objects.Where(found => Text(found, "kind") == "Service"), service =>
-        {
-            Assert.All(_labelsOfPods, label => Assert.Contains(label, Map(At(service, "spec.selector"))));
-            Assert.All((YamlSequenceNode)At(service, "spec.ports"), port => Assert.Equal(ports[Text(port, "targetPort")], Text(port, "port")));
-        });
-        Assert.All(((YamlSequenceNode)At(One("NetworkPolicy"), "spec.ingress")).SelectMany(rule => (YamlSequenceNode)rule["ports"]), port => Assert.Contains(Text(port, "port"), ports.Keys));
+        Assert.All(
+            _objects.Where(found => Text(found, "kind") == "Service"),
+            service =>
+            {
+                Assert.All(_labelsOfPods, label => Assert.Contains(label, Map(At(service, "spec.selector"))));
+                Assert.All(
+                    (YamlSequenceNode)At(service, "spec.ports"),
+                    port => Assert.Equal(ports[Text(port, "targetPort")], Text(port, "port"))
+                );
+            }
+        );
+        Assert.All(
+            ((YamlSequenceNode)At(One("NetworkPolicy"), "spec.ingress")).SelectMany(rule =>
+                (YamlSequenceNode)rule["ports"]
+            ),
+            port => Assert.Contains(Text(port, "port"), ports.Keys)
+        );
     }
 
     [Fact]
     public void Each_pod_has_a_name_that_does_not_wait_until_it_is_ready()
     {
-        var headless = Assert.Single(_objects, found => Text(found, "kind") == "Service" && Text(found["metadata"], "name") == Text(Set["spec"], "serviceName"));
-        Assert.Equal(("None", "true"), (Text(headless["spec"], "clusterIP"), Text(headless["spec"], "publishNotReadyAddresses")));
+        var headless = Assert.Single(
+            _objects,
+            found =>
+                Text(found, "kind") == "Service" && Text(found["metadata"], "name") == Text(Set["spec"], "serviceName")
+        );
+        Assert.Equal(
+            ("None", "true"),
+            (Text(headless["spec"], "clusterIP"), Text(headless["spec"], "publishNotReadyAddresses"))
+        );
     }
 
     [Fact]
     public void Probes_use_real_routes_and_do_not_restart_an_unready_node()
     {
         var described = NodeFeatures.AllRoutes.Select(route => route.Path).ToList();
-        foreach (var (probe, path) in (ReadOnlySpan<(string, string)>)[("startupProbe", "/livez"), ("livenessProbe", "/livez"), ("readinessProbe", "/readyz")])
+        foreach (
+            var (probe, path) in (ReadOnlySpan<(string, string)>)
+                [("startupProbe", "/livez"), ("livenessProbe", "/livez"), ("readinessProbe", "/readyz")]
+        )
         {
-            Assert.Equal((path, "http"), (Text(At(Container, $"{probe}.httpGet"), "path"), Text(At(Container, $"{probe}.httpGet"), "port")));
+            Assert.Equal(
+                (path, "http"),
+                (Text(At(Container, $"{probe}.httpGet"), "path"), Text(At(Container, $"{probe}.httpGet"), "port"))
+            );
             Assert.Contains(path, described);
         }
     }
@@ -96,7 +148,10 @@ public sealed partial class ManifestTests
     public void The_pods_user_is_that_of_the_container_file()
     {
         var file = File.ReadAllText(Path.Combine(Repository.Root, "deploy/node.dockerfile"));
-        Assert.Equal(Text(At(Pod, "spec.securityContext"), "runAsUser"), Regex.Match(file, "^USER (.+)$", RegexOptions.Multiline).Groups[1].Value);
+        Assert.Equal(
+            Text(At(Pod, "spec.securityContext"), "runAsUser"),
+            Regex.Match(file, "^USER (.+)$", RegexOptions.Multiline).Groups[1].Value
+        );
         var variables = Regex.Matches(file, @"RAFT_\w+").Select(match => match.Value).ToList();
         Assert.NotEmpty(variables);
         Assert.All(variables, variable => Assert.Contains(variable, OptionList.All.Select(line => line.Variable)));
@@ -106,8 +161,16 @@ public sealed partial class ManifestTests
     public void The_compose_file_starts_three_nodes_that_know_each_other()
     {
         var services = Documents(Path.Combine(Repository.Root, "deploy/compose.yaml")).Single()["services"];
-        var image = Regex.Match(File.ReadAllText(Path.Combine(Repository.Root, "deploy/node.dockerfile")), "^ENV (RAFT_.+)$", RegexOptions.Multiline)
-            .Groups[1].Value.Split(' ').Select(stated => stated.Split('=')).ToDictionary(stated => stated[0], stated => stated[1]);
+        var image = Regex
+            .Match(
+                File.ReadAllText(Path.Combine(Repository.Root, "deploy/node.dockerfile")),
+                "^ENV (RAFT_.+)$",
+                RegexOptions.Multiline
+            )
+            .Groups[1]
+            .Value.Split(' ')
+            .Select(stated => stated.Split('='))
+            .ToDictionary(stated => stated[0], stated => stated[1]);
         foreach (var name in (string[])["n1", "n2", "n3"])
         {
             var environment = Map(services[name]["environment"]);
@@ -126,7 +189,10 @@ public sealed partial class ManifestTests
     public async Task Kustomize_makes_them_one()
     {
         Assert.SkipUnless(Programs.Has("kubectl"), "needs kubectl");
-        var (code, said) = await Programs.RunAsync("kubectl", ["kustomize", Path.Combine(Repository.Root, "deploy/kubernetes")]);
+        var (code, said) = await Programs.RunAsync(
+            "kubectl",
+            ["kustomize", Path.Combine(Repository.Root, "deploy/kubernetes")]
+        );
         Assert.True(code == 0, said);
         Assert.Equal(_objects.Length, Regex.Count(said, "^kind: ", RegexOptions.Multiline));
         Assert.Contains("image: registry.example/raftcluster-node:", said, StringComparison.Ordinal);
@@ -143,14 +209,15 @@ public sealed partial class ManifestTests
 
         foreach (var variable in (YamlSequenceNode)Container["env"])
         {
-            found[Text(variable, "name")] = variable is YamlMappingNode { Children: var children } && children.ContainsKey("value")
-                ? Reference().Replace(Text(variable, "value"), match => found[match.Groups[1].Value])
-                : Text(At(variable, "valueFrom.fieldRef"), "fieldPath") switch
-                {
-                    "metadata.name" => pod,
-                    "metadata.namespace" => "production",
-                    var other => throw new InvalidDataException($"{other} is not known here"),
-                };
+            found[Text(variable, "name")] =
+                variable is YamlMappingNode { Children: var children } && children.ContainsKey("value")
+                    ? Reference().Replace(Text(variable, "value"), match => found[match.Groups[1].Value])
+                    : Text(At(variable, "valueFrom.fieldRef"), "fieldPath") switch
+                    {
+                        "metadata.name" => pod,
+                        "metadata.namespace" => "production",
+                        var other => throw new InvalidDataException($"{other} is not known here"),
+                    };
         }
 
         return new Hashtable(found);
@@ -170,8 +237,10 @@ public sealed partial class ManifestTests
 
     private static string Text(YamlNode node, string name) => ((YamlScalarNode)node[name]).Value!;
 
-    private static Dictionary<string, string> Map(YamlNode node) => ((YamlMappingNode)node).Children
-        .Where(child => child.Value is YamlScalarNode).ToDictionary(child => ((YamlScalarNode)child.Key).Value!, child => ((YamlScalarNode)child.Value).Value!);
+    private static Dictionary<string, string> Map(YamlNode node) =>
+        ((YamlMappingNode)node)
+            .Children.Where(child => child.Value is YamlScalarNode)
+            .ToDictionary(child => ((YamlScalarNode)child.Key).Value!, child => ((YamlScalarNode)child.Value).Value!);
 
     [GeneratedRegex(@"\$\((\w+)\)")]
     private static partial Regex Reference();

@@ -11,10 +11,13 @@ internal static partial class MetricNames
     private static readonly HashSet<string> _known =
     [
         .. NodeFeatures.AllSeries.Where(series => series.Kind != SeriesKind.Histogram).Select(series => series.Name),
-        .. NodeFeatures.AllSeries.Where(series => series.Kind == SeriesKind.Histogram)
+        .. NodeFeatures
+            .AllSeries.Where(series => series.Kind == SeriesKind.Histogram)
             .SelectMany(series => new[] { "", "_bucket", "_sum", "_count" }.Select(part => series.Name + part)),
         .. Series.LibrarySeries.Select(series => series.Name),
-        .. RecordName().Matches(File.ReadAllText(Path.Combine(Repository.Root, "deploy/prometheus/rules/recording.yml"))).Select(match => match.Groups[1].Value),
+        .. RecordName()
+            .Matches(File.ReadAllText(Path.Combine(Repository.Root, "deploy/prometheus/rules/recording.yml")))
+            .Select(match => match.Groups[1].Value),
     ];
 
     /// <summary>Names that look like a node's metric, or a rule's, and are none.</summary>

@@ -5,7 +5,9 @@ using RaftCluster.Tests.Node.Operations.Metrics;
 
 namespace RaftCluster.Tests.Deploy;
 
-/// <summary>The rules and alerts of deploy/prometheus: sound, about metrics that there are, each with a page and tests.</summary>
+/// <summary>
+/// The rules and alerts of deploy/prometheus: sound, about metrics that there are, each with a page and tests.
+/// </summary>
 public sealed partial class RuleTests
 {
     private static string Folder => Path.Combine(Repository.Root, "deploy/prometheus");
@@ -25,7 +27,11 @@ public sealed partial class RuleTests
         Assert.Contains($"```promql\n{ExpressionOf(alert)}\n```", page, StringComparison.Ordinal);
         Assert.Contains("\n## What to look at\n\n- ", page, StringComparison.Ordinal);
         Assert.Contains("\n## What to do\n\n1. ", page, StringComparison.Ordinal);
-        Assert.Contains($"[{alert}]({alert}.md)", File.ReadAllText(Path.Combine(Runbooks, "README.md")), StringComparison.Ordinal);
+        Assert.Contains(
+            $"[{alert}]({alert}.md)",
+            File.ReadAllText(Path.Combine(Runbooks, "README.md")),
+            StringComparison.Ordinal
+        );
         Assert.Contains($"runbook: docs/runbooks/{alert}.md", Alerts, StringComparison.Ordinal);
     }
 
@@ -39,30 +45,49 @@ public sealed partial class RuleTests
     }
 
     [Fact]
-    public void There_is_no_page_without_its_alert() => Assert.Equal(
-        Names.Select(name => name.Data).Append("README").Order(StringComparer.Ordinal),
-        Directory.GetFiles(Runbooks).Select(Path.GetFileNameWithoutExtension).Order(StringComparer.Ordinal));
+    public void There_is_no_page_without_its_alert() =>
+        Assert.Equal(
+            Names.Select(name => name.Data).Append("README").Order(StringComparer.Ordinal),
+            Directory.GetFiles(Runbooks).Select(Path.GetFileNameWithoutExtension).Order(StringComparer.Ordinal)
+        );
 
     [Fact]
     public void Commands_named_on_a_page_exist()
     {
-        var commands = Directory.GetFiles(Runbooks).SelectMany(page => Command().Matches(File.ReadAllText(page)).Select(match => match.Groups[1].Value))
-            .Distinct().ToList();
+        var commands = Directory
+            .GetFiles(Runbooks)
+            .SelectMany(page => Command().Matches(File.ReadAllText(page)).Select(match => match.Groups[1].Value))
+            .Distinct()
+            .ToList();
         Assert.True(commands.Count > 15, $"{commands.Count} commands");
         var root = Cli.HelpTests.Root();
-        Assert.All(commands, command =>
-        {
-            var parsed = root.Parse(Spaces().Split(command), Raftctl.Grammar);
-            Assert.True(parsed.Errors.Count == 0, $"{command}: {string.Join("; ", parsed.Errors.Select(error => error.Message))}");
-            Assert.True(parsed.CommandResult.Command != root, $"{command} is no command");
-        });
+        Assert.All(
+            commands,
+            command =>
+            {
+                var parsed = root.Parse(Spaces().Split(command), Raftctl.Grammar);
+                Assert.True(
+                    parsed.Errors.Count == 0,
+                    $"{command}: {string.Join("; ", parsed.Errors.Select(error => error.Message))}"
+                );
+                Assert.True(parsed.CommandResult.Command != root, $"{command} is no command");
+            }
+        );
     }
 
     [Fact]
     public void Rules_pages_and_tests_speak_of_metrics_that_there_are()
     {
-        var files = Directory.GetFiles(Folder, "*.yml", SearchOption.AllDirectories).Concat(Directory.GetFiles(Runbooks));
-        Assert.All(files, file => Assert.Empty(MetricNames.UnknownIn(File.ReadAllText(file)).Select(name => $"{Path.GetFileName(file)}: {name}")));
+        var files = Directory
+            .GetFiles(Folder, "*.yml", SearchOption.AllDirectories)
+            .Concat(Directory.GetFiles(Runbooks));
+        Assert.All(
+            files,
+            file =>
+                Assert.Empty(
+                    MetricNames.UnknownIn(File.ReadAllText(file)).Select(name => $"{Path.GetFileName(file)}: {name}")
+                )
+        );
     }
 
     [Fact]
@@ -70,9 +95,15 @@ public sealed partial class RuleTests
     {
         Assert.SkipUnless(PrometheusTools.Has("promtool"), "needs promtool, of Debian's package prometheus");
 
-        var (code, said) = await PrometheusTools.RunAsync("promtool", ["check", "config", Path.Combine(Folder, "prometheus.yml")]);
+        var (code, said) = await PrometheusTools.RunAsync(
+            "promtool",
+            ["check", "config", Path.Combine(Folder, "prometheus.yml")]
+        );
         Assert.True(code == 0, said);
-        (code, said) = await PrometheusTools.RunAsync("promtool", ["test", "rules", Path.Combine(Folder, "tests/alerts.yml")]);
+        (code, said) = await PrometheusTools.RunAsync(
+            "promtool",
+            ["test", "rules", Path.Combine(Folder, "tests/alerts.yml")]
+        );
         Assert.True(code == 0, said);
     }
 

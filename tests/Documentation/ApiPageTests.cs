@@ -16,15 +16,22 @@ public sealed partial class ApiPageTests
     private static readonly string[] _routes =
     [
         .. from route in NodeFeatures.AllRoutes
-           from verb in route.Verbs
-           where verb.Verb != "HEAD"
-           select $"{verb.Verb} {route.Path}",
+        from verb in route.Verbs
+        where verb.Verb != "HEAD"
+        select $"{verb.Verb} {route.Path}",
     ];
 
     [Fact]
-    public void Every_route_is_listed() => Assert.Equal(
-        _routes.Order(),
-        _page.Rows().Select(row => Route().Match(row[0])).Where(route => route.Success).Select(route => route.Groups[1].Value).Order());
+    public void Every_route_is_listed() =>
+        Assert.Equal(
+            _routes.Order(),
+            _page
+                .Rows()
+                .Select(row => Route().Match(row[0]))
+                .Where(route => route.Success)
+                .Select(route => route.Groups[1].Value)
+                .Order()
+        );
 
     [Fact]
     public void Every_route_has_an_example()
@@ -41,8 +48,12 @@ public sealed partial class ApiPageTests
                     continue;
                 }
 
-                var typed = Variable().Replace(command, name => variables.GetValueOrDefault(name.Groups[1].Value, name.Value));
-                var verb = Verb().Match(typed) is { Success: true } stated ? stated.Groups[1].Value : Body().IsMatch(typed) ? "POST" : "GET";
+                var typed = Variable()
+                    .Replace(command, name => variables.GetValueOrDefault(name.Groups[1].Value, name.Value));
+                var verb =
+                    Verb().Match(typed) is { Success: true } stated ? stated.Groups[1].Value
+                    : Body().IsMatch(typed) ? "POST"
+                    : "GET";
                 if (RouteOf(Path().Match(typed).Groups[1].Value) is { } path)
                 {
                     shown.Add($"{verb} {path}");
@@ -59,8 +70,11 @@ public sealed partial class ApiPageTests
         var listed = _page.Rows().Where(row => row.Length == 4 && Code().IsMatch(row[0])).ToList();
 
         Assert.Equal(
-            Enum.GetValues<ProblemCode>().Select(code => (Code: $"`{HttpCodes.Text(code).Code}`", Status: $"{HttpCodes.StatusOf(code)}")).Order(),
-            listed.Select(row => (Code: row[0], Status: row[1])).Order());
+            Enum.GetValues<ProblemCode>()
+                .Select(code => (Code: $"`{HttpCodes.Text(code).Code}`", Status: $"{HttpCodes.StatusOf(code)}"))
+                .Order(),
+            listed.Select(row => (Code: row[0], Status: row[1])).Order()
+        );
         Assert.All(listed, row => Assert.NotEmpty(row[2]));
     }
 
@@ -68,20 +82,37 @@ public sealed partial class ApiPageTests
     public void Every_header_is_listed_with_an_example()
     {
         // Those that nodes send each other are no client's.
-        var names = typeof(HeaderNames).GetFields(BindingFlags.Public | BindingFlags.Static)
+        var names = typeof(HeaderNames)
+            .GetFields(BindingFlags.Public | BindingFlags.Static)
             .Where(field =>
-                field.Name is not (nameof(HeaderNames.Prefix) or nameof(HeaderNames.ForwardedBy) or nameof(
-                    HeaderNames.FromSite) or nameof(HeaderNames.Caller) or nameof(HeaderNames.ForwardRejected)))
+                field.Name
+                    is not (
+                        nameof(HeaderNames.Prefix)
+                        or nameof(HeaderNames.ForwardedBy)
+                        or nameof(HeaderNames.FromSite)
+                        or nameof(HeaderNames.Caller)
+                        or nameof(HeaderNames.ForwardRejected)
+                    )
+            )
             .Select(field => (string)field.GetValue(null)!);
         var rows = _page.Rows().Where(row => row.Length == 3).ToList();
 
-        Assert.All(names, name => Assert.Contains(rows, row => row[0].Contains($"`{name}`", StringComparison.Ordinal) && row[2].StartsWith('`')));
+        Assert.All(
+            names,
+            name =>
+                Assert.Contains(
+                    rows,
+                    row => row[0].Contains($"`{name}`", StringComparison.Ordinal) && row[2].StartsWith('`')
+                )
+        );
     }
 
     /// <summary>The route that a path is of: the one that says most of it word for word.</summary>
-    private static string? RouteOf(string path) => NodeFeatures.AllRoutes
-        .Where(route => Regex.IsMatch(path, $"^{Parameter().Replace(Regex.Escape(route.Path), ".+")}$"))
-        .MaxBy(route => Parameter().Replace(Regex.Escape(route.Path), "").Length)?.Path;
+    private static string? RouteOf(string path) =>
+        NodeFeatures
+            .AllRoutes.Where(route => Regex.IsMatch(path, $"^{Parameter().Replace(Regex.Escape(route.Path), ".+")}$"))
+            .MaxBy(route => Parameter().Replace(Regex.Escape(route.Path), "").Length)
+            ?.Path;
 
     [GeneratedRegex("^`([A-Z]+ /[^`]*)`$")]
     private static partial Regex Route();

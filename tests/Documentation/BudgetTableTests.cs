@@ -16,10 +16,13 @@ public sealed class BudgetTableTests
         ["connections"] = ("connections of clients, 24 KiB each", "idle ones are closed, then new ones"),
         ["busy-connections"] = ("the same for those in `busy-sockets`", "that pool rejects first"),
         ["tls-handshakes"] = (
-            "TLS handshakes of clients, 192 KiB each", "they wait, and those older than 4 s are closed"),
+            "TLS handshakes of clients, 192 KiB each",
+            "they wait, and those older than 4 s are closed"
+        ),
         ["unread-input"] = (
             "long headers, and bodies that no request has read yet",
-            "an HTTP/2 connection waits for its own requests; one of HTTP/1.1 is closed"),
+            "an HTTP/2 connection waits for its own requests; one of HTTP/1.1 is closed"
+        ),
         ["requests"] = ("short requests that are open together on an HTTP/2 connection, 16 KiB each", "rejected"),
         ["streams"] = ("requests that stay open, 16 KiB each, their headers and connections", "rejected"),
         ["watches"] = ("etcd's watches, 1,200 bytes each and four times their keys", "the new watch is cancelled"),
@@ -41,8 +44,11 @@ public sealed class BudgetTableTests
     };
 
     private static readonly NodeBudgets _small = new(new MemoryPlan(384 * MiB), files: 4096, clientConnections: 2048);
-    private static readonly NodeBudgets _large =
-        new(new MemoryPlan(6144 * MiB), files: 65_536, clientConnections: 32_768);
+    private static readonly NodeBudgets _large = new(
+        new MemoryPlan(6144 * MiB),
+        files: 65_536,
+        clientConnections: 32_768
+    );
 
     [Fact]
     public void The_page_shows_how_the_heap_is_divided()
@@ -64,29 +70,47 @@ public sealed class BudgetTableTests
     }
 
     [Fact]
-    public void The_page_lists_every_pool_of_memory() => AssertPageHas(
-        "| Pool | What it counts | Guaranteed with 512 MiB | Maximum with 512 MiB | Maximum with 8 GiB | Beyond it |\n"
-        + "|---|---|--:|--:|--:|---|\n"
-        + RowsOf(_small.Memory, _large.Memory, InMiB));
+    public void The_page_lists_every_pool_of_memory() =>
+        AssertPageHas(
+            "| Pool | What it counts | Guaranteed with 512 MiB | Maximum with 512 MiB | Maximum with 8 GiB | Beyond it |\n"
+                + "|---|---|--:|--:|--:|---|\n"
+                + RowsOf(_small.Memory, _large.Memory, InMiB)
+        );
 
     [Fact]
-    public void The_page_lists_every_pool_of_files() => AssertPageHas(
-        "| Pool of files | What it counts | Guaranteed of 4,096 | Maximum of 4,096 | Maximum of 65,536 | Beyond it |\n"
-        + "|---|---|--:|--:|--:|---|\n"
-        + RowsOf(_small.Files, _large.Files, static files => FormattableString.Invariant($"{files:N0}")));
+    public void The_page_lists_every_pool_of_files() =>
+        AssertPageHas(
+            "| Pool of files | What it counts | Guaranteed of 4,096 | Maximum of 4,096 | Maximum of 65,536 | Beyond it |\n"
+                + "|---|---|--:|--:|--:|---|\n"
+                + RowsOf(_small.Files, _large.Files, static files => FormattableString.Invariant($"{files:N0}"))
+        );
 
     [Fact]
-    public void One_file_reads_the_size_of_the_heap() => Assert.Equal(
-        ["src/StateMachine/Storage/MemoryPlan.cs"],
-        Repository.Sources()
-            .Where(static source => source.Path.StartsWith("src/", StringComparison.Ordinal))
-            .Where(static source => source.Text.Contains("TotalAvailableMemoryBytes", StringComparison.Ordinal))
-            .Select(static source => source.Path));
+    public void One_file_reads_the_size_of_the_heap() =>
+        Assert.Equal(
+            ["src/StateMachine/Storage/MemoryPlan.cs"],
+            Repository
+                .Sources()
+                .Where(static source => source.Path.StartsWith("src/", StringComparison.Ordinal))
+                .Where(static source => source.Text.Contains("TotalAvailableMemoryBytes", StringComparison.Ordinal))
+                .Select(static source => source.Path)
+        );
 
-    private static string RowsOf(MemoryBudget small, MemoryBudget large, Func<long, string> show) => string.Concat(
-        small.Pools.Zip(large.Pools, (pool, larger) => Row(
-            $"`{pool.Name}`", _pools[pool.Name].What, show(pool.Guaranteed), show(pool.Limit), show(larger.Limit),
-            _pools[pool.Name].Beyond)));
+    private static string RowsOf(MemoryBudget small, MemoryBudget large, Func<long, string> show) =>
+        string.Concat(
+            small.Pools.Zip(
+                large.Pools,
+                (pool, larger) =>
+                    Row(
+                        $"`{pool.Name}`",
+                        _pools[pool.Name].What,
+                        show(pool.Guaranteed),
+                        show(pool.Limit),
+                        show(larger.Limit),
+                        _pools[pool.Name].Beyond
+                    )
+            )
+        );
 
     private static string Row(params string[] cells) => $"| {string.Join(" | ", cells)} |\n";
 

@@ -27,23 +27,31 @@ public sealed partial class ConfigurationPageTests
         ["heartbeat-interval"] = ["--election-timeout", "1m"],
     };
 
-    private static IEnumerable<string[]> Options => _page.Rows().Where(row => row[0].StartsWith("`--", StringComparison.Ordinal));
+    private static IEnumerable<string[]> Options =>
+        _page.Rows().Where(row => row[0].StartsWith("`--", StringComparison.Ordinal));
 
     [Fact]
-    public void Every_option_is_listed_with_its_value() => Assert.Equal(
-        OptionList.All.Select(line => $"`{line.Flag}{(line.Value is null ? "" : " " + line.Value)}`").Order(),
-        Options.Select(row => row[0]).Order());
+    public void Every_option_is_listed_with_its_value() =>
+        Assert.Equal(
+            OptionList.All.Select(line => $"`{line.Flag}{(line.Value is null ? "" : " " + line.Value)}`").Order(),
+            Options.Select(row => row[0]).Order()
+        );
 
     [Fact]
     public void Every_default_is_what_the_node_takes_when_nothing_is_stated()
     {
         var stated = 0;
-        foreach (var (name, text) in Options.Select(row => (Name: Option().Match(row[0]).Groups[1].Value, Text: row[1])))
+        foreach (
+            var (name, text) in Options.Select(row => (Name: Option().Match(row[0]).Groups[1].Value, Text: row[1]))
+        )
         {
             // Those of traces are OpenTelemetry's, which has variables of its own for them.
             if (Whole().Match(text) is { Success: true } value && name is not ("otlp-protocol" or "trace-sample"))
             {
-                Assert.True(Read(name, null) == Read(name, value.Groups[1].Value), $"--{name} {text} is not the default");
+                Assert.True(
+                    Read(name, null) == Read(name, value.Groups[1].Value),
+                    $"--{name} {text} is not the default"
+                );
                 stated++;
             }
         }
@@ -55,7 +63,9 @@ public sealed partial class ConfigurationPageTests
     public void Every_range_is_what_the_node_takes()
     {
         var ranges = 0;
-        foreach (var (name, text) in Options.Select(row => (Name: Option().Match(row[0]).Groups[1].Value, Text: row[2])))
+        foreach (
+            var (name, text) in Options.Select(row => (Name: Option().Match(row[0]).Groups[1].Value, Text: row[2]))
+        )
         {
             var values = Value().Matches(text).Select(value => value.Groups[1].Value).ToList();
             if (values.Count == 0 || text.EndsWith("and up", StringComparison.Ordinal) || name is "node")
@@ -68,7 +78,10 @@ public sealed partial class ConfigurationPageTests
             if (text.Contains("` to `", StringComparison.Ordinal))
             {
                 Assert.True(Read(name, Scaled(values[1], 2)) is null, $"--{name} takes more than {values[1]}");
-                Assert.True(values[0][0] == '0' || Read(name, Scaled(values[0], 0.5)) is null, $"--{name} takes less than {values[0]}");
+                Assert.True(
+                    values[0][0] == '0' || Read(name, Scaled(values[0], 0.5)) is null,
+                    $"--{name} takes less than {values[0]}"
+                );
             }
             else
             {
@@ -80,18 +93,29 @@ public sealed partial class ConfigurationPageTests
     }
 
     [Fact]
-    public void Every_exit_code_of_a_node_is_listed() => Assert.Equal(
-        typeof(ExitCode).GetFields(BindingFlags.Public | BindingFlags.Static).Select(code => (int)code.GetValue(null)!).Order(),
-        Codes(_page));
+    public void Every_exit_code_of_a_node_is_listed() =>
+        Assert.Equal(
+            typeof(ExitCode)
+                .GetFields(BindingFlags.Public | BindingFlags.Static)
+                .Select(code => (int)code.GetValue(null)!)
+                .Order(),
+            Codes(_page)
+        );
 
     [Fact]
-    public void Every_exit_code_of_raftctl_is_listed() => Assert.Equal(
-        ExitCodes.All.Select(known => (known.Code, known.Meaning)),
-        Page.Read("docs/reference/raftctl.md").Rows().Where(row => Number().IsMatch(row[0]))
-            .Select(row => (int.Parse(row[0], CultureInfo.InvariantCulture), row[1])));
+    public void Every_exit_code_of_raftctl_is_listed() =>
+        Assert.Equal(
+            ExitCodes.All.Select(known => (known.Code, known.Meaning)),
+            Page.Read("docs/reference/raftctl.md")
+                .Rows()
+                .Where(row => Number().IsMatch(row[0]))
+                .Select(row => (int.Parse(row[0], CultureInfo.InvariantCulture), row[1]))
+        );
 
     private static IEnumerable<int> Codes(Page page) =>
-        page.Rows().Where(row => Number().IsMatch(row[0])).Select(row => int.Parse(row[0], CultureInfo.InvariantCulture));
+        page.Rows()
+            .Where(row => Number().IsMatch(row[0]))
+            .Select(row => int.Parse(row[0], CultureInfo.InvariantCulture));
 
     /// <summary>The options that come of one being stated so; null when it is refused.</summary>
     private static NodeOptions? Read(string name, string? value)
@@ -104,7 +128,16 @@ public sealed partial class ConfigurationPageTests
             .. value is null ? (string[])[] : [$"--{name}={value}"],
         ];
         return OptionReader.Read(arguments, new Hashtable()) is OptionsRead.Sound read
-            ? read.Options with { SpecifiedValues = [], Specified = StatedOptions.All, Members = [], SpecifiedMembers = null, SpecifiedAddresses = [], SnapshotBurst = 0, Warnings = [] }
+            ? read.Options with
+            {
+                SpecifiedValues = [],
+                Specified = StatedOptions.All,
+                Members = [],
+                SpecifiedMembers = null,
+                SpecifiedAddresses = [],
+                SnapshotBurst = 0,
+                Warnings = [],
+            }
             : null;
     }
 

@@ -7,7 +7,13 @@ namespace RaftCluster.Tests.Documentation;
 public sealed partial class LinkTests
 {
     private static readonly string[] _more =
-        ["src/Client/README.md", "src/Cli/README.md", "bench/README.md", "chaos/README.md", "tests/README.md"];
+    [
+        "src/Client/README.md",
+        "src/Cli/README.md",
+        "bench/README.md",
+        "chaos/README.md",
+        "tests/README.md",
+    ];
 
     [Fact]
     public void Every_link_leads_to_a_file_and_a_heading()
@@ -35,7 +41,8 @@ public sealed partial class LinkTests
     public void The_index_leads_to_every_page()
     {
         // Runbooks, decisions and formats are listed by their folders.
-        var pages = Page.All.Select(page => page.Path.Split('/'))
+        var pages = Page
+            .All.Select(page => page.Path.Split('/'))
             .Where(path => path is ["docs", not "README.md"] or ["docs", not "runbooks", _])
             .Select(path => string.Join('/', path[1..]));
         var index = Page.Read("docs/README.md").Text;
@@ -49,7 +56,8 @@ public sealed partial class LinkTests
         var named = (
             from source in Repository.Sources()
             from Match address in Address().Matches(source.Text)
-            select (source.Path, Page: address.Value)).ToList();
+            select (source.Path, Page: address.Value)
+        ).ToList();
 
         Assert.Contains(named, name => name.Path.StartsWith("src/", StringComparison.Ordinal));
         Assert.All(named, name => Assert.True(File.Exists(Path.Combine(Repository.Root, name.Page))));
@@ -58,16 +66,21 @@ public sealed partial class LinkTests
     private static bool IsThere(Page page, string target)
     {
         var (path, heading) = target.Split('#', 2) is [var before, var behind] ? (before, behind) : (target, null);
-        var file = path.Length == 0
-            ? Path.Combine(Repository.Root, page.Path)
-            : Path.GetFullPath(path, Path.GetDirectoryName(Path.Combine(Repository.Root, page.Path))!);
+        var file =
+            path.Length == 0
+                ? Path.Combine(Repository.Root, page.Path)
+                : Path.GetFullPath(path, Path.GetDirectoryName(Path.Combine(Repository.Root, page.Path))!);
         return heading is null
             ? File.Exists(file) || Directory.Exists(file)
-            : File.Exists(file) && Heading().Matches(CodeBlock().Replace(File.ReadAllText(file), "")).Any(line => Anchor(line.Groups["text"].Value.Trim()) == heading);
+            : File.Exists(file)
+                && Heading()
+                    .Matches(CodeBlock().Replace(File.ReadAllText(file), ""))
+                    .Any(line => Anchor(line.Groups["text"].Value.Trim()) == heading);
     }
 
     /// <summary>As GitHub makes an anchor of a heading.</summary>
-    private static string Anchor(string heading) => NoLetter().Replace(heading.ToLowerInvariant(), "").Replace(' ', '-');
+    private static string Anchor(string heading) =>
+        NoLetter().Replace(heading.ToLowerInvariant(), "").Replace(' ', '-');
 
     [GeneratedRegex(@"\]\((?<target>[^)\s]+)\)")]
     private static partial Regex Link();

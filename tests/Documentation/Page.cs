@@ -8,16 +8,26 @@ namespace RaftCluster.Tests.Documentation;
 /// <param name="Text">All of it.</param>
 internal sealed partial record Page(string Path, string Text)
 {
-    /// <summary>What stands before the reason in a block that no test can run: <c>```sh not run: needs systemd</c>.</summary>
+    /// <summary>
+    /// What stands before the reason in a block that no test can run: <c>```sh not run: needs systemd</c>.
+    /// </summary>
     private const string Mark = "not run:";
 
     /// <summary>The README, the pages beside it, and everything under <c>docs</c>.</summary>
     public static IReadOnlyList<Page> All { get; } =
     [
-        .. new[] { "README.md", "CONTRIBUTING.md", "CHANGELOG.md" }.Concat(Directory
-            .EnumerateFiles(System.IO.Path.Combine(Repository.Root, "docs"), "*.md", SearchOption.AllDirectories)
-            .Select(file => System.IO.Path.GetRelativePath(Repository.Root, file).Replace('\\', '/'))
-            .Order(StringComparer.Ordinal)).Select(Read),
+        .. new[] { "README.md", "CONTRIBUTING.md", "CHANGELOG.md" }
+            .Concat(
+                Directory
+                    .EnumerateFiles(
+                        System.IO.Path.Combine(Repository.Root, "docs"),
+                        "*.md",
+                        SearchOption.AllDirectories
+                    )
+                    .Select(file => System.IO.Path.GetRelativePath(Repository.Root, file).Replace('\\', '/'))
+                    .Order(StringComparer.Ordinal)
+            )
+            .Select(Read),
     ];
 
     /// <summary>Reads one.</summary>
@@ -27,7 +37,12 @@ internal sealed partial record Page(string Path, string Text)
     public IEnumerable<ShellBlock> Blocks() =>
         from Match block in Block().Matches(Text)
         let mark = block.Groups["mark"].Value.Trim()
-        select new ShellBlock(Path, mark.StartsWith(Mark, StringComparison.Ordinal) ? mark[Mark.Length..].Trim() : null, mark, block.Groups["code"].Value);
+        select new ShellBlock(
+            Path,
+            mark.StartsWith(Mark, StringComparison.Ordinal) ? mark[Mark.Length..].Trim() : null,
+            mark,
+            block.Groups["code"].Value
+        );
 
     /// <summary>The cells of each row of its tables, without those of the heads.</summary>
     public IEnumerable<string[]> Rows() =>
@@ -51,7 +66,8 @@ internal sealed record ShellBlock(string Page, string? WhyNotRun, string Mark, s
 {
     /// <summary>Each command, and the comment behind it.</summary>
     public IEnumerable<(string Command, string Comment)> Lines() =>
-        from line in Code.Replace("\\\n", " ", StringComparison.Ordinal).Split('\n', StringSplitOptions.RemoveEmptyEntries)
+        from line in Code.Replace("\\\n", " ", StringComparison.Ordinal)
+            .Split('\n', StringSplitOptions.RemoveEmptyEntries)
         let parts = line.Split(" # ", 2)
         select (parts[0].Trim(), parts.Length > 1 ? parts[1].Trim() : "");
 }

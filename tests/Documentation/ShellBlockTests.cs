@@ -10,13 +10,24 @@ public sealed class ShellBlockTests
     {
         var blocks = Page.All.SelectMany(page => page.Blocks()).ToList();
 
-        Assert.All(blocks.Where(block => block.Mark.Length > 0), block => Assert.True(block.WhyNotRun is { Length: > 10 }, $"{block.Page}: {block.Mark}"));
+        Assert.All(
+            blocks.Where(block => block.Mark.Length > 0),
+            block => Assert.True(block.WhyNotRun is { Length: > 10 }, $"{block.Page}: {block.Mark}")
+        );
         // Whatever only asks the cluster can be run.
         Assert.All(
             blocks.Where(block => block.WhyNotRun is not null),
-            block => Assert.Contains(block.Lines(), line => !line.Command.StartsWith("curl http://127.0.0.1", StringComparison.Ordinal)));
+            block =>
+                Assert.Contains(
+                    block.Lines(),
+                    line => !line.Command.StartsWith("curl http://127.0.0.1", StringComparison.Ordinal)
+                )
+        );
         Assert.All(
-            blocks.Where(block => block.WhyNotRun is null).SelectMany(block => block.Lines().Select(line => (block.Page, line.Command))),
-            line => Assert.True(PageShell.Knows(line.Command), $"{line.Page}: {line.Command}"));
+            blocks
+                .Where(block => block.WhyNotRun is null)
+                .SelectMany(block => block.Lines().Select(line => (block.Page, line.Command))),
+            line => Assert.True(PageShell.Knows(line.Command), $"{line.Page}: {line.Command}")
+        );
     }
 }

@@ -18,20 +18,28 @@ public sealed partial class TablesPageTests
         Assert.NotEmpty(_entries);
         Assert.Equal(
             rows.Skip(1).SelectMany(row => rows[0].Skip(1).Select(kind => $"{row[0]} | {kind}")),
-            _entries.Select(entry => entry.Groups["cell"].Value));
+            _entries.Select(entry => entry.Groups["cell"].Value)
+        );
     }
 
     [Fact]
     public void Every_entry_names_tests_that_exist()
     {
         // The console's tests are in another assembly, so the sources are read.
-        var tests = Repository.Sources("tests").Concat(Repository.Sources("browser"))
-            .SelectMany(source => Test().Matches(source.Text)
-                .Select(test => $"{Path.GetFileName(source.Path).Split('.')[0]}.{test.Groups["name"]}"))
+        var tests = Repository
+            .Sources("tests")
+            .Concat(Repository.Sources("browser"))
+            .SelectMany(source =>
+                Test()
+                    .Matches(source.Text)
+                    .Select(test => $"{Path.GetFileName(source.Path).Split('.')[0]}.{test.Groups["name"]}")
+            )
             .ToHashSet();
 
         Assert.All(
-            _entries.SelectMany(entry => entry.Groups["test"].Captures), test => Assert.Contains(test.Value, tests));
+            _entries.SelectMany(entry => entry.Groups["test"].Captures),
+            test => Assert.Contains(test.Value, tests)
+        );
     }
 
     [GeneratedRegex(@"^(?<cell>[^#\s][^\r\n]*)(?:\r?\n +(?<test>\S+))+", RegexOptions.Multiline)]

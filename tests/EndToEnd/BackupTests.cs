@@ -35,14 +35,20 @@ public sealed class BackupTests : ClusterTests
         }
 
         var verified = (await Raftctl("backup", "verify", full, increment, "--json")).Succeeds();
-        Assert.Equal(saved.GetProperty("stateHash").GetString(), JsonDocument.Parse(verified.Out).RootElement.GetProperty("stateHash").GetString());
+        Assert.Equal(
+            saved.GetProperty("stateHash").GetString(),
+            JsonDocument.Parse(verified.Out).RootElement.GetProperty("stateHash").GetString()
+        );
 
         await using var restored = New("r1", Path.Combine(Folder, "r1"));
         (await RestoreAsync(restored, full, increment)).Succeeds();
         restored.Start();
         await restored.ReadyAsync();
         var view = await restored.ViewAsync();
-        Assert.Equal((saved.GetProperty("revision").GetInt64(), saved.GetProperty("stateHash").GetString()), (view!.Revision, view.StateHash));
+        Assert.Equal(
+            (saved.GetProperty("revision").GetInt64(), saved.GetProperty("stateHash").GetString()),
+            (view!.Revision, view.StateHash)
+        );
         await using var second = New("r2", Path.Combine(Folder, "r2"), join: restored);
         await using var third = New("r3", Path.Combine(Folder, "r3"), join: restored);
         foreach (var node in (NodeProcess[])[second, third])
@@ -55,8 +61,14 @@ public sealed class BackupTests : ClusterTests
         foreach (var node in (NodeProcess[])[restored, second, third])
         {
             var rows = await Audit.RowsAsync(node, (await node.Client.GetAsync("any")).Session);
-            Assert.All(before, entry => Assert.Equal(
-                new Audit.Row(entry.Value, ((WriteResult.Acknowledged)entry.Result).Revision, 1), rows.GetValueOrDefault(entry.Key)));
+            Assert.All(
+                before,
+                entry =>
+                    Assert.Equal(
+                        new Audit.Row(entry.Value, ((WriteResult.Acknowledged)entry.Result).Revision, 1),
+                        rows.GetValueOrDefault(entry.Key)
+                    )
+            );
             Assert.Equal(view.Revision, rows.Count);
         }
 
@@ -128,7 +140,13 @@ public sealed class BackupTests : ClusterTests
         Assert.Equal((400, "malformed"), (read.Status, read.Code));
         Assert.Contains("epoch 1, and this is cluster", read.Text, StringComparison.Ordinal);
         Assert.Contains("epoch 2", read.Text, StringComparison.Ordinal);
-        var feed = await node.Client.SendAsync(HttpMethod.Get, "/v1/changes?wait=1s", null, ("Last-Event-ID", "5"), ("Accept", "application/json"));
+        var feed = await node.Client.SendAsync(
+            HttpMethod.Get,
+            "/v1/changes?wait=1s",
+            null,
+            ("Last-Event-ID", "5"),
+            ("Accept", "application/json")
+        );
         Assert.Equal((400, "malformed"), (feed.Status, feed.Code));
         Assert.Contains("epoch 2", feed.Text, StringComparison.Ordinal);
     }
@@ -141,17 +159,32 @@ public sealed class BackupTests : ClusterTests
     private async Task<JsonElement> SaveAsync(string file, params string[] words) =>
         JsonDocument.Parse((await Raftctl(["backup", "save", file, "--json", .. words])).Succeeds().Out).RootElement;
 
-    private Task<RaftctlRun> RestoreAsync(NodeProcess node, params string[] files) => Raftctl(
-        [
-            "backup", "restore", .. files, "--data", node.Settings.Data, "--node", node.Id,
-            "--http", node.Settings.Url, "--peer", node.Settings.Peer, "--cluster", "test",
+    private Task<RaftctlRun> RestoreAsync(NodeProcess node, params string[] files) =>
+        Raftctl([
+            "backup",
+            "restore",
+            .. files,
+            "--data",
+            node.Settings.Data,
+            "--node",
+            node.Id,
+            "--http",
+            node.Settings.Url,
+            "--peer",
+            node.Settings.Peer,
+            "--cluster",
+            "test",
         ]);
 
     private NodeProcess New(string id, string data, NodeProcess? join = null) =>
         new(TestCluster.NewSettings(id, data, Options) with { Join = join?.Settings.Http });
 
-    private static Task CaughtUpAsync(NodeProcess node, long revision) => Eventually.HoldsAsync(
-        $"{node.Id} at revision {revision}", Bound, async () => await node.ViewAsync() is { } view && view.Revision >= revision);
+    private static Task CaughtUpAsync(NodeProcess node, long revision) =>
+        Eventually.HoldsAsync(
+            $"{node.Id} at revision {revision}",
+            Bound,
+            async () => await node.ViewAsync() is { } view && view.Revision >= revision
+        );
 
     /// <summary>Writes so many megabytes that no compression makes smaller.</summary>
     private async Task FillAsync(int megabytes)
@@ -165,6 +198,10 @@ public sealed class BackupTests : ClusterTests
         await Cluster.SameStateAsync(megabytes, Bound);
     }
 
-    private static Task PartIsThereAsync(string file) => Eventually.HoldsAsync(
-        "some of the backup has come", Bound, () => Task.FromResult(new FileInfo(file + ".part") is { Exists: true, Length: > 100_000 }));
+    private static Task PartIsThereAsync(string file) =>
+        Eventually.HoldsAsync(
+            "some of the backup has come",
+            Bound,
+            () => Task.FromResult(new FileInfo(file + ".part") is { Exists: true, Length: > 100_000 })
+        );
 }

@@ -4,7 +4,9 @@ using RaftCluster.Tests.EndToEnd.Cluster;
 
 namespace RaftCluster.Tests.EndToEnd;
 
-/// <summary>A bank over two tables: whatever is killed, no money is made or lost, not in any read and not in any revision.</summary>
+/// <summary>
+/// A bank over two tables: whatever is killed, no money is made or lost, not in any read and not in any revision.
+/// </summary>
 [Long]
 public sealed class BankTests : ClusterTests
 {
@@ -45,7 +47,8 @@ public sealed class BankTests : ClusterTests
         await tellers.FinishAsync();
         await auditors.FinishAsync();
         TestContext.Current.TestOutputHelper?.WriteLine(
-            $"{string.Join(", ", tellers.Settled.GroupBy(settled => settled.Fate).Select(fate => $"{fate.Count()} {fate.Key}"))}; counted: {auditors}");
+            $"{string.Join(", ", tellers.Settled.GroupBy(settled => settled.Fate).Select(fate => $"{fate.Count()} {fate.Key}"))}; counted: {auditors}"
+        );
 
         var revision = await Cluster.SameStateAsync(opened, ProgressBound);
         var balances = await ReplayAsync(Cluster.Nodes[0], opened, revision);
@@ -61,10 +64,16 @@ public sealed class BankTests : ClusterTests
     {
         var node = Cluster.Nodes[0];
         var table = await node.Client.SendAsync(
-            HttpMethod.Put, $"/v1/tables/{Account.Table}", """{"columns":[{"name":"balance","type":"number"}]}""");
+            HttpMethod.Put,
+            $"/v1/tables/{Account.Table}",
+            """{"columns":[{"name":"balance","type":"number"}]}"""
+        );
         Assert.True(table.Status == 201, table.ToString());
         var opened = await node.Client.SendAsync(
-            HttpMethod.Post, "/v1/txn", $"{{\"then\":[{string.Join(',', Account.All.Select(account => account.Open))}]}}");
+            HttpMethod.Post,
+            "/v1/txn",
+            $"{{\"then\":[{string.Join(',', Account.All.Select(account => account.Open))}]}}"
+        );
         Assert.True(opened.Status == 200, opened.ToString());
         return opened.Json.GetProperty("revision").GetInt64();
     }
@@ -81,7 +90,8 @@ public sealed class BankTests : ClusterTests
                 await auditors.CheckAsync();
                 return tellers.Done >= done && auditors.Rounds >= counts;
             },
-            () => $"{done - tellers.Done} transfers to do; counted: {auditors}");
+            () => $"{done - tellers.Done} transfers to do; counted: {auditors}"
+        );
     }
 
     /// <summary>Plays the log from the opening on, and counts at each revision.</summary>
@@ -89,16 +99,24 @@ public sealed class BankTests : ClusterTests
     private static async Task<Dictionary<Account, long>> ReplayAsync(NodeProcess node, long opened, long revision)
     {
         var balances = new Dictionary<Account, long>();
-        for (var next = opened; next <= revision;)
+        for (var next = opened; next <= revision; )
         {
-            var batch = await node.Client.SendAsync(HttpMethod.Get, $"/v1/changes?from={next}", body: null, ("Accept", "application/json"));
+            var batch = await node.Client.SendAsync(
+                HttpMethod.Get,
+                $"/v1/changes?from={next}",
+                body: null,
+                ("Accept", "application/json")
+            );
             Assert.True(batch.Status == 200, batch.ToString());
             foreach (var transaction in batch.Json.GetProperty("events").EnumerateArray())
             {
                 Assert.Equal(next++, transaction.GetProperty("revision").GetInt64());
                 foreach (var change in transaction.GetProperty("changes").EnumerateArray())
                 {
-                    if (Account.Of(change.GetProperty("table").GetString()!, change.GetProperty("key").GetString()!) is { } account)
+                    if (
+                        Account.Of(change.GetProperty("table").GetString()!, change.GetProperty("key").GetString()!) is
+                        { } account
+                    )
                     {
                         balances[account] = Balance(change.GetProperty("after"));
                     }
@@ -124,26 +142,47 @@ public sealed class BankTests : ClusterTests
                 HttpMethod.Get,
                 $"/v1/kv?prefix={Transfer.Prefix}&rev={revision}&limit=100000",
                 body: null,
-                ("Raft-Consistency", "local"));
+                ("Raft-Consistency", "local")
+            );
             Assert.True(answer.Status == 200, answer.ToString());
-            copies.Add(answer.Json.GetProperty("items").EnumerateArray().ToDictionary(
-                item => item.GetProperty("key").GetString()![Transfer.Prefix.Length..], item => item.GetProperty("value").GetString()!));
+            copies.Add(
+                answer
+                    .Json.GetProperty("items")
+                    .EnumerateArray()
+                    .ToDictionary(
+                        item => item.GetProperty("key").GetString()![Transfer.Prefix.Length..],
+                        item => item.GetProperty("value").GetString()!
+                    )
+            );
         }
 
         Assert.All(copies, copy => Assert.Equal(copies[0], copy));
         return copies[0];
     }
 
-    /// <summary>What was answered is so, what was unknown is whole or not at all, and the balances are those of what happened, once each.</summary>
-    private static void AssertKept(IReadOnlyCollection<Settled> tried, Dictionary<string, string> happened, Dictionary<Account, long> balances)
+    /// <summary>
+    /// What was answered is so, what was unknown is whole or not at all, and the balances are those of what happened,
+    /// once each.
+    /// </summary>
+    private static void AssertKept(
+        IReadOnlyCollection<Settled> tried,
+        Dictionary<string, string> happened,
+        Dictionary<Account, long> balances
+    )
     {
         var expected = Account.All.ToDictionary(account => account, _ => (long)Account.Opening);
         foreach (var (transfer, fate, answer) in tried)
         {
             var row = happened.GetValueOrDefault(transfer.Id);
             Assert.True(
-                fate switch { Fate.Done => row is not null, Fate.Unknown => true, _ => row is null },
-                $"{transfer.Id} was {fate} ({answer}), and {(row is null ? "did not happen" : "happened")}");
+                fate switch
+                {
+                    Fate.Done => row is not null,
+                    Fate.Unknown => true,
+                    _ => row is null,
+                },
+                $"{transfer.Id} was {fate} ({answer}), and {(row is null ? "did not happen" : "happened")}"
+            );
             if (row is not null)
             {
                 Assert.Equal($"{transfer.From.Number} {transfer.To.Number} {transfer.Amount}", row);
@@ -163,7 +202,10 @@ public sealed class BankTests : ClusterTests
         foreach (var settled in _random.GetItems([.. tried.Where(settled => settled.Transfer.IsKeyed)], 20))
         {
             var again = await Tellers.SendAsync(settled.Transfer, Cluster.Nodes[_random.Next(Cluster.Nodes.Count)]);
-            Assert.Equal((200, settled.Answer, "true"), (again.Status, again.Text, again.Headers.GetValueOrDefault("Raft-Replayed")));
+            Assert.Equal(
+                (200, settled.Answer, "true"),
+                (again.Status, again.Text, again.Headers.GetValueOrDefault("Raft-Replayed"))
+            );
         }
     }
 }

@@ -22,28 +22,44 @@ public sealed class CatchUpTests : ClusterTests
         var away = Cluster.Others(leader).First();
         Assert.Equal(0, await away.StopAsync());
 
-        using var client = new RaftClusterClient(new RaftClusterOptions
-        {
-            Endpoints = [leader.Settings.Http],
-            Patience = TestCluster.StartBound,
-            GatherWrites = true,
-        });
-        var next = 0;
-        await Task.WhenAll(Enumerable.Range(0, Callers).Select(_ => Task.Run(async () =>
-        {
-            for (var i = Interlocked.Increment(ref next); i <= Rows; i = Interlocked.Increment(ref next))
+        using var client = new RaftClusterClient(
+            new RaftClusterOptions
             {
-                var result = await client.PutAsync($"row/{i:D6}", Encoding.UTF8.GetBytes($"value {i}"), cancellation: TestContext.Current.CancellationToken);
-                Assert.True(result is PutResult.Written { Version: 1 }, $"row {i}: {result}");
+                Endpoints = [leader.Settings.Http],
+                Patience = TestCluster.StartBound,
+                GatherWrites = true,
             }
-        })));
+        );
+        var next = 0;
+        await Task.WhenAll(
+            Enumerable
+                .Range(0, Callers)
+                .Select(_ =>
+                    Task.Run(async () =>
+                    {
+                        for (var i = Interlocked.Increment(ref next); i <= Rows; i = Interlocked.Increment(ref next))
+                        {
+                            var result = await client.PutAsync(
+                                $"row/{i:D6}",
+                                Encoding.UTF8.GetBytes($"value {i}"),
+                                cancellation: TestContext.Current.CancellationToken
+                            );
+                            Assert.True(result is PutResult.Written { Version: 1 }, $"row {i}: {result}");
+                        }
+                    })
+                )
+        );
 
         away.Start();
         await Cluster.SameStateAsync(Rows, CatchUpBound);
         await away.ReadyAsync();
 
         var count = await away.Client.SendAsync(
-            HttpMethod.Get, "/v1/kv?prefix=row/&count=true", body: null, ("Raft-Consistency", "local"));
+            HttpMethod.Get,
+            "/v1/kv?prefix=row/&count=true",
+            body: null,
+            ("Raft-Consistency", "local")
+        );
         Assert.Equal(Rows, count.Json.GetProperty("count").GetInt64());
         var last = await away.Client.GetAsync($"row/{Rows:D6}", ("Raft-Consistency", "local"));
         Assert.Equal($"value {Rows}", last.Text);

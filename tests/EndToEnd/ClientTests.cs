@@ -4,7 +4,9 @@ using RaftCluster.Tests.EndToEnd.Cluster;
 
 namespace RaftCluster.Tests.EndToEnd;
 
-/// <summary>The .NET client against real nodes: exactly once across a killed leader, leases, locks, elections.</summary>
+/// <summary>
+/// The .NET client against real nodes: exactly once across a killed leader, leases, locks, elections.
+/// </summary>
 [Long]
 public sealed class ClientTests(SharedCluster shared) : SharedClusterTests(shared)
 {
@@ -21,7 +23,9 @@ public sealed class ClientTests(SharedCluster shared) : SharedClusterTests(share
     {
         using var client = Client();
         var options = new WriteOptions { Idempotency = Idempotency.Key("order-17"), When = Precondition.Absent };
-        var first = Assert.IsType<PutResult.Written>(await client.PutAsync("order", "17"u8.ToArray(), options, Cancellation));
+        var first = Assert.IsType<PutResult.Written>(
+            await client.PutAsync("order", "17"u8.ToArray(), options, Cancellation)
+        );
         _ = await client.PutAsync("order", "18"u8.ToArray(), cancellation: Cancellation);
 
         var leader = await Cluster.LeaderAsync();
@@ -30,7 +34,9 @@ public sealed class ClientTests(SharedCluster shared) : SharedClusterTests(share
 
         Assert.Equal(first with { Replayed = true }, again);
         Assert.Equal("18", (await client.GetAsync("order", cancellation: Cancellation)).Row!.Text);
-        var reused = await Assert.ThrowsAsync<RaftClusterException>(() => client.PutAsync("order", "19"u8.ToArray(), options, Cancellation));
+        var reused = await Assert.ThrowsAsync<RaftClusterException>(() =>
+            client.PutAsync("order", "19"u8.ToArray(), options, Cancellation)
+        );
         Assert.Equal("idempotency-key-reused", reused.Code);
     }
 
@@ -65,17 +71,27 @@ public sealed class ClientTests(SharedCluster shared) : SharedClusterTests(share
         var held = await first.Locks.AcquireAsync("jobs", guarded, Cancellation);
         var write = new WriteOptions { Fences = [held.Fence] };
         _ = await first.PutAsync("jobs/1", "first"u8.ToArray(), write, Cancellation);
-        Assert.Equal(held.Owner, Assert.IsType<LockResult.Held>(await second.Locks.TryAcquireAsync("jobs", _long, Cancellation)).Owner);
-        _ = await Assert.ThrowsAsync<FencedException>(() => second.PutAsync("jobs/1", "second"u8.ToArray(), cancellation: Cancellation));
+        Assert.Equal(
+            held.Owner,
+            Assert.IsType<LockResult.Held>(await second.Locks.TryAcquireAsync("jobs", _long, Cancellation)).Owner
+        );
+        _ = await Assert.ThrowsAsync<FencedException>(() =>
+            second.PutAsync("jobs/1", "second"u8.ToArray(), cancellation: Cancellation)
+        );
 
         var waiting = second.Locks.AcquireAsync("jobs", _long, Cancellation);
         await Eventually.HoldsAsync(
-            "the second waits", TestCluster.StartBound, async () => (await first.Locks.GetAsync("jobs", cancellation: Cancellation))!.Waiters.Count == 1);
+            "the second waits",
+            TestCluster.StartBound,
+            async () => (await first.Locks.GetAsync("jobs", cancellation: Cancellation))!.Waiters.Count == 1
+        );
         Assert.True(await held.ReleaseAsync(Cancellation));
         await using var next = await waiting;
 
         Assert.True(next.Fence.Number > held.Fence.Number);
-        _ = await Assert.ThrowsAsync<FencedException>(() => first.PutAsync("jobs/1", "first"u8.ToArray(), write, Cancellation));
+        _ = await Assert.ThrowsAsync<FencedException>(() =>
+            first.PutAsync("jobs/1", "first"u8.ToArray(), write, Cancellation)
+        );
         _ = await second.PutAsync("jobs/1", "second"u8.ToArray(), new() { Fences = [next.Fence] }, Cancellation);
         Assert.Equal("second", (await first.GetAsync("jobs/1", cancellation: Cancellation)).Row!.Text);
     }
@@ -88,7 +104,10 @@ public sealed class ClientTests(SharedCluster shared) : SharedClusterTests(share
         var held = await first.Locks.AcquireAsync("kept", _long, Cancellation);
         var waiting = second.Locks.AcquireAsync("kept", _long with { Owner = "second" }, Cancellation);
         await Eventually.HoldsAsync(
-            "the second waits", TestCluster.StartBound, async () => (await first.Locks.GetAsync("kept", cancellation: Cancellation))!.Waiters.Count == 1);
+            "the second waits",
+            TestCluster.StartBound,
+            async () => (await first.Locks.GetAsync("kept", cancellation: Cancellation))!.Waiters.Count == 1
+        );
 
         var leader = await Cluster.LeaderAsync();
         await leader.KillAsync();
@@ -139,7 +158,9 @@ public sealed class ClientTests(SharedCluster shared) : SharedClusterTests(share
         using var second = Client();
         using var observer = Client();
         var lead = await first.Elections.CampaignAsync("boss", "first", _long, Cancellation);
-        await using var leaders = observer.Elections.ObserveAsync("boss", Cancellation).GetAsyncEnumerator(Cancellation);
+        await using var leaders = observer
+            .Elections.ObserveAsync("boss", Cancellation)
+            .GetAsyncEnumerator(Cancellation);
         Assert.True(await leaders.MoveNextAsync());
         Assert.Equal("first", leaders.Current!.Value);
 
@@ -149,8 +170,7 @@ public sealed class ClientTests(SharedCluster shared) : SharedClusterTests(share
         do
         {
             Assert.True(await leaders.MoveNextAsync());
-        }
-        while (leaders.Current is null);
+        } while (leaders.Current is null);
 
         Assert.Equal("second", leaders.Current.Value);
     }
@@ -164,42 +184,82 @@ public sealed class ClientTests(SharedCluster shared) : SharedClusterTests(share
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
         var waiting = second.Locks.AcquireAsync("given-up", _long, stop.Token);
         await Eventually.HoldsAsync(
-            "the second waits", TestCluster.StartBound, async () => (await first.Locks.GetAsync("given-up", cancellation: Cancellation))!.Waiters.Count == 1);
+            "the second waits",
+            TestCluster.StartBound,
+            async () => (await first.Locks.GetAsync("given-up", cancellation: Cancellation))!.Waiters.Count == 1
+        );
 
         await stop.CancelAsync();
 
         _ = await Assert.ThrowsAnyAsync<OperationCanceledException>(() => waiting);
         await Eventually.HoldsAsync(
-            "nobody waits", TestCluster.StartBound, async () => (await first.Locks.GetAsync("given-up", cancellation: Cancellation))!.Waiters.Count == 0);
+            "nobody waits",
+            TestCluster.StartBound,
+            async () => (await first.Locks.GetAsync("given-up", cancellation: Cancellation))!.Waiters.Count == 0
+        );
     }
 
     [Fact]
     public async Task Tables_rows_transactions_and_counters()
     {
         using var client = Client();
-        var defined = Assert.IsType<DefineResult.Defined>(await client.Tables.DefineAsync(
-            "users",
-            new TableDefinition { Columns = [new Column("name", ColumnType.Text), new Column("logins", ColumnType.Number).WithDefault("0")] },
-            new() { When = Precondition.Absent },
-            Cancellation));
+        var defined = Assert.IsType<DefineResult.Defined>(
+            await client.Tables.DefineAsync(
+                "users",
+                new TableDefinition
+                {
+                    Columns =
+                    [
+                        new Column("name", ColumnType.Text),
+                        new Column("logins", ColumnType.Number).WithDefault("0"),
+                    ],
+                },
+                new() { When = Precondition.Absent },
+                Cancellation
+            )
+        );
         Assert.True(defined.Created);
         Assert.Contains(await client.Tables.ListAsync(cancellation: Cancellation), table => table.Name == "users");
         var users = client.Table("users");
         var ada = await users.InsertAsync("""{"name":"Ada"}"""u8.ToArray(), cancellation: Cancellation);
-        _ = Assert.IsType<PutResult.Written>(await users.PatchAsync(ada.Key, """{"logins":1.50}"""u8.ToArray(), cancellation: Cancellation));
-        Assert.Equal("""{"name":"Ada","logins":1.50}""", (await users.GetAsync(ada.Key, cancellation: Cancellation)).Row!.Text);
-        Assert.Equal(1, await users.CountAsync(new RangeQuery { Where = [Filter.Number("logins", Comparison.Greater, 1)] }, cancellation: Cancellation));
-        Assert.IsType<PutResult.NotFound>(await users.PatchAsync("nobody", "{}"u8.ToArray(), cancellation: Cancellation));
-        var wrong = await Assert.ThrowsAsync<RaftClusterException>(() => users.PutAsync("x", """{"nam":"Ada"}"""u8.ToArray(), cancellation: Cancellation));
+        _ = Assert.IsType<PutResult.Written>(
+            await users.PatchAsync(ada.Key, """{"logins":1.50}"""u8.ToArray(), cancellation: Cancellation)
+        );
+        Assert.Equal(
+            """{"name":"Ada","logins":1.50}""",
+            (await users.GetAsync(ada.Key, cancellation: Cancellation)).Row!.Text
+        );
+        Assert.Equal(
+            1,
+            await users.CountAsync(
+                new RangeQuery { Where = [Filter.Number("logins", Comparison.Greater, 1)] },
+                cancellation: Cancellation
+            )
+        );
+        Assert.IsType<PutResult.NotFound>(
+            await users.PatchAsync("nobody", "{}"u8.ToArray(), cancellation: Cancellation)
+        );
+        var wrong = await Assert.ThrowsAsync<RaftClusterException>(() =>
+            users.PutAsync("x", """{"nam":"Ada"}"""u8.ToArray(), cancellation: Cancellation)
+        );
         Assert.Contains("nam", wrong.Message, StringComparison.Ordinal);
 
         var (row, counter) = (users[ada.Key], RowAddress.Kv("users/count"));
         var (added, read) = (counter.Add(1), row.Get());
-        var done = await client.Transaction().If(row.Column("logins", Comparison.Equal, 1.5m), counter.Absent()).Then(added, read).CommitAsync(cancellation: Cancellation);
+        var done = await client
+            .Transaction()
+            .If(row.Column("logins", Comparison.Equal, 1.5m), counter.Absent())
+            .Then(added, read)
+            .CommitAsync(cancellation: Cancellation);
         Assert.True(done.Succeeded);
         Assert.Equal((1m, ada.Key), (done.Of(added).Value, done.Of(read)!.Key));
         Assert.Equal(3.5m, (await client.AddAsync("users/count", 2.5m, cancellation: Cancellation)).Value);
-        var not = await client.Transaction().If(counter.Absent()).Then(counter.Delete()).Else(counter.Get()).CommitAsync(cancellation: Cancellation);
+        var not = await client
+            .Transaction()
+            .If(counter.Absent())
+            .Then(counter.Delete())
+            .Else(counter.Get())
+            .CommitAsync(cancellation: Cancellation);
         Assert.False(not.Succeeded);
         _ = Assert.IsType<DeleteResult.Deleted>(await client.Tables.DropAsync("users", cancellation: Cancellation));
     }
@@ -211,36 +271,58 @@ public sealed class ClientTests(SharedCluster shared) : SharedClusterTests(share
         using var client = Client();
         _ = await client.Tables.DefineAsync(
             "visits",
-            new TableDefinition { Columns = [new Column("who", ColumnType.Text), new Column("n", ColumnType.Number).WithDefault("0")] },
-            cancellation: Cancellation);
+            new TableDefinition
+            {
+                Columns = [new Column("who", ColumnType.Text), new Column("n", ColumnType.Number).WithDefault("0")],
+            },
+            cancellation: Cancellation
+        );
         var (visits, counter) = (client.Table("visits"), RowAddress.Kv("visits/count"));
         using var stop = new CancellationTokenSource();
         var done = 0;
-        var writers = Enumerable.Range(0, Writers).Select(number => Task.Run(async () =>
-        {
-            var keys = new List<string>();
-            while (!stop.IsCancellationRequested)
-            {
-                var made = await visits.InsertAsync(Encoding.UTF8.GetBytes($$"""{"who":"{{number}}"}"""), cancellation: Cancellation);
-                _ = Assert.IsType<PutResult.Written>(await visits.PatchAsync(made.Key, """{"n":1.0}"""u8.ToArray(), cancellation: Cancellation));
-                var row = visits[made.Key];
-                var counted = await client.Transaction().If(row.Column("n", Comparison.Equal, 1)).Then(row.Add(1, "n"), counter.Add(1)).CommitAsync(cancellation: Cancellation);
-                Assert.True(counted.Succeeded);
-                keys.Add(made.Key);
-                Interlocked.Increment(ref done);
-                await Cluster.GiveWayAsync();
-            }
+        var writers = Enumerable
+            .Range(0, Writers)
+            .Select(number =>
+                Task.Run(async () =>
+                {
+                    var keys = new List<string>();
+                    while (!stop.IsCancellationRequested)
+                    {
+                        var made = await visits.InsertAsync(
+                            Encoding.UTF8.GetBytes($$"""{"who":"{{number}}"}"""),
+                            cancellation: Cancellation
+                        );
+                        _ = Assert.IsType<PutResult.Written>(
+                            await visits.PatchAsync(made.Key, """{"n":1.0}"""u8.ToArray(), cancellation: Cancellation)
+                        );
+                        var row = visits[made.Key];
+                        var counted = await client
+                            .Transaction()
+                            .If(row.Column("n", Comparison.Equal, 1))
+                            .Then(row.Add(1, "n"), counter.Add(1))
+                            .CommitAsync(cancellation: Cancellation);
+                        Assert.True(counted.Succeeded);
+                        keys.Add(made.Key);
+                        Interlocked.Increment(ref done);
+                        await Cluster.GiveWayAsync();
+                    }
 
-            return keys;
-        })).ToArray();
+                    return keys;
+                })
+            )
+            .ToArray();
         for (var kill = 0; kill < 3; kill++)
         {
             var before = Volatile.Read(ref done);
-            await Eventually.HoldsAsync("rows are written", TestCluster.StartBound, async () =>
-            {
-                await Task.WhenAll(writers.Where(writer => writer.IsCompleted));
-                return Volatile.Read(ref done) > before + 20;
-            });
+            await Eventually.HoldsAsync(
+                "rows are written",
+                TestCluster.StartBound,
+                async () =>
+                {
+                    await Task.WhenAll(writers.Where(writer => writer.IsCompleted));
+                    return Volatile.Read(ref done) > before + 20;
+                }
+            );
             var leader = await Cluster.LeaderAsync();
             await leader.KillAsync();
             await Cluster.LeaderAsync();
@@ -249,7 +331,9 @@ public sealed class ClientTests(SharedCluster shared) : SharedClusterTests(share
         }
 
         await stop.CancelAsync();
-        var keys = (await Task.WhenAll(writers)).SelectMany((made, number) => made.Select(key => (key, $$"""{"who":"{{number}}","n":2.0}""", 3L)));
+        var keys = (await Task.WhenAll(writers)).SelectMany(
+            (made, number) => made.Select(key => (key, $$"""{"who":"{{number}}","n":2.0}""", 3L))
+        );
         var rows = new List<(string, string, long)>();
         await foreach (var row in visits.ListAsync(new RangeQuery(), cancellation: Cancellation))
         {
@@ -260,9 +344,12 @@ public sealed class ClientTests(SharedCluster shared) : SharedClusterTests(share
         Assert.Equal($"{done}", (await client.GetAsync("visits/count", cancellation: Cancellation)).Row!.Text);
     }
 
-    private RaftClusterClient Client() => new(new RaftClusterOptions
-    {
-        Endpoints = [.. Cluster.Nodes.Select(node => node.Settings.Http)],
-        Patience = TestCluster.StartBound,
-    });
+    private RaftClusterClient Client() =>
+        new(
+            new RaftClusterOptions
+            {
+                Endpoints = [.. Cluster.Nodes.Select(node => node.Settings.Http)],
+                Patience = TestCluster.StartBound,
+            }
+        );
 }

@@ -33,27 +33,50 @@ public sealed class CutOffTests : ClusterTests
         await cutOff.LiveAsync();
 
         await AnswersOldAsync(cutOff, ("Raft-Consistency", "local"));
-        await AnswersOldAsync(cutOff, ("Raft-Consistency", "session"), ("Raft-Session", old.Session), ("Raft-Fallback", "fail"));
+        await AnswersOldAsync(
+            cutOff,
+            ("Raft-Consistency", "session"),
+            ("Raft-Session", old.Session),
+            ("Raft-Fallback", "fail")
+        );
 
         var missed = ("Raft-Session", renewed.Session);
-        await RefusesAsync(cutOff, ["not-caught-up"], Wait, ("Raft-Consistency", "session"), missed, ("Raft-Fallback", "fail"));
+        await RefusesAsync(
+            cutOff,
+            ["not-caught-up"],
+            Wait,
+            ("Raft-Consistency", "session"),
+            missed,
+            ("Raft-Fallback", "fail")
+        );
         await RefusesAsync(cutOff, ["not-caught-up", "no-leader"], Wait, ("Raft-Consistency", "session"), missed);
         await RefusesAsync(cutOff, ["no-leader", "not-caught-up"], Wait);
         await RefusesAsync(cutOff, ["no-leader", "not-caught-up"], Wait, ("Raft-Fallback", "fail"));
         await RefusesAsync(
-            cutOff, ["not-caught-up", "no-leader"], Wait, ("Raft-Consistency", "bounded"), ("Raft-Max-Staleness", "500ms"));
+            cutOff,
+            ["not-caught-up", "no-leader"],
+            Wait,
+            ("Raft-Consistency", "bounded"),
+            ("Raft-Max-Staleness", "500ms")
+        );
         await RefusesAsync(
             cutOff,
             ["not-caught-up"],
             Wait,
             ("Raft-Consistency", "bounded"),
             ("Raft-Max-Staleness", "500ms"),
-            ("Raft-Fallback", "fail"));
+            ("Raft-Fallback", "fail")
+        );
         Assert.Equal(503, (await cutOff.Client.SendAsync(HttpMethod.Get, "/readyz", body: null)).Status);
 
         Cluster.StartAll();
         await Cluster.ReadyAsync();
-        var caughtUp = await cutOff.Client.GetAsync("key", ("Raft-Consistency", "session"), missed, ("Raft-Fallback", "fail"));
+        var caughtUp = await cutOff.Client.GetAsync(
+            "key",
+            ("Raft-Consistency", "session"),
+            missed,
+            ("Raft-Fallback", "fail")
+        );
         Assert.Equal("new", caughtUp.Text);
     }
 

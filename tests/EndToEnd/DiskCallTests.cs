@@ -9,8 +9,10 @@ namespace RaftCluster.Tests.EndToEnd;
 [Long]
 public sealed class DiskCallTests(SharedCluster shared) : SharedClusterTests(shared)
 {
-    // The log's files are 4 MiB then. All tests together write too little for a snapshot, whose calls would come between the log's.
-    private protected override string[] Options => ["--snapshot-log", "16MiB", "--keep-log", "0", "--disk-reserve", "0", "--keep-history", "forever"];
+    // The log's files are 4 MiB then. All tests together write too little for a snapshot, whose calls would come
+    // between the log's.
+    private protected override string[] Options =>
+        ["--snapshot-log", "16MiB", "--keep-log", "0", "--disk-reserve", "0", "--keep-history", "forever"];
 
     [Fact]
     public async Task A_failed_sync_ends_the_node_and_names_the_file()
@@ -35,7 +37,9 @@ public sealed class DiskCallTests(SharedCluster shared) : SharedClusterTests(sha
         await ComesBackAsync(hurt);
     }
 
-    /// <summary>Everything before that call is there and nothing after it, as no kill at a moment of its own choosing has it.</summary>
+    /// <summary>
+    /// Everything before that call is there and nothing after it, as no kill at a moment of its own choosing has it.
+    /// </summary>
     [Theory]
     [InlineData("write", "/log/", 5)]
     [InlineData("sync", "/log/", 5)]
@@ -61,14 +65,18 @@ public sealed class DiskCallTests(SharedCluster shared) : SharedClusterTests(sha
         await ComesBackAsync(hurt);
     }
 
-    private string NewFolder() => Directory.CreateDirectory(Path.Combine(Cluster.Folder, Path.GetRandomFileName())).FullName;
+    private string NewFolder() =>
+        Directory.CreateDirectory(Path.Combine(Cluster.Folder, Path.GetRandomFileName())).FullName;
 
     private async Task WriteAsync(int count)
     {
         var leader = await Cluster.LeaderAsync();
         for (var i = 0; i < count; i++)
         {
-            var (key, value) = ($"row/{Cluster.Ledger.Acknowledged}", Convert.ToBase64String(RandomNumberGenerator.GetBytes(24_000)));
+            var (key, value) = (
+                $"row/{Cluster.Ledger.Acknowledged}",
+                Convert.ToBase64String(RandomNumberGenerator.GetBytes(24_000))
+            );
             var result = await WriteResult.OfAsync(leader, key, value);
             Assert.True(result is WriteResult.Acknowledged, $"{result}");
             Cluster.Ledger.Add(key, value, result);
@@ -79,6 +87,9 @@ public sealed class DiskCallTests(SharedCluster shared) : SharedClusterTests(sha
     {
         node.Start();
         await node.ReadyAsync();
-        Assert.Equal(Cluster.Ledger.Acknowledged, await Cluster.SameStateAsync(Cluster.Ledger.Acknowledged, TestCluster.StartBound));
+        Assert.Equal(
+            Cluster.Ledger.Acknowledged,
+            await Cluster.SameStateAsync(Cluster.Ledger.Acknowledged, TestCluster.StartBound)
+        );
     }
 }

@@ -36,13 +36,19 @@ public sealed class DiskReserveTests : ClusterTests
         await Eventually.HoldsAsync(
             "a write that grows is refused",
             _bound,
-            async () => await WriteAsync(leader, ledger, "fill/3/") is WriteResult.Refused refused && refused.Why.Contains("disk-full", StringComparison.Ordinal),
-            () => Cluster.Logs(10));
+            async () =>
+                await WriteAsync(leader, ledger, "fill/3/") is WriteResult.Refused refused
+                && refused.Why.Contains("disk-full", StringComparison.Ordinal),
+            () => Cluster.Logs(10)
+        );
         Assert.Equal(200, (await leader.Client.GetAsync(Kept(ledger).First().Key)).Status);
         await HoldsAsync(ledger);
 
         // However many rows go at once, a disk that is low takes it; and a node that is killed meanwhile comes back.
-        var gone = Kept(ledger).Where(entry => !entry.Key.StartsWith("fill/3", StringComparison.Ordinal)).Select(entry => entry.Key).ToList();
+        var gone = Kept(ledger)
+            .Where(entry => !entry.Key.StartsWith("fill/3", StringComparison.Ordinal))
+            .Select(entry => entry.Key)
+            .ToList();
         var follower = Cluster.Nodes.First(node => node != leader);
         for (var client = 0; client < Clients - 1; client++)
         {
@@ -57,12 +63,20 @@ public sealed class DiskReserveTests : ClusterTests
         }
 
         var revision = (await leader.ViewAsync())!.Revision;
-        var compacted = await follower.Client.SendAsync(HttpMethod.Post, "/v1/compact", $$"""{"revision":{{revision}}}""");
+        var compacted = await follower.Client.SendAsync(
+            HttpMethod.Post,
+            "/v1/compact",
+            $$"""{"revision":{{revision}}}"""
+        );
         Assert.True(compacted.Status == 200, $"{compacted}");
 
         // Nobody is told anything.
         await Eventually.HoldsAsync(
-            "writes go on by themselves", _bound, async () => await WriteAsync(leader, ledger, "again/") is WriteResult.Acknowledged, () => Cluster.Logs(10));
+            "writes go on by themselves",
+            _bound,
+            async () => await WriteAsync(leader, ledger, "again/") is WriteResult.Acknowledged,
+            () => Cluster.Logs(10)
+        );
         for (var i = 0; i < 50; i++)
         {
             Assert.IsType<WriteResult.Acknowledged>(await WriteAsync(leader, ledger, "again/"));
@@ -75,32 +89,45 @@ public sealed class DiskReserveTests : ClusterTests
     private async Task FillAsync(Ledger ledger)
     {
         var leader = await Cluster.LeaderAsync();
-        await Task.WhenAll(Enumerable.Range(0, Clients).Select(async client =>
-        {
-            while (await WriteAsync(Cluster.Nodes[client % Cluster.Nodes.Count], ledger, $"fill/{client}/") is { } result)
-            {
-                Assert.True(result is WriteResult.Acknowledged or WriteResult.Refused, $"{result}");
-                if (result is WriteResult.Refused refused)
+        await Task.WhenAll(
+            Enumerable
+                .Range(0, Clients)
+                .Select(async client =>
                 {
-                    Assert.Contains("disk-full", refused.Why, StringComparison.Ordinal);
-                    return;
-                }
-            }
-        }));
+                    while (
+                        await WriteAsync(Cluster.Nodes[client % Cluster.Nodes.Count], ledger, $"fill/{client}/")
+                            is { } result
+                    )
+                    {
+                        Assert.True(result is WriteResult.Acknowledged or WriteResult.Refused, $"{result}");
+                        if (result is WriteResult.Refused refused)
+                        {
+                            Assert.Contains("disk-full", refused.Why, StringComparison.Ordinal);
+                            return;
+                        }
+                    }
+                })
+        );
     }
 
     /// <summary>Writes a row that nothing makes smaller.</summary>
     private async Task<WriteResult> WriteAsync(NodeProcess node, Ledger ledger, string prefix)
     {
-        var (key, value) = ($"{prefix}{Interlocked.Increment(ref _next)}", Convert.ToBase64String(RandomNumberGenerator.GetBytes(24_000)));
+        var (key, value) = (
+            $"{prefix}{Interlocked.Increment(ref _next)}",
+            Convert.ToBase64String(RandomNumberGenerator.GetBytes(24_000))
+        );
         var result = await WriteResult.OfAsync(node, key, value);
         ledger.Add(key, value, result);
         return result;
     }
 
-    private static IEnumerable<Ledger.Entry> Kept(Ledger ledger) => ledger.Entries.Where(entry => entry.Result is WriteResult.Acknowledged);
+    private static IEnumerable<Ledger.Entry> Kept(Ledger ledger) =>
+        ledger.Entries.Where(entry => entry.Result is WriteResult.Acknowledged);
 
-    /// <summary>Every node has each acknowledged write that was not deleted, no refused one, and all have the same.</summary>
+    /// <summary>
+    /// Every node has each acknowledged write that was not deleted, no refused one, and all have the same.
+    /// </summary>
     private async Task HoldsAsync(Ledger ledger, params string[] deleted)
     {
         var gone = deleted.ToHashSet();
@@ -108,13 +135,23 @@ public sealed class DiskReserveTests : ClusterTests
         foreach (var node in Cluster.Nodes)
         {
             var settled = ledger.Entries.Where(entry => entry.Result is not WriteResult.Unknown);
-            await Parallel.ForEachAsync(settled, new ParallelOptions { MaxDegreeOfParallelism = Clients }, async (entry, _) =>
-            {
-                var answer = await node.Client.GetAsync(entry.Key, ("Raft-Consistency", "local"));
-                var there = entry.Result is WriteResult.Acknowledged && !gone.Contains(entry.Key);
-                Assert.True(answer.Status == (there ? 200 : 404), $"{node.Id}, {entry.Key}: {entry.Result}, but {answer.Status}");
-                Assert.True(!there || Ascii.Equals(answer.Body, entry.Value), $"{node.Id}, {entry.Key} has another value");
-            });
+            await Parallel.ForEachAsync(
+                settled,
+                new ParallelOptions { MaxDegreeOfParallelism = Clients },
+                async (entry, _) =>
+                {
+                    var answer = await node.Client.GetAsync(entry.Key, ("Raft-Consistency", "local"));
+                    var there = entry.Result is WriteResult.Acknowledged && !gone.Contains(entry.Key);
+                    Assert.True(
+                        answer.Status == (there ? 200 : 404),
+                        $"{node.Id}, {entry.Key}: {entry.Result}, but {answer.Status}"
+                    );
+                    Assert.True(
+                        !there || Ascii.Equals(answer.Body, entry.Value),
+                        $"{node.Id}, {entry.Key} has another value"
+                    );
+                }
+            );
         }
     }
 

@@ -7,8 +7,8 @@ using ExitCode = RaftCluster.Node.ExitCode;
 namespace RaftCluster.Tests.EndToEnd;
 
 /// <summary>
-/// A node whose disk fails it ends at once, names what failed, and its exit code says it to scripts; the others go on, and
-/// with a disk in order it comes back and has everything.
+/// A node whose disk fails it ends at once, names what failed, and its exit code says it to scripts; the others go on,
+/// and with a disk in order it comes back and has everything.
 /// </summary>
 [Long]
 public sealed class DiskTests : ClusterTests
@@ -17,9 +17,10 @@ public sealed class DiskTests : ClusterTests
 
     private int _next;
 
-    // The log's files are 4 MiB then, and rows are in files when four of them are full.
-    // A leader that looks for old history every ten seconds could meet the damage before the reader that a test is about.
-    private protected override string[] Options => ["--snapshot-log", "16MiB", "--keep-log", "0", "--disk-reserve", "0", "--keep-history", "forever"];
+    // The log's files are 4 MiB then, and rows are in files when four of them are full. A leader that looks for old
+    // history every ten seconds could meet the damage before the reader that a test is about.
+    private protected override string[] Options =>
+        ["--snapshot-log", "16MiB", "--keep-log", "0", "--disk-reserve", "0", "--keep-history", "forever"];
 
     [Fact]
     public async Task A_full_disk_ends_the_node_with_an_exit_code_of_its_own()
@@ -91,7 +92,9 @@ public sealed class DiskTests : ClusterTests
         }
     }
 
-    /// <summary>What nobody asked for reads too. A start that met it again, unaware of it, would end again, and so on for ever.</summary>
+    /// <summary>
+    /// What nobody asked for reads too. A start that met it again, unaware of it, would end again, and so on for ever.
+    /// </summary>
     [Theory]
     [InlineData("feed")]
     [InlineData("sweep")]
@@ -109,12 +112,20 @@ public sealed class DiskTests : ClusterTests
         }
         else
         {
-            var compacted = await leader.Client.SendAsync(HttpMethod.Post, "/v1/compact", $$"""{"revision":{{acknowledged}}}""");
+            var compacted = await leader.Client.SendAsync(
+                HttpMethod.Post,
+                "/v1/compact",
+                $$"""{"revision":{{acknowledged}}}"""
+            );
             Assert.Equal(200, compacted.Status);
         }
 
         Assert.Equal(ExitCode.Corrupt, await hurt.EndAsync());
-        Assert.EndsWith("the next start rebuilds this node from the others", hurt.Log.LastWords(), StringComparison.Ordinal);
+        Assert.EndsWith(
+            "the next start rebuilds this node from the others",
+            hurt.Log.LastWords(),
+            StringComparison.Ordinal
+        );
         await ComesBackAsync(hurt, acknowledged);
     }
 
@@ -125,7 +136,11 @@ public sealed class DiskTests : ClusterTests
         var late = Cluster.Others(hurt).First();
         Assert.Equal(0, await late.StopAsync());
         var acknowledged = 0;
-        while ((await hurt.Client.SendAsync(HttpMethod.Get, "/v1/cluster", body: null)).Json.GetProperty("firstIndex").GetInt64() == 1)
+        while (
+            (await hurt.Client.SendAsync(HttpMethod.Get, "/v1/cluster", body: null))
+                .Json.GetProperty("firstIndex")
+                .GetInt64() == 1
+        )
         {
             acknowledged += await WriteAsync(10);
         }
@@ -135,7 +150,11 @@ public sealed class DiskTests : ClusterTests
         late.Start();
 
         Assert.Equal(ExitCode.Corrupt, await hurt.EndAsync());
-        Assert.EndsWith("the next start rebuilds this node from the others", hurt.Log.LastWords(), StringComparison.Ordinal);
+        Assert.EndsWith(
+            "the next start rebuilds this node from the others",
+            hurt.Log.LastWords(),
+            StringComparison.Ordinal
+        );
         await hurt.SaysAsync("handed over the leadership");
         hurt.Start();
         Assert.Equal(acknowledged, await Cluster.SameStateAsync(acknowledged, _bound));
@@ -163,7 +182,10 @@ public sealed class DiskTests : ClusterTests
         return count;
     }
 
-    /// <summary>Writes until a snapshot has brought rows to files with all that belongs to them; RocksDB may have written out some before.</summary>
+    /// <summary>
+    /// Writes until a snapshot has brought rows to files with all that belongs to them; RocksDB may have written out
+    /// some before.
+    /// </summary>
     /// <returns>How many: all of them were acknowledged.</returns>
     private async Task<int> WriteUntilInFilesAsync(NodeProcess node, string rows)
     {
@@ -187,7 +209,13 @@ public sealed class DiskTests : ClusterTests
     private static Task ReadAsync(NodeProcess node, int row) =>
         TryAsync(node, HttpMethod.Get, NodeClient.Row($"row/{row}"), null, ("Raft-Consistency", "local"));
 
-    private static async Task TryAsync(NodeProcess node, HttpMethod method, string target, string? body, params (string, string)[] headers)
+    private static async Task TryAsync(
+        NodeProcess node,
+        HttpMethod method,
+        string target,
+        string? body,
+        params (string, string)[] headers
+    )
     {
         try
         {
@@ -200,7 +228,8 @@ public sealed class DiskTests : ClusterTests
     }
 
     /// <summary>RocksDB's files of rows, one of which may be gone when it is looked at.</summary>
-    private static IEnumerable<FileInfo> Tables(string folder) => new DirectoryInfo(folder).GetFiles("*.sst").Where(file => file.Exists);
+    private static IEnumerable<FileInfo> Tables(string folder) =>
+        new DirectoryInfo(folder).GetFiles("*.sst").Where(file => file.Exists);
 
     /// <summary>Changes a byte in every four thousand of every file, under a process that has them open.</summary>
     private static void Flip(string folder)
@@ -208,7 +237,12 @@ public sealed class DiskTests : ClusterTests
         Span<byte> one = stackalloc byte[1];
         foreach (var table in Tables(folder))
         {
-            using var file = File.OpenHandle(table.FullName, FileMode.Open, FileAccess.ReadWrite, FileShare.ReadWrite | FileShare.Delete);
+            using var file = File.OpenHandle(
+                table.FullName,
+                FileMode.Open,
+                FileAccess.ReadWrite,
+                FileShare.ReadWrite | FileShare.Delete
+            );
             for (var at = 2000L; at < table.Length; at += 4000)
             {
                 RandomAccess.Read(file, one, at);

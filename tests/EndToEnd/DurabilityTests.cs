@@ -45,6 +45,7 @@ public sealed class DurabilityTests : ClusterTests
             await follower.KillAsync();
         }
 
-        return (await leader.Client.PutAsync(key, "1", ("Raft-Durability", "leader"), ("Raft-Wait", "1s"))).Status == 202;
+        return (await leader.Client.PutAsync(key, "1", ("Raft-Durability", "leader"), ("Raft-Wait", "1s"))).Status
+            == 202;
     }
 }

@@ -41,14 +41,26 @@ public sealed class EtcdImportTests
         };
         await there.CallAsync<AuthRoleAddResponse>("Auth/RoleAdd", new AuthRoleAddRequest { Name = "admin" });
         await there.CallAsync<AuthRoleGrantPermissionResponse>(
-            "Auth/RoleGrantPermission", new AuthRoleGrantPermissionRequest { Name = "admin", Perm = keys });
-        foreach (var (user, role) in ((string, string)[])[("ann", "admin"), ("root", "root"), ("web", "root"),
-            ("no/name", "admin")])
+            "Auth/RoleGrantPermission",
+            new AuthRoleGrantPermissionRequest { Name = "admin", Perm = keys }
+        );
+        foreach (
+            var (user, role) in ((string, string)[])
+                [("ann", "admin"), ("root", "root"), ("web", "root"), ("no/name", "admin")]
+        )
         {
             await there.CallAsync<AuthUserAddResponse>(
-                "Auth/UserAdd", new AuthUserAddRequest { Name = user, Options = new() { NoPassword = true } });
+                "Auth/UserAdd",
+                new AuthUserAddRequest
+                {
+                    Name = user,
+                    Options = new() { NoPassword = true },
+                }
+            );
             await there.CallAsync<AuthUserGrantRoleResponse>(
-                "Auth/UserGrantRole", new AuthUserGrantRoleRequest { User = user, Role = role });
+                "Auth/UserGrantRole",
+                new AuthUserGrantRoleRequest { User = user, Role = role }
+            );
         }
 
         await node.SendAsync("PUT", "/v1/tokens/web", """{"role":"read"}""");
@@ -59,12 +71,17 @@ public sealed class EtcdImportTests
         Assert.Equal((0, 0), (first.ExitCode, second.ExitCode));
         Assert.Equal(
             [keys],
-            (await here.CallAsync<AuthRoleGetResponse>("Auth/RoleGet", new AuthRoleGetRequest { Role = "admin" }))
-                .Perm);
+            (await here.CallAsync<AuthRoleGetResponse>("Auth/RoleGet", new AuthRoleGetRequest { Role = "admin" })).Perm
+        );
         Assert.Equal(
             ["ann monitor admin", "root admin ", "web read "],
-            (await node.GetAsync("/v1/tokens")).Json.GetProperty("items").EnumerateArray().Select(token =>
-                $"{token.GetProperty("name")} {token.GetProperty("role")} {(token.TryGetProperty("roles", out var roles) ? roles[0].GetString() : "")}"));
+            (await node.GetAsync("/v1/tokens"))
+                .Json.GetProperty("items")
+                .EnumerateArray()
+                .Select(token =>
+                    $"{token.GetProperty("name")} {token.GetProperty("role")} {(token.TryGetProperty("roles", out var roles) ? roles[0].GetString() : "")}"
+                )
+        );
         Assert.Contains("'etcdctl user passwd ann'", first.Error, StringComparison.Ordinal);
         Assert.Contains("The user 'no/name' is left out", first.Error, StringComparison.Ordinal);
         Assert.Contains("The user 'web' stays as it is", second.Error, StringComparison.Ordinal);
@@ -86,7 +103,14 @@ public sealed class EtcdImportTests
         await using var cluster = await TestCluster.StartAsync(3);
         var leader = await cluster.LeaderAsync();
         using var http = EtcdClient.Connect(cluster.Nodes.First(node => node != leader).Settings.Http);
-        await SwitchAsync(UrlOf(source), new EtcdClient(source), cluster.Endpoints, new EtcdClient(http), compacts: false, () => TestCluster.KillAsync([leader]));
+        await SwitchAsync(
+            UrlOf(source),
+            new EtcdClient(source),
+            cluster.Endpoints,
+            new EtcdClient(http),
+            compacts: false,
+            () => TestCluster.KillAsync([leader])
+        );
     }
 
     [Fact]
@@ -100,7 +124,17 @@ public sealed class EtcdImportTests
         await target.PutAsync("new%2Fa", "old");
         await target.PutAsync("new%2Fgone", "x");
         await target.PutAsync("other", "stays");
-        string[] words = ["import", "--from-etcd", source.Http.BaseAddress!.ToString(), "--until-equal", "--prefix", "app/", "--to", "new/"];
+        string[] words =
+        [
+            "import",
+            "--from-etcd",
+            source.Http.BaseAddress!.ToString(),
+            "--until-equal",
+            "--prefix",
+            "app/",
+            "--to",
+            "new/",
+        ];
 
         var refused = await RunAsync(target, words);
         Assert.Equal(6, refused.ExitCode);
@@ -112,7 +146,10 @@ public sealed class EtcdImportTests
 
         (await RunAsync(target, [.. words, "--others", "delete"])).Succeeds();
         var rows = await RowsAsync(new EtcdClient(target));
-        Assert.Equal(["new/a=1", "new/b=2", "other=stays"], rows.Kvs.Select(row => $"{row.Key.ToStringUtf8()}={row.Value.ToStringUtf8()}"));
+        Assert.Equal(
+            ["new/a=1", "new/b=2", "other=stays"],
+            rows.Kvs.Select(row => $"{row.Key.ToStringUtf8()}={row.Value.ToStringUtf8()}")
+        );
     }
 
     [Fact]
@@ -134,13 +171,19 @@ public sealed class EtcdImportTests
         }
 
         await source.CallAsync<DeleteRangeResponse>("KV/DeleteRange", new DeleteRangeRequest { Key = Text("gone") });
-        await source.CallAsync<CompactionResponse>("KV/Compact", new CompactionRequest { Revision = await PutAsync(source, "long", "2", 0) });
+        await source.CallAsync<CompactionResponse>(
+            "KV/Compact",
+            new CompactionRequest { Revision = await PutAsync(source, "long", "2", 0) }
+        );
         Signals.Send(import.Id, Signal.Continue);
         Signals.Send(import.Id, Signal.Terminate);
         await import.WaitForExitAsync().WaitAsync(_bound);
 
         Assert.True(import.ExitCode == 0, await said);
-        Assert.Equal((await RowsAsync(source)).Kvs.Select(Shown), (await RowsAsync(new EtcdClient(target))).Kvs.Select(Shown));
+        Assert.Equal(
+            (await RowsAsync(source)).Kvs.Select(Shown),
+            (await RowsAsync(new EtcdClient(target))).Kvs.Select(Shown)
+        );
     }
 
     [Fact]
@@ -154,8 +197,9 @@ public sealed class EtcdImportTests
             await PutAsync(source, key, "", 0);
         }
 
-        var run = (await RaftctlRun.OfAsync(cluster.Nodes, "import", "--from-etcd", UrlOf(node), "--until-equal"))
-            .Succeeds();
+        var run = (
+            await RaftctlRun.OfAsync(cluster.Nodes, "import", "--from-etcd", UrlOf(node), "--until-equal")
+        ).Succeeds();
         Assert.Contains("the version of each key is reset", run.Error, StringComparison.Ordinal);
         using var http = EtcdClient.Connect(cluster.Nodes[0].Settings.Http);
         Assert.Equal(Ranks(await RowsAsync(source)), Ranks(await RowsAsync(new EtcdClient(http))));
@@ -169,22 +213,51 @@ public sealed class EtcdImportTests
         Assert.Equal(2, itself.ExitCode);
         Assert.Contains("the cluster itself", itself.Error, StringComparison.Ordinal);
 
-        var nobody = await RunAsync(node, "import", "--from-etcd", $"http://127.0.0.1:{TestNode.Members(1)[0].Url.Port}", "--timeout", "1s");
+        var nobody = await RunAsync(
+            node,
+            "import",
+            "--from-etcd",
+            $"http://127.0.0.1:{TestNode.Members(1)[0].Url.Port}",
+            "--timeout",
+            "1s"
+        );
         Assert.Equal(4, nobody.ExitCode);
         Assert.Contains("etcd does not respond", nobody.Error, StringComparison.Ordinal);
     }
 
-    /// <summary>Copies a source that is written to all the time, and compares both when its writer has stopped.</summary>
-    private static async Task SwitchAsync(string url, EtcdClient source, string endpoints, EtcdClient target, bool compacts, Func<Task>? trouble = null)
+    /// <summary>
+    /// Copies a source that is written to all the time, and compares both when its writer has stopped.
+    /// </summary>
+    private static async Task SwitchAsync(
+        string url,
+        EtcdClient source,
+        string endpoints,
+        EtcdClient target,
+        bool compacts,
+        Func<Task>? trouble = null
+    )
     {
-        var lease = (await source.CallAsync<LeaseGrantResponse>("Lease/LeaseGrant", new LeaseGrantRequest { TTL = 3600 })).ID;
-        var ended = (await source.CallAsync<LeaseGrantResponse>("Lease/LeaseGrant", new LeaseGrantRequest { TTL = 3600 })).ID;
+        var lease = (
+            await source.CallAsync<LeaseGrantResponse>("Lease/LeaseGrant", new LeaseGrantRequest { TTL = 3600 })
+        ).ID;
+        var ended = (
+            await source.CallAsync<LeaseGrantResponse>("Lease/LeaseGrant", new LeaseGrantRequest { TTL = 3600 })
+        ).ID;
         for (var many = 0; many < 30; many++)
         {
             var request = new TxnRequest();
             for (var at = 0; at < 100; at++)
             {
-                request.Success.Add(new RequestOp { RequestPut = new PutRequest { Key = Text($"many/{many}/{at}"), Value = Text(new string('x', at)) } });
+                request.Success.Add(
+                    new RequestOp
+                    {
+                        RequestPut = new PutRequest
+                        {
+                            Key = Text($"many/{many}/{at}"),
+                            Value = Text(new string('x', at)),
+                        },
+                    }
+                );
             }
 
             await source.CallAsync<TxnResponse>("KV/Txn", request);
@@ -192,7 +265,10 @@ public sealed class EtcdImportTests
 
         await PutAsync(source, "leased", "1", lease);
         await PutAsync(source, "ends", "1", ended);
-        await source.CallAsync<PutResponse>("KV/Put", new PutRequest { Key = ByteString.CopyFrom(0, 255), Value = ByteString.CopyFrom(new byte[1_500_000]) });
+        await source.CallAsync<PutResponse>(
+            "KV/Put",
+            new PutRequest { Key = ByteString.CopyFrom(0, 255), Value = ByteString.CopyFrom(new byte[1_500_000]) }
+        );
         var seen = (await RowsAsync(source)).Header.Revision;
 
         using var import = Start(endpoints, "import", "--from-etcd", url, "--json");
@@ -206,7 +282,9 @@ public sealed class EtcdImportTests
         }
 
         await source.CallAsync<LeaseRevokeResponse>("Lease/LeaseRevoke", new LeaseRevokeRequest { ID = ended });
-        var late = (await source.CallAsync<LeaseGrantResponse>("Lease/LeaseGrant", new LeaseGrantRequest { TTL = 1800 })).ID;
+        var late = (
+            await source.CallAsync<LeaseGrantResponse>("Lease/LeaseGrant", new LeaseGrantRequest { TTL = 1800 })
+        ).ID;
         await stop.CancelAsync();
         await writes;
         await PutAsync(source, "late", "1", late);
@@ -220,17 +298,33 @@ public sealed class EtcdImportTests
         Assert.Equal(Ranks(there), Ranks(here));
         Assert.DoesNotContain(here.Kvs, row => row.Key.ToStringUtf8() == "ends");
         Assert.True(here.Header.Revision > there.Header.Revision);
-        Assert.Equal(new[] { lease, late }.Order(), (await target.CallAsync<LeaseLeasesResponse>("Lease/LeaseLeases", new LeaseLeasesRequest())).Leases.Select(one => one.ID).Order());
-        var left = await target.CallAsync<LeaseTimeToLiveResponse>("Lease/LeaseTimeToLive", new LeaseTimeToLiveRequest { ID = late, Keys = true });
+        Assert.Equal(
+            new[] { lease, late }.Order(),
+            (await target.CallAsync<LeaseLeasesResponse>("Lease/LeaseLeases", new LeaseLeasesRequest()))
+                .Leases.Select(one => one.ID)
+                .Order()
+        );
+        var left = await target.CallAsync<LeaseTimeToLiveResponse>(
+            "Lease/LeaseTimeToLive",
+            new LeaseTimeToLiveRequest { ID = late, Keys = true }
+        );
         Assert.Equal((1800, "late"), (left.GrantedTTL, Assert.Single(left.Keys).ToStringUtf8()));
 
         // A client that goes on with what it saw there hears that it missed something.
         await using var watch = await target.OpenAsync("Watch/Watch");
-        await watch.SendAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Text("a"), StartRevision = seen + 1 } });
+        await watch.SendAsync(
+            new WatchRequest
+            {
+                CreateRequest = new WatchCreateRequest { Key = Text("a"), StartRevision = seen + 1 },
+            }
+        );
         var answer = await watch.ReadAsync<WatchResponse>();
         answer = answer.Canceled ? answer : await watch.ReadAsync<WatchResponse>();
         Assert.True(answer.Canceled && answer.CompactRevision > there.Header.Revision);
-        Assert.Equal(EtcdStatus.Compacted, await target.FailAsync("KV/Range", new RangeRequest { Key = Text("a"), Revision = seen }));
+        Assert.Equal(
+            EtcdStatus.Compacted,
+            await target.FailAsync("KV/Range", new RangeRequest { Key = Text("a"), Revision = seen })
+        );
     }
 
     private static async Task WriteAsync(EtcdClient source, bool compacts, CancellationToken stop)
@@ -238,7 +332,10 @@ public sealed class EtcdImportTests
         for (var at = 0; !stop.IsCancellationRequested; at++)
         {
             var revision = await PutAsync(source, $"many/{at % 30}/{at % 7}", $"{at}", 0);
-            await source.CallAsync<DeleteRangeResponse>("KV/DeleteRange", new DeleteRangeRequest { Key = Text($"many/{at % 30}/{50 + (at % 9)}") });
+            await source.CallAsync<DeleteRangeResponse>(
+                "KV/DeleteRange",
+                new DeleteRangeRequest { Key = Text($"many/{at % 30}/{50 + (at % 9)}") }
+            );
             if (compacts && at % 50 == 0)
             {
                 await source.CallAsync<CompactionResponse>("KV/Compact", new CompactionRequest { Revision = revision });
@@ -249,8 +346,17 @@ public sealed class EtcdImportTests
         }
     }
 
-    private static async Task<long> PutAsync(EtcdClient client, string key, string value, long lease) =>
-        (await client.CallAsync<PutResponse>("KV/Put", new PutRequest { Key = Text(key), Value = Text(value), Lease = lease })).Header.Revision;
+    private static async Task<long> PutAsync(EtcdClient client, string key, string value, long lease) => (
+            await client.CallAsync<PutResponse>(
+                "KV/Put",
+                new PutRequest
+                {
+                    Key = Text(key),
+                    Value = Text(value),
+                    Lease = lease,
+                }
+            )
+        ).Header.Revision;
 
     private static async Task<string> UntilAsync(Process import, string state, Task<string> said)
     {
@@ -266,7 +372,10 @@ public sealed class EtcdImportTests
     }
 
     private static Task<RangeResponse> RowsAsync(EtcdClient client) =>
-        client.CallAsync<RangeResponse>("KV/Range", new RangeRequest { Key = ByteString.CopyFrom(0), RangeEnd = ByteString.CopyFrom(0) });
+        client.CallAsync<RangeResponse>(
+            "KV/Range",
+            new RangeRequest { Key = ByteString.CopyFrom(0), RangeEnd = ByteString.CopyFrom(0) }
+        );
 
     private static (ByteString Key, ByteString Value, long Lease, long Version) Shown(KeyValue row) =>
         (row.Key, row.Value, row.Lease, row.Version);

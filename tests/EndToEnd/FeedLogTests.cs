@@ -8,8 +8,8 @@ using RaftCluster.Tests.StateMachine;
 namespace RaftCluster.Tests.EndToEnd;
 
 /// <summary>
-/// The feed against the log itself: what nodes have on their disks in the end, read there and played by the model, is what
-/// every consumer was given; rows of tables, transactions, and what goes with leases.
+/// The feed against the log itself: what nodes have on their disks in the end, read there and played by the model, is
+/// what every consumer was given; rows of tables, transactions, and what goes with leases.
 /// </summary>
 [Long]
 public sealed class FeedLogTests : ClusterTests
@@ -25,28 +25,41 @@ public sealed class FeedLogTests : ClusterTests
         using var client = Client();
         _ = await client.Tables.DefineAsync(
             "t",
-            new TableDefinition { Columns = [new Column("s", ColumnType.Text), new Column("n", ColumnType.Number).WithDefault("0")] },
-            cancellation: Cancellation);
+            new TableDefinition
+            {
+                Columns = [new Column("s", ColumnType.Text), new Column("n", ColumnType.Number).WithDefault("0")],
+            },
+            cancellation: Cancellation
+        );
         using var stop = new CancellationTokenSource();
         var done = 0;
-        var writers = Enumerable.Range(0, Writers).Select(number => Task.Run(async () =>
-        {
-            for (var i = 0; !stop.IsCancellationRequested; i++)
-            {
-                await WriteAsync(client, number, i);
-                Interlocked.Increment(ref done);
-                await Cluster.GiveWayAsync();
-            }
-        })).ToArray();
+        var writers = Enumerable
+            .Range(0, Writers)
+            .Select(number =>
+                Task.Run(async () =>
+                {
+                    for (var i = 0; !stop.IsCancellationRequested; i++)
+                    {
+                        await WriteAsync(client, number, i);
+                        Interlocked.Increment(ref done);
+                        await Cluster.GiveWayAsync();
+                    }
+                })
+            )
+            .ToArray();
         var (whole, late) = (new Consumer(from: 1), new Consumer(from: 0));
         for (var kill = 0; kill < Kills; kill++)
         {
             var before = Volatile.Read(ref done);
-            await Eventually.HoldsAsync("writes go on", TestCluster.StartBound, async () =>
-            {
-                await Task.WhenAll(writers.Where(writer => writer.IsCompleted));
-                return Volatile.Read(ref done) > before + 40;
-            });
+            await Eventually.HoldsAsync(
+                "writes go on",
+                TestCluster.StartBound,
+                async () =>
+                {
+                    await Task.WhenAll(writers.Where(writer => writer.IsCompleted));
+                    return Volatile.Read(ref done) > before + 40;
+                }
+            );
             // Each run is a process of its own, begins with another node, and has but the cursor of the last.
             await whole.RunAsync(Endpoints(kill), whole.Events.Count + 30);
             await late.RunAsync(Endpoints(kill + 1), late.Events.Count + 30);
@@ -59,8 +72,11 @@ public sealed class FeedLogTests : ClusterTests
 
         await stop.CancelAsync();
         await Task.WhenAll(writers);
-        await Eventually.HoldsAsync("all leases have ended", TestCluster.StartBound, async () =>
-            await client.Table("$leases").CountAsync(new RangeQuery(), cancellation: Cancellation) == 0);
+        await Eventually.HoldsAsync(
+            "all leases have ended",
+            TestCluster.StartBound,
+            async () => await client.Table("$leases").CountAsync(new RangeQuery(), cancellation: Cancellation) == 0
+        );
         var revision = await Cluster.SameStateAsync(1, TestCluster.StartBound);
         await whole.RunAsync(Endpoints(0), (int)revision);
         await late.UntilAsync(Endpoints(1), revision);
@@ -77,8 +93,18 @@ public sealed class FeedLogTests : ClusterTests
         }
 
         Assert.Equal(shown, late.Rows);
-        Assert.Contains(whole.Events, each => each.Contains("delete $leases", StringComparison.Ordinal) && each.Contains("delete kv ttl/", StringComparison.Ordinal));
-        Assert.Contains(whole.Events, each => each.Contains("insert t txn/", StringComparison.Ordinal) && each.Contains("update kv count", StringComparison.Ordinal));
+        Assert.Contains(
+            whole.Events,
+            each =>
+                each.Contains("delete $leases", StringComparison.Ordinal)
+                && each.Contains("delete kv ttl/", StringComparison.Ordinal)
+        );
+        Assert.Contains(
+            whole.Events,
+            each =>
+                each.Contains("insert t txn/", StringComparison.Ordinal)
+                && each.Contains("update kv count", StringComparison.Ordinal)
+        );
     }
 
     private static async Task WriteAsync(RaftClusterClient client, int number, int i)
@@ -89,8 +115,14 @@ public sealed class FeedLogTests : ClusterTests
         {
             case 0:
                 var row = RowAddress.In("t", $"txn/{key}");
-                var committed = await client.Transaction().If(row.Absent()).Then(
-                    row.Put(Encoding.UTF8.GetBytes($$"""{"s":"{{key}}","n":1.50}""")), RowAddress.Kv("count").Add(1), RowAddress.Kv($"brief/{number}").Delete())
+                var committed = await client
+                    .Transaction()
+                    .If(row.Absent())
+                    .Then(
+                        row.Put(Encoding.UTF8.GetBytes($$"""{"s":"{{key}}","n":1.50}""")),
+                        RowAddress.Kv("count").Add(1),
+                        RowAddress.Kv($"brief/{number}").Delete()
+                    )
                     .CommitAsync(cancellation: Cancellation);
                 Assert.True(committed.Succeeded);
                 break;
@@ -99,12 +131,27 @@ public sealed class FeedLogTests : ClusterTests
                 _ = await table.PatchAsync(made.Key, """{"n":2}"""u8.ToArray(), cancellation: Cancellation);
                 break;
             case 2:
-                _ = await client.PutAsync($"ttl/{key}", "v"u8.ToArray(), new() { TimeToLive = TimeSpan.FromSeconds(1) }, Cancellation);
+                _ = await client.PutAsync(
+                    $"ttl/{key}",
+                    "v"u8.ToArray(),
+                    new() { TimeToLive = TimeSpan.FromSeconds(1) },
+                    Cancellation
+                );
                 break;
             case 3:
                 var lease = await client.Leases.GrantAsync(TimeSpan.FromMinutes(5), cancellation: Cancellation);
-                _ = await client.PutAsync($"leased/{key}", new byte[] { 0, 255 }, new() { Lease = lease.Id }, Cancellation);
-                _ = await table.PutAsync($"leased/{key}", """{"s":"leased"}"""u8.ToArray(), new() { Lease = lease.Id }, Cancellation);
+                _ = await client.PutAsync(
+                    $"leased/{key}",
+                    new byte[] { 0, 255 },
+                    new() { Lease = lease.Id },
+                    Cancellation
+                );
+                _ = await table.PutAsync(
+                    $"leased/{key}",
+                    """{"s":"leased"}"""u8.ToArray(),
+                    new() { Lease = lease.Id },
+                    Cancellation
+                );
                 Assert.True(await client.Leases.RevokeAsync(lease.Id, cancellation: Cancellation));
                 break;
             default:
@@ -162,8 +209,16 @@ public sealed class FeedLogTests : ClusterTests
             while (walk.NextChange())
             {
                 var (before, after) = (walk.ReadBefore(), walk.ReadAfter());
-                changes.Add(Describe(
-                    walk.Kind.ToString(), Encoding.UTF8.GetString(walk.Table), Encoding.UTF8.GetString(walk.Key), before?.Value, after?.Value, (after ?? before)!.Lease));
+                changes.Add(
+                    Describe(
+                        walk.Kind.ToString(),
+                        Encoding.UTF8.GetString(walk.Table),
+                        Encoding.UTF8.GetString(walk.Key),
+                        before?.Value,
+                        after?.Value,
+                        (after ?? before)!.Lease
+                    )
+                );
             }
 
             events.Add($"{walk.Revision} of term {walk.Term}, index {walk.Index}: {string.Join("; ", changes)}");
@@ -173,12 +228,19 @@ public sealed class FeedLogTests : ClusterTests
     }
 
     private static string Describe(
-        string operation, string table, string key, ReadOnlyMemory<byte>? before, ReadOnlyMemory<byte>? after, long lease) =>
-        $"{operation.ToLowerInvariant()} {table} {key} {Show(before)} -> {Show(after)} on {lease}";
+        string operation,
+        string table,
+        string key,
+        ReadOnlyMemory<byte>? before,
+        ReadOnlyMemory<byte>? after,
+        long lease
+    ) => $"{operation.ToLowerInvariant()} {table} {key} {Show(before)} -> {Show(after)} on {lease}";
 
-    private static string Show(ReadOnlyMemory<byte>? value) => value is { } bytes ? Convert.ToHexString(bytes.Span) : "none";
+    private static string Show(ReadOnlyMemory<byte>? value) =>
+        value is { } bytes ? Convert.ToHexString(bytes.Span) : "none";
 
-    private RaftClusterClient Client() => new(new RaftClusterOptions { Endpoints = [.. Endpoints(0)], Patience = TestCluster.StartBound });
+    private RaftClusterClient Client() =>
+        new(new RaftClusterOptions { Endpoints = [.. Endpoints(0)], Patience = TestCluster.StartBound });
 
     private IEnumerable<Uri> Endpoints(int first) =>
         Cluster.Nodes.Select((_, at) => Cluster.Nodes[(first + at) % Cluster.Nodes.Count].Settings.Http);
@@ -201,7 +263,8 @@ public sealed class FeedLogTests : ClusterTests
         public Task RunAsync(IEnumerable<Uri> endpoints, int count) => RunAsync(endpoints, () => Events.Count >= count);
 
         /// <summary>Runs until it has been given everything up to a revision.</summary>
-        public Task UntilAsync(IEnumerable<Uri> endpoints, long revision) => RunAsync(endpoints, () => _cursor > revision);
+        public Task UntilAsync(IEnumerable<Uri> endpoints, long revision) =>
+            RunAsync(endpoints, () => _cursor > revision);
 
         private async Task RunAsync(IEnumerable<Uri> endpoints, Func<bool> isEnough)
         {
@@ -232,8 +295,22 @@ public sealed class FeedLogTests : ClusterTests
                 }
 
                 Assert.Equal(Events.Count == 0 && First == 0 ? 1 : First + Events.Count + 1, change.Revision);
-                Events.Add($"{change.Revision} of term {change.Term}, index {change.Index}: " + string.Join("; ", change.Changes.Select(
-                    each => Describe(each.Kind.ToString(), each.Table, each.Key, each.Before?.Value, each.After?.Value, each.Lease ?? 0))));
+                Events.Add(
+                    $"{change.Revision} of term {change.Term}, index {change.Index}: "
+                        + string.Join(
+                            "; ",
+                            change.Changes.Select(each =>
+                                Describe(
+                                    each.Kind.ToString(),
+                                    each.Table,
+                                    each.Key,
+                                    each.Before?.Value,
+                                    each.After?.Value,
+                                    each.Lease ?? 0
+                                )
+                            )
+                        )
+                );
                 _cursor = change.Revision + 1;
                 if (isEnough())
                 {

@@ -6,7 +6,10 @@ using RaftCluster.Tests.EndToEnd.Writing;
 
 namespace RaftCluster.Tests.EndToEnd;
 
-/// <summary>The change feed over nodes that are killed, cut off and rebuilt from snapshots: exactly the log, from wherever it is read.</summary>
+/// <summary>
+/// The change feed over nodes that are killed, cut off and rebuilt from snapshots: exactly the log, from wherever it is
+/// read.
+/// </summary>
 [Long]
 public sealed class FeedTests : ClusterTests
 {
@@ -26,7 +29,9 @@ public sealed class FeedTests : ClusterTests
         var ledger = new Ledger();
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(Cancellation);
         // One stays with each node as long as it lives, one is moved and killed again and again.
-        var steady = Cluster.Nodes.Select(node => new Consumer(Cluster.Nodes.SkipWhile(other => other != node).Concat(Cluster.Nodes))).ToList();
+        var steady = Cluster
+            .Nodes.Select(node => new Consumer(Cluster.Nodes.SkipWhile(other => other != node).Concat(Cluster.Nodes)))
+            .ToList();
         var moved = new Consumer(Cluster.Nodes);
         var running = steady.Select(consumer => consumer.RunAsync(long.MaxValue, stop.Token)).ToList();
         var large = new int[Rounds];
@@ -40,13 +45,22 @@ public sealed class FeedTests : ClusterTests
                 await moved.RunAsync(moved.Seen.Count + 50, Cancellation);
                 moved.MoveOn();
                 var leader = await Cluster.LeaderAsync();
-                // The first time until what the killed node lacks is in nobody's log any more; then a transaction of all of it.
+                // The first time until what the killed node lacks is in nobody's log any more; then a transaction of
+                // all of it.
                 var missing = (await LogAsync(leader)).Last;
-                await Eventually.HoldsAsync("the log is cut", CatchUpBound, async () =>
-                {
-                    await WriteAsync(leader, $"large/{round}/{large[round]++}", new string((char)('a' + round), 500_000));
-                    return round == 0 ? (await LogAsync(leader)).First > missing : large[round] == 5;
-                });
+                await Eventually.HoldsAsync(
+                    "the log is cut",
+                    CatchUpBound,
+                    async () =>
+                    {
+                        await WriteAsync(
+                            leader,
+                            $"large/{round}/{large[round]++}",
+                            new string((char)('a' + round), 500_000)
+                        );
+                        return round == 0 ? (await LogAsync(leader)).First > missing : large[round] == 5;
+                    }
+                );
                 await DeleteAsync(leader, $"large/{round}/");
                 away.Start();
                 await away.ReadyAsync();
@@ -68,12 +82,18 @@ public sealed class FeedTests : ClusterTests
             "every consumer has come to the end",
             CatchUpBound,
             () => Task.FromResult(steady.TrueForAll(consumer => consumer.Seen.Count >= revision)),
-            () => string.Join(", ", steady.Select(consumer => consumer.Seen.Count)));
+            () => string.Join(", ", steady.Select(consumer => consumer.Seen.Count))
+        );
         await stop.CancelAsync();
         await Task.WhenAll(running);
 
         await Eventually.HoldsAsync(
-            "a node was sent the rows", () => Cluster.Nodes.Any(node => node.Log.Tail(int.MaxValue).Contains("by a snapshot", StringComparison.Ordinal)));
+            "a node was sent the rows",
+            () =>
+                Cluster.Nodes.Any(node =>
+                    node.Log.Tail(int.MaxValue).Contains("by a snapshot", StringComparison.Ordinal)
+                )
+        );
         var whole = await HistoryAsync(Cluster.Nodes[0], revision);
         foreach (var node in Cluster.Nodes.Skip(1))
         {
@@ -89,7 +109,9 @@ public sealed class FeedTests : ClusterTests
         AssertHolds(ledger, whole, large);
     }
 
-    /// <summary>What was acknowledged is in the log at the revision it was acknowledged with, as it was written, and once.</summary>
+    /// <summary>
+    /// What was acknowledged is in the log at the revision it was acknowledged with, as it was written, and once.
+    /// </summary>
     private static void AssertHolds(Ledger ledger, List<string> whole, int[] large)
     {
         foreach (var entry in ledger.Entries)
@@ -99,13 +121,25 @@ public sealed class FeedTests : ClusterTests
                 var change = JsonDocument.Parse(whole[(int)done.Revision - 1]).RootElement.GetProperty("changes")[0];
                 Assert.Equal(
                     ("insert", entry.Key, entry.Value),
-                    (change.GetProperty("op").GetString(), change.GetProperty("key").GetString(), change.GetProperty("after").GetProperty("value").GetString()));
+                    (
+                        change.GetProperty("op").GetString(),
+                        change.GetProperty("key").GetString(),
+                        change.GetProperty("after").GetProperty("value").GetString()
+                    )
+                );
             }
         }
 
         for (var round = 0; round < Rounds; round++)
         {
-            Assert.Single(whole, line => line.Contains($" {large[round]} changes, the first delete large/{round}/0", StringComparison.Ordinal));
+            Assert.Single(
+                whole,
+                line =>
+                    line.Contains(
+                        $" {large[round]} changes, the first delete large/{round}/0",
+                        StringComparison.Ordinal
+                    )
+            );
         }
     }
 
@@ -113,11 +147,18 @@ public sealed class FeedTests : ClusterTests
     private static async Task<List<string>> HistoryAsync(NodeProcess node, long revision)
     {
         var events = new List<string>();
-        for (var next = 1L; next <= revision;)
+        for (var next = 1L; next <= revision; )
         {
-            var batch = await node.Client.SendAsync(HttpMethod.Get, $"/v1/changes?from={next}", body: null, ("Accept", "application/json"));
+            var batch = await node.Client.SendAsync(
+                HttpMethod.Get,
+                $"/v1/changes?from={next}",
+                body: null,
+                ("Accept", "application/json")
+            );
             Assert.True(batch.Status == 200, $"{node.Id}: {batch}");
-            events.AddRange(batch.Json.GetProperty("events").EnumerateArray().Select(data => Digest(data.GetRawText())));
+            events.AddRange(
+                batch.Json.GetProperty("events").EnumerateArray().Select(data => Digest(data.GetRawText()))
+            );
             next = batch.Json.GetProperty("next").GetInt64();
         }
 
@@ -172,7 +213,9 @@ public sealed class FeedTests : ClusterTests
         /// <summary>Begins with the next node when it runs again.</summary>
         public void MoveOn() => _moves++;
 
-        /// <summary>Runs, as a process would that has nothing but its cursor, until it has seen so many transactions.</summary>
+        /// <summary>
+        /// Runs, as a process would that has nothing but its cursor, until it has seen so many transactions.
+        /// </summary>
         public async Task RunAsync(long count, CancellationToken stop)
         {
             if (Seen.Count >= count)
@@ -180,7 +223,10 @@ public sealed class FeedTests : ClusterTests
                 return;
             }
 
-            using var client = new RaftClusterClient([.. _endpoints.Skip(_moves % _endpoints.Length), .. _endpoints.Take(_moves % _endpoints.Length)]);
+            using var client = new RaftClusterClient([
+                .. _endpoints.Skip(_moves % _endpoints.Length),
+                .. _endpoints.Take(_moves % _endpoints.Length),
+            ]);
             try
             {
                 await foreach (var change in client.Follow(new FeedQuery { From = _cursor }).WithCancellation(stop))
@@ -194,7 +240,8 @@ public sealed class FeedTests : ClusterTests
                     }
                 }
             }
-            catch (OperationCanceledException) when (stop.IsCancellationRequested && !Cancellation.IsCancellationRequested)
+            catch (OperationCanceledException)
+                when (stop.IsCancellationRequested && !Cancellation.IsCancellationRequested)
             {
                 // Enough.
             }

@@ -18,10 +18,15 @@ public sealed class ForwardingTests(SharedCluster shared) : SharedClusterTests(s
                 Assert.True(written.Status == 201, written.ToString());
                 foreach (var reader in Cluster.Nodes)
                 {
-                    // Linearizable, and with the token: either way the write just acknowledged must show, on every node.
+                    // Linearizable, and with the token: either way the write just acknowledged must show, on every
+                    // node.
                     Assert.Equal($"value {i}", (await reader.Client.GetAsync(key)).Text);
                     var own = await reader.Client.GetAsync(
-                        key, ("Raft-Consistency", "session"), ("Raft-Session", written.Session), ("Raft-Fallback", "fail"));
+                        key,
+                        ("Raft-Consistency", "session"),
+                        ("Raft-Session", written.Session),
+                        ("Raft-Fallback", "fail")
+                    );
                     Assert.Equal($"value {i}", own.Text);
                 }
             }
@@ -50,14 +55,18 @@ public sealed class ForwardingTests(SharedCluster shared) : SharedClusterTests(s
     public async Task A_long_value_passes_through_a_follower_unchanged()
     {
         var leader = await Cluster.LeaderAsync();
-        var value = string.Create(1 << 20, 7, static (text, seed) =>
-        {
-            var random = new Random(seed);
-            for (var i = 0; i < text.Length; i++)
+        var value = string.Create(
+            1 << 20,
+            7,
+            static (text, seed) =>
             {
-                text[i] = (char)random.Next(' ', '~');
+                var random = new Random(seed);
+                for (var i = 0; i < text.Length; i++)
+                {
+                    text[i] = (char)random.Next(' ', '~');
+                }
             }
-        });
+        );
 
         var written = await Cluster.Others(leader).First().Client.PutAsync("long", value);
 

@@ -4,7 +4,8 @@ using RaftCluster.Tests.EndToEnd.Writing;
 namespace RaftCluster.Tests.EndToEnd;
 
 /// <summary>
-/// A follower that slept wakes to requests that have been waiting at its door: what it acknowledges from then on, it keeps.
+/// A follower that slept wakes to requests that have been waiting at its door: what it acknowledges from then on, it
+/// keeps.
 /// </summary>
 [Long]
 public sealed class LateRequestTests : ClusterTests
@@ -23,7 +24,8 @@ public sealed class LateRequestTests : ClusterTests
             var sleeper = Cluster.Others(leader).First();
             var other = Cluster.Others(leader).Last();
 
-            // The first of these finds the follower in the middle of the traffic; the leader keeps calling all the while.
+            // The first of these finds the follower in the middle of the traffic; the leader keeps calling all the
+            // while.
             var asleep = WriteAsync(ledger, leader, $"{round}/asleep");
             sleeper.Pause();
             await asleep;
@@ -53,5 +55,6 @@ public sealed class LateRequestTests : ClusterTests
             {
                 var (key, value) = ($"{keys}/{at}", $"value {at}");
                 ledger.Add(key, value, await WriteResult.OfAsync(node, key, value));
-            });
+            }
+        );
 }

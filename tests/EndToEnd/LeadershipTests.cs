@@ -3,7 +3,9 @@ using RaftCluster.Tests.EndToEnd.Writing;
 
 namespace RaftCluster.Tests.EndToEnd;
 
-/// <summary>The leadership goes round under load, and nothing that was acknowledged is lost, nor anything unknown.</summary>
+/// <summary>
+/// The leadership goes round under load, and nothing that was acknowledged is lost, nor anything unknown.
+/// </summary>
 [Long]
 public sealed class LeadershipTests : ClusterTests
 {
@@ -23,9 +25,12 @@ public sealed class LeadershipTests : ClusterTests
                 Answer answer;
                 do
                 {
-                    answer = await asked.Client.SendAsync(HttpMethod.Post, "/v1/cluster/leader", $"{{\"to\":\"{heir.Id}\"}}");
-                }
-                while (answer is { Status: 409, Code: "leader-not-changed", Outcome: "not-applied" });
+                    answer = await asked.Client.SendAsync(
+                        HttpMethod.Post,
+                        "/v1/cluster/leader",
+                        $"{{\"to\":\"{heir.Id}\"}}"
+                    );
+                } while (answer is { Status: 409, Code: "leader-not-changed", Outcome: "not-applied" });
 
                 Assert.True(answer.Status == 200, answer.ToString());
                 Assert.Equal(heir.Id, answer.Json.GetProperty("leader").GetProperty("id").GetString());
@@ -45,7 +50,11 @@ public sealed class LeadershipTests : ClusterTests
         var paused = Cluster.Others(leader).First();
         paused.Pause();
 
-        var answer = await leader.Client.SendAsync(HttpMethod.Post, "/v1/cluster/leader", $"{{\"to\":\"{paused.Id}\"}}");
+        var answer = await leader.Client.SendAsync(
+            HttpMethod.Post,
+            "/v1/cluster/leader",
+            $"{{\"to\":\"{paused.Id}\"}}"
+        );
 
         Assert.True(answer is { Status: 409, Code: "leader-not-changed" }, answer.ToString());
         Assert.Contains(paused.Id, answer.Json.GetProperty("detail").GetString()!, StringComparison.Ordinal);
@@ -63,7 +72,10 @@ public sealed class LeadershipTests : ClusterTests
         await using (var writers = Writers.Start(Cluster, ledger, "w", count: 4))
         {
             await writers.ProgressAsync(50);
-            var answer = await Cluster.Others(drained).First().Client.SendAsync(HttpMethod.Post, "/v1/cluster/drain", $"{{\"node\":\"{drained.Id}\"}}");
+            var answer = await Cluster
+                .Others(drained)
+                .First()
+                .Client.SendAsync(HttpMethod.Post, "/v1/cluster/drain", $"{{\"node\":\"{drained.Id}\"}}");
             Assert.True(answer.Status == 200, answer.ToString());
             Assert.NotSame(drained, await Cluster.LeaderAsync());
             await writers.ProgressAsync(50);
@@ -72,10 +84,12 @@ public sealed class LeadershipTests : ClusterTests
             await Eventually.HoldsAsync(
                 "the drained node says that it is",
                 TestCluster.StartBound,
-                async () => await drained.ViewAsync() is not null
+                async () =>
+                    await drained.ViewAsync() is not null
                     && await drained.Client.GetAsync("a") is not null
                     && (await drained.Client.SendAsync(HttpMethod.Get, "/readyz", null)) is { Status: 503 } ready
-                    && ready.Text == "[-]drained: this node is drained for maintenance\nreadyz failed\n");
+                    && ready.Text == "[-]drained: this node is drained for maintenance\nreadyz failed\n"
+            );
             Assert.Equal(200, (await drained.Client.SendAsync(HttpMethod.Post, "/v1/cluster/undrain", "{}")).Status);
             await drained.ReadyAsync();
             await writers.ProgressAsync(50);

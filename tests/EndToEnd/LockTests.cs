@@ -53,8 +53,8 @@ public sealed class LockTests : ClusterTests
         await leader.KillAsync();
         Assert.NotSame(leader, await Cluster.LeaderAsync());
 
-        // The new leader has not heard the sign, but counts a full term from when it became leader. (What took too long here
-        // to tell is not held against it.)
+        // The new leader has not heard the sign, but counts a full term from when it became leader. (What took too long
+        // here to tell is not held against it.)
         var row = await there.Client.GetAsync("kept");
         Assert.True(row.Status == 200 || Stopwatch.GetElapsedTime(signedAt) > TimeSpan.FromSeconds(5), row.ToString());
         Assert.Equal(200, (await here.Client.SendAsync(HttpMethod.Delete, "/v1/locks/a?owner=x", body: null)).Status);
@@ -64,15 +64,19 @@ public sealed class LockTests : ClusterTests
         Assert.Equal(places[1], Lease(await second));
 
         // And nobody keeps that one alive any more.
-        await Eventually.HoldsAsync("the row goes with its lease", _bound, async () => (await here.Client.GetAsync("kept")).Status == 404);
+        await Eventually.HoldsAsync(
+            "the row goes with its lease",
+            _bound,
+            async () => (await here.Client.GetAsync("kept")).Status == 404
+        );
         leader.Start();
         await leader.ReadyAsync();
         await Cluster.SameStateAsync(1, _bound);
     }
 
     /// <summary>
-    /// The holder is <c>raftctl lock</c> with a command. Paused past its lease it can't stop the command, which goes on and
-    /// believes to hold the lock: what it writes is refused for its fence, and raftctl says so once it wakes up.
+    /// The holder is <c>raftctl lock</c> with a command. Paused past its lease it can't stop the command, which goes on
+    /// and believes to hold the lock: what it writes is refused for its fence, and raftctl says so once it wakes up.
     /// </summary>
     [Fact]
     public async Task A_command_whose_paused_raftctl_lost_the_lock_can_not_write_any_more()
@@ -89,8 +93,21 @@ public sealed class LockTests : ClusterTests
             while [ ! -e {At("end")} ]; do sleep 0.05; done
             """;
         var start = UpRun.Raftctl(
-            "--endpoints", Cluster.Endpoints,
-            "lock", "a", "--guard", "jobs/", "--ttl", "10s", "--owner", "x", "--", "sh", "-c", script);
+            "--endpoints",
+            Cluster.Endpoints,
+            "lock",
+            "a",
+            "--guard",
+            "jobs/",
+            "--ttl",
+            "10s",
+            "--owner",
+            "x",
+            "--",
+            "sh",
+            "-c",
+            script
+        );
         start.RedirectStandardError = true;
         using var holder = Process.Start(start)!;
         try
@@ -103,12 +120,22 @@ public sealed class LockTests : ClusterTests
             await File.WriteAllTextAsync(At("go"), "", TestContext.Current.CancellationToken);
 
             await WrittenAsync(At("second"), "3");
-            Assert.Contains("fenced", await File.ReadAllTextAsync(At("why"), TestContext.Current.CancellationToken), StringComparison.Ordinal);
+            Assert.Contains(
+                "fenced",
+                await File.ReadAllTextAsync(At("why"), TestContext.Current.CancellationToken),
+                StringComparison.Ordinal
+            );
             Assert.Equal("held", (await Cluster.Nodes[2].Client.GetAsync("jobs/1")).Text);
             Assert.Equal("fenced", (await Cluster.Nodes[2].Client.PutAsync("jobs/1", "unfenced")).Code);
-            var stale = long.Parse((await File.ReadAllTextAsync(At("fence"), TestContext.Current.CancellationToken)).Split(';')[1], CultureInfo.InvariantCulture);
+            var stale = long.Parse(
+                (await File.ReadAllTextAsync(At("fence"), TestContext.Current.CancellationToken)).Split(';')[1],
+                CultureInfo.InvariantCulture
+            );
             Assert.True(stale < fresh);
-            Assert.Equal(200, (await Cluster.Nodes[0].Client.PutAsync("jobs/1", "y", ("Raft-Fence", $"a;{fresh}"))).Status);
+            Assert.Equal(
+                200,
+                (await Cluster.Nodes[0].Client.PutAsync("jobs/1", "y", ("Raft-Fence", $"a;{fresh}"))).Status
+            );
 
             Signals.Send(holder.Id, Signal.Continue);
             var said = await holder.StandardError.ReadToEndAsync(TestContext.Current.CancellationToken);
@@ -129,11 +156,15 @@ public sealed class LockTests : ClusterTests
         }
     }
 
-    private static Task WrittenAsync(string file, string text) => Eventually.HoldsAsync(
-        $"the command writes {text}",
-        _bound,
-        async () => File.Exists(file) && (await File.ReadAllTextAsync(file, TestContext.Current.CancellationToken)).Trim() == text,
-        () => File.Exists(file) ? File.ReadAllText(file) : "nothing");
+    private static Task WrittenAsync(string file, string text) =>
+        Eventually.HoldsAsync(
+            $"the command writes {text}",
+            _bound,
+            async () =>
+                File.Exists(file)
+                && (await File.ReadAllTextAsync(file, TestContext.Current.CancellationToken)).Trim() == text,
+            () => File.Exists(file) ? File.ReadAllText(file) : "nothing"
+        );
 
     private static async Task<long> AcquireAsync(NodeProcess node, string owner, string terms)
     {
@@ -151,16 +182,21 @@ public sealed class LockTests : ClusterTests
 
     /// <summary>Waits until exactly these wait for the lock, in this order.</summary>
     /// <returns>Their leases.</returns>
-    private static async Task<long[]> QueueAsync(NodeProcess node, params string[] owners) => await Eventually.HasAsync(
-        $"{string.Join(", ", owners)} wait",
-        _bound,
-        async () =>
-        {
-            var waiters = (await node.Client.SendAsync(HttpMethod.Get, "/v1/locks/a", body: null)).Json.GetProperty("waiters").EnumerateArray().ToList();
-            return waiters.Select(waiter => waiter.GetProperty("owner").GetString()).SequenceEqual(owners)
-                ? waiters.Select(waiter => waiter.GetProperty("lease").GetInt64()).ToArray()
-                : null;
-        });
+    private static async Task<long[]> QueueAsync(NodeProcess node, params string[] owners) =>
+        await Eventually.HasAsync(
+            $"{string.Join(", ", owners)} wait",
+            _bound,
+            async () =>
+            {
+                var waiters = (await node.Client.SendAsync(HttpMethod.Get, "/v1/locks/a", body: null))
+                    .Json.GetProperty("waiters")
+                    .EnumerateArray()
+                    .ToList();
+                return waiters.Select(waiter => waiter.GetProperty("owner").GetString()).SequenceEqual(owners)
+                    ? waiters.Select(waiter => waiter.GetProperty("lease").GetInt64()).ToArray()
+                    : null;
+            }
+        );
 
     private static long Lease(Answer answer)
     {

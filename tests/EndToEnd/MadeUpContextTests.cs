@@ -23,7 +23,11 @@ public sealed class MadeUpContextTests : ClusterTests
         var table = Enumerable.Range(1, 10).Single(id => Checked(token[..^4], id).SequenceEqual(token));
 
         var answer = await client.SendAsync(
-            HttpMethod.Put, Row, """{"n":2}""", ("Raft-Resolve", Base64Url.EncodeToString(Checked(token[..2], table))));
+            HttpMethod.Put,
+            Row,
+            """{"n":2}""",
+            ("Raft-Resolve", Base64Url.EncodeToString(Checked(token[..2], table)))
+        );
 
         Assert.Equal(400, answer.Status);
         Assert.All(Cluster.Nodes, static node => Assert.True(node.IsUp));

@@ -56,7 +56,11 @@ public sealed class MembershipTests : ClusterTests
         var replica = await Cluster.JoinAsync(first, [.. Options, "--promote", "never"]);
         await Cluster.SameStateAsync(1, ChangeBound);
         // The rows are there a moment before the log is begun anew behind them.
-        await Eventually.HoldsAsync("its log begins behind the snapshot", ChangeBound, async () => await FirstIndexAsync(replica) > 1);
+        await Eventually.HoldsAsync(
+            "its log begins behind the snapshot",
+            ChangeBound,
+            async () => await FirstIndexAsync(replica) > 1
+        );
         Assert.Equal("learner", (await replica.ViewAsync())!.Role);
 
         // It answers a linearizable read itself, and a write goes through it.
@@ -68,7 +72,10 @@ public sealed class MembershipTests : ClusterTests
         replica.Start();
         await replica.ReadyAsync();
         await Cluster.SameStateAsync(2, ChangeBound);
-        Assert.Equal(["voter", "learner"], (await MembersAsync(first)).Select(member => member.GetProperty("role").GetString()));
+        Assert.Equal(
+            ["voter", "learner"],
+            (await MembersAsync(first)).Select(member => member.GetProperty("role").GetString())
+        );
     }
 
     [Fact]
@@ -77,7 +84,10 @@ public sealed class MembershipTests : ClusterTests
         var first = Cluster.Nodes[0];
         var absent = TestCluster.NewSettings("absent", "unused", []);
         var added = await first.Client.SendAsync(
-            HttpMethod.Post, "/v1/members", $$"""{"id":"absent","url":"{{absent.Url}}","peer":"{{absent.Peer}}"}""");
+            HttpMethod.Post,
+            "/v1/members",
+            $$"""{"id":"absent","url":"{{absent.Url}}","peer":"{{absent.Peer}}"}"""
+        );
         Assert.Equal(201, added.Status);
         var refused = await first.Client.SendAsync(HttpMethod.Patch, "/v1/members/absent", """{"role":"voter"}""");
         Assert.Equal((409, "learner-behind", "not-applied"), (refused.Status, refused.Code, refused.Outcome));
@@ -97,13 +107,18 @@ public sealed class MembershipTests : ClusterTests
         await UntilAsync(members => members.Count(IsVoter) == 3, "three voters");
 
         Assert.Equal(0, await second.StopAsync());
-        var earlier = string.Join(',', new[] { second, third }.Select(node => $"{node.Id}={node.Settings.Url}/{node.Settings.Peer}"));
+        var earlier = string.Join(
+            ',',
+            new[] { second, third }.Select(node => $"{node.Id}={node.Settings.Url}/{node.Settings.Peer}")
+        );
         var again = new NodeProcess(second.Settings with { Members = earlier, Join = null });
         Cluster.Replace(second, again);
         again.Start();
         await again.ReadyAsync();
 
-        await again.SaysAsync($"node {again.Id} was started with --members {again.Id}, {third.Id}, but the members are");
+        await again.SaysAsync(
+            $"node {again.Id} was started with --members {again.Id}, {third.Id}, but the members are"
+        );
         await UntilAsync(members => members.Count(IsVoter) == 3, "still three voters");
     }
 
@@ -120,7 +135,11 @@ public sealed class MembershipTests : ClusterTests
         {
             gone.Start();
             Assert.Equal(ExitCode.Removed, await gone.EndAsync());
-            Assert.Contains($"{gone.Id} was removed from the cluster: by entry", gone.Log.Errors[^1], StringComparison.Ordinal);
+            Assert.Contains(
+                $"{gone.Id} was removed from the cluster: by entry",
+                gone.Log.Errors[^1],
+                StringComparison.Ordinal
+            );
         }
     }
 
@@ -139,7 +158,8 @@ public sealed class MembershipTests : ClusterTests
         await Eventually.HoldsAsync(
             "it is added again",
             ChangeBound,
-            async () => (await client.SendAsync(HttpMethod.Post, "/v1/members", member)).Status is 200 or 201);
+            async () => (await client.SendAsync(HttpMethod.Post, "/v1/members", member)).Status is 200 or 201
+        );
         gone.Start();
 
         await gone.ReadyAsync();
@@ -158,16 +178,37 @@ public sealed class MembershipTests : ClusterTests
         await Eventually.HoldsAsync(
             "it is added again",
             ChangeBound,
-            async () => (await Cluster.Nodes[0].Client.SendAsync(
-                HttpMethod.Post, "/v1/members", $$"""{"id":"{{gone.Id}}","url":"{{url}}","peer":"{{peer}}"}""")).Status is 200 or 201);
+            async () =>
+                (
+                    await Cluster
+                        .Nodes[0]
+                        .Client.SendAsync(
+                            HttpMethod.Post,
+                            "/v1/members",
+                            $$"""{"id":"{{gone.Id}}","url":"{{url}}","peer":"{{peer}}"}"""
+                        )
+                ).Status
+                    is 200
+                        or 201
+        );
 
         // Its old folder says that it was removed, and what to do.
         gone.Start();
         Assert.Equal(ExitCode.Removed, await gone.EndAsync());
-        Assert.Contains($"{gone.Id} was removed from the cluster: by entry", gone.Log.Errors[^1], StringComparison.Ordinal);
+        Assert.Contains(
+            $"{gone.Id} was removed from the cluster: by entry",
+            gone.Log.Errors[^1],
+            StringComparison.Ordinal
+        );
         Assert.Contains("start it with --join and another data folder", gone.Log.Errors[^1], StringComparison.Ordinal);
 
-        var again = new NodeProcess(gone.Settings with { Data = gone.Settings.Data + "-again", Join = Cluster.Nodes[0].Settings.Http });
+        var again = new NodeProcess(
+            gone.Settings with
+            {
+                Data = gone.Settings.Data + "-again",
+                Join = Cluster.Nodes[0].Settings.Http,
+            }
+        );
         Cluster.Replace(gone, again);
         again.Start();
         await again.ReadyAsync();
@@ -187,10 +228,16 @@ public sealed class MembershipTests : ClusterTests
         Cluster.Replace(moving, moved);
         await moved.ReadyAsync();
         await UntilAsync(
-            members => members.Any(member => member.GetProperty("url").GetString() == moved.Settings.Url
-                && member.GetProperty("peer").GetString() == moved.Settings.Peer),
-            "its new addresses are known");
-        var everywhere = await Cluster.Nodes[0].Client.PutAsync("a", "1", ("Raft-Durability", "all"), ("Raft-Wait", "2m"));
+            members =>
+                members.Any(member =>
+                    member.GetProperty("url").GetString() == moved.Settings.Url
+                    && member.GetProperty("peer").GetString() == moved.Settings.Peer
+                ),
+            "its new addresses are known"
+        );
+        var everywhere = await Cluster
+            .Nodes[0]
+            .Client.PutAsync("a", "1", ("Raft-Durability", "all"), ("Raft-Wait", "2m"));
         Assert.Equal(201, everywhere.Status);
         await Cluster.SameStateAsync(1, ChangeBound);
     }
@@ -201,7 +248,11 @@ public sealed class MembershipTests : ClusterTests
         await using var other = await TestCluster.StartAsync(1);
         Assert.Equal(0, await other.Nodes[0].StopAsync());
         var stranger = new NodeProcess(
-            TestCluster.NewSettings("n1", other.Nodes[0].Settings.Data, Options) with { Join = Cluster.Nodes[0].Settings.Http });
+            TestCluster.NewSettings("n1", other.Nodes[0].Settings.Data, Options) with
+            {
+                Join = Cluster.Nodes[0].Settings.Http,
+            }
+        );
         await using (stranger)
         {
             stranger.Start();
@@ -215,7 +266,9 @@ public sealed class MembershipTests : ClusterTests
     private static bool IsVoter(JsonElement member) => member.GetProperty("role").GetString() == "voter";
 
     private static async Task<long> FirstIndexAsync(NodeProcess node) =>
-        (await node.Client.SendAsync(HttpMethod.Get, "/v1/cluster", body: null)).Json.GetProperty("firstIndex").GetInt64();
+        (await node.Client.SendAsync(HttpMethod.Get, "/v1/cluster", body: null))
+            .Json.GetProperty("firstIndex")
+            .GetInt64();
 
     private static async Task<JsonElement[]> MembersAsync(NodeProcess node)
     {
@@ -230,17 +283,25 @@ public sealed class MembershipTests : ClusterTests
             what,
             ChangeBound,
             async () => holds(members = await MembersAsync(Cluster.Nodes[0])),
-            () => string.Join(", ", members.Select(member => member.ToString())));
+            () => string.Join(", ", members.Select(member => member.ToString()))
+        );
     }
 
     private static async Task RemoveAsync(NodeProcess gone, NodeProcess through)
     {
         await SendRemovalAsync(gone, through);
         Assert.Equal(ExitCode.Removed, await gone.EndAsync());
-        Assert.Contains($"{gone.Id} was removed from the cluster: by entry", gone.Log.Errors[^1], StringComparison.Ordinal);
+        Assert.Contains(
+            $"{gone.Id} was removed from the cluster: by entry",
+            gone.Log.Errors[^1],
+            StringComparison.Ordinal
+        );
     }
 
-    /// <summary>Asks again while something passing is in the way, or nobody can say whether it was done: it is done once all the same.</summary>
+    /// <summary>
+    /// Asks again while something passing is in the way, or nobody can say whether it was done: it is done once all the
+    /// same.
+    /// </summary>
     private static async Task SendRemovalAsync(NodeProcess gone, NodeProcess through)
     {
         Answer? last = null;
@@ -252,6 +313,7 @@ public sealed class MembershipTests : ClusterTests
                 last = await through.Client.SendAsync(HttpMethod.Delete, $"/v1/members/{gone.Id}", body: null);
                 return last.Status == 200 || last is { Status: 404, Code: "no-such-member" };
             },
-            () => $"{last}");
+            () => $"{last}"
+        );
     }
 }

@@ -4,19 +4,25 @@ using RaftCluster.Tests.EndToEnd.Model;
 
 namespace RaftCluster.Tests.EndToEnd;
 
-/// <summary>Random requests through all nodes, each answer held against a model that has no disk, no network and no other nodes.</summary>
+/// <summary>
+/// Random requests through all nodes, each answer held against a model that has no disk, no network and no other nodes.
+/// </summary>
 [Long]
 public sealed class ModelTests : ClusterTests
 {
     private const int Operations = 2_000;
 
-    /// <summary>So long that no election comes of a busy machine: the model knows no refusals but those asked for.</summary>
+    /// <summary>
+    /// So long that no election comes of a busy machine: the model knows no refusals but those asked for.
+    /// </summary>
     private protected override string[] Options => ["--election-timeout", "10s"];
 
     [Fact]
     public Task Random_operations_match_the_model_across_a_restart() =>
-        Operation.Any.Array[Operations].Seeded().SampleAsync(
-            PlayAsync, iter: 1, print: static operations => $"{operations.Length} operations");
+        Operation
+            .Any.Array[Operations]
+            .Seeded()
+            .SampleAsync(PlayAsync, iter: 1, print: static operations => $"{operations.Length} operations");
 
     private async Task PlayAsync(Operation[] operations)
     {
@@ -36,10 +42,15 @@ public sealed class ModelTests : ClusterTests
             {
                 var last = operations.Take(i + 1).TakeLast(8).Select(operation => operation.ToString());
                 throw new InvalidOperationException(
-                    $"operation {i}: {failure.Message}\nThe last ones were\n{string.Join('\n', last)}", failure);
+                    $"operation {i}: {failure.Message}\nThe last ones were\n{string.Join('\n', last)}",
+                    failure
+                );
             }
         }
 
-        Assert.Equal(referee.Store.Revision, await Cluster.SameStateAsync(referee.Store.Revision, TestCluster.StartBound));
+        Assert.Equal(
+            referee.Store.Revision,
+            await Cluster.SameStateAsync(referee.Store.Revision, TestCluster.StartBound)
+        );
     }
 }

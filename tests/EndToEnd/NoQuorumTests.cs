@@ -39,7 +39,8 @@ public sealed class NoQuorumTests : ClusterTests
                 var answer = await leader.Client.PutAsync(key, "1", Wait);
                 ledger.Add(key, "1", WriteResult.Of(answer));
                 return answer is { Status: 503, Code: "no-leader", Outcome: "not-applied" };
-            });
+            }
+        );
         await WriteAsync(leader, ledger, "then");
 
         var read = await leader.Client.GetAsync("before", Wait);
@@ -72,13 +73,20 @@ public sealed class NoQuorumTests : ClusterTests
     private static async Task WriteAsync(NodeProcess leader, Ledger ledger, string prefix)
     {
         var begun = Stopwatch.GetTimestamp();
-        await Task.WhenAll(Enumerable.Range(0, Writes).Select(async i =>
-        {
-            var key = $"{prefix}/{i}";
-            var result = await WriteResult.OfAsync(leader, key, "1", Wait);
-            Assert.True(result is WriteResult.Refused or WriteResult.Unknown, $"{key}: {result}");
-            ledger.Add(key, "1", result);
-        }));
-        Assert.True(Stopwatch.GetElapsedTime(begun) < Slack, $"writes without a majority took {Stopwatch.GetElapsedTime(begun)}");
+        await Task.WhenAll(
+            Enumerable
+                .Range(0, Writes)
+                .Select(async i =>
+                {
+                    var key = $"{prefix}/{i}";
+                    var result = await WriteResult.OfAsync(leader, key, "1", Wait);
+                    Assert.True(result is WriteResult.Refused or WriteResult.Unknown, $"{key}: {result}");
+                    ledger.Add(key, "1", result);
+                })
+        );
+        Assert.True(
+            Stopwatch.GetElapsedTime(begun) < Slack,
+            $"writes without a majority took {Stopwatch.GetElapsedTime(begun)}"
+        );
     }
 }

@@ -24,8 +24,13 @@ public sealed class OperationsTests(SharedCluster shared) : SharedClusterTests(s
         // How quick its disk and network are is this machine's business.
         Assert.All(
             well.Where(finding => finding.Check is not ("sync" or "elections" or "clock source" or "disk")),
-            finding => Assert.True(finding.Severity == "ok", $"{finding}"));
-        Assert.Contains(well, finding => finding is ("ok", "quorum", _) && finding.What.Contains("1 more can fail", StringComparison.Ordinal));
+            finding => Assert.True(finding.Severity == "ok", $"{finding}")
+        );
+        Assert.Contains(
+            well,
+            finding =>
+                finding is ("ok", "quorum", _) && finding.What.Contains("1 more can fail", StringComparison.Ordinal)
+        );
         Assert.Equal(3, well.Count(finding => finding.Check == "sync"));
         Assert.Equal(2, well.Count(finding => finding.Check == "elections"));
         Assert.Equal(3, well.Count(finding => finding.Check == "disk"));
@@ -68,8 +73,21 @@ public sealed class OperationsTests(SharedCluster shared) : SharedClusterTests(s
         }
 
         Assert.Equal(
-            ["doctor.json", .. Cluster.Nodes.SelectMany(node => (string[])[$"{node.Id}/log.txt", $"{node.Id}/node.json", $"{node.Id}/readyz.txt", $"{node.Id}/status.json"]), "raftctl.txt"],
-            names);
+            [
+                "doctor.json",
+                .. Cluster.Nodes.SelectMany(node =>
+                    (string[])
+                        [
+                            $"{node.Id}/log.txt",
+                            $"{node.Id}/node.json",
+                            $"{node.Id}/readyz.txt",
+                            $"{node.Id}/status.json",
+                        ]
+                ),
+                "raftctl.txt",
+            ],
+            names
+        );
     }
 
     [Fact]
@@ -83,10 +101,14 @@ public sealed class OperationsTests(SharedCluster shared) : SharedClusterTests(s
             {
                 var view = (await leader.Client.SendAsync(HttpMethod.Get, "/v1/cluster", body: null)).Json;
                 Assert.True(view.GetProperty("disk").GetProperty("log").GetInt64() > 0);
-                return view.GetProperty("members").EnumerateArray()
+                return view.GetProperty("members")
+                    .EnumerateArray()
                     .Where(member => member.GetProperty("id").GetString() != leader.Id)
-                    .All(member => member.TryGetProperty("disk", out var disk) && disk.GetProperty("free").GetInt64() > 0);
-            });
+                    .All(member =>
+                        member.TryGetProperty("disk", out var disk) && disk.GetProperty("free").GetInt64() > 0
+                    );
+            }
+        );
     }
 
     private async Task<List<(string Severity, string Check, string What)>> ExamineAsync()
@@ -97,8 +119,16 @@ public sealed class OperationsTests(SharedCluster shared) : SharedClusterTests(s
         Assert.Equal(code, said.RootElement.GetProperty("exitCode").GetInt32());
         return
         [
-            .. said.RootElement.GetProperty("findings").EnumerateArray().Select(finding => (
-                finding.GetProperty("severity").GetString()!, finding.GetProperty("check").GetString()!, finding.GetProperty("what").GetString()!)),
+            .. said
+                .RootElement.GetProperty("findings")
+                .EnumerateArray()
+                .Select(finding =>
+                    (
+                        finding.GetProperty("severity").GetString()!,
+                        finding.GetProperty("check").GetString()!,
+                        finding.GetProperty("what").GetString()!
+                    )
+                ),
         ];
     }
 }

@@ -10,7 +10,9 @@ namespace RaftCluster.Tests.EndToEnd;
 [Long]
 public sealed class PageCommandTests : ClusterTests
 {
-    /// <summary>A busy machine elects nobody meanwhile, and feeds end soon after the event that was waited for.</summary>
+    /// <summary>
+    /// A busy machine elects nobody meanwhile, and feeds end soon after the event that was waited for.
+    /// </summary>
     private protected override string[] Options => ["--election-timeout", "10s", "--feed-progress", "100ms"];
 
     [Fact]
@@ -22,7 +24,11 @@ public sealed class PageCommandTests : ClusterTests
         foreach (var page in pages)
         {
             await using var shell = new PageShell(Cluster);
-            foreach (var (command, comment) in page.Blocks().Where(block => block.WhyNotRun is null).SelectMany(block => block.Lines()))
+            foreach (
+                var (command, comment) in page.Blocks()
+                    .Where(block => block.WhyNotRun is null)
+                    .SelectMany(block => block.Lines())
+            )
             {
                 if (await shell.TypeAsync(command, comment) is { } fault)
                 {

@@ -8,9 +8,10 @@ using RaftCluster.Tests.EndToEnd.Cluster;
 namespace RaftCluster.Tests.EndToEnd;
 
 /// <summary>
-/// Types the commands of one page. A status that the comment of a <c>curl</c> begins with must be answered, and a problem code behind it
-/// too; otherwise the command must succeed. Members that a comment shows must be in the answer, and their numbers stand for those of the
-/// answer, in later lines too. For other commands a comment may begin with <c>exit code 1</c>.
+/// Types the commands of one page. A status that the comment of a <c>curl</c> begins with must be answered, and a
+/// problem code behind it too; otherwise the command must succeed. Members that a comment shows must be in the answer,
+/// and their numbers stand for those of the answer, in later lines too. For other commands a comment may begin with
+/// <c>exit code 1</c>.
 /// </summary>
 internal sealed partial class PageShell(TestCluster cluster) : IAsyncDisposable
 {
@@ -34,7 +35,8 @@ internal sealed partial class PageShell(TestCluster cluster) : IAsyncDisposable
 
     /// <summary>Whether a line can be typed here.</summary>
     public static bool Knows(string command) =>
-        Assignment().IsMatch(command) || Array.Exists(_known, known => command.StartsWith(known, StringComparison.Ordinal));
+        Assignment().IsMatch(command)
+        || Array.Exists(_known, known => command.StartsWith(known, StringComparison.Ordinal));
 
     /// <summary>Types a line.</summary>
     /// <returns>How it differs from what the comment says; null when it does not.</returns>
@@ -55,7 +57,9 @@ internal sealed partial class PageShell(TestCluster cluster) : IAsyncDisposable
 
         if (command.StartsWith("curl ", StringComparison.Ordinal))
         {
-            return await (command.Contains(" -N ", StringComparison.Ordinal) ? FollowAsync(here) : CurlAsync(here, comment));
+            return await (
+                command.Contains(" -N ", StringComparison.Ordinal) ? FollowAsync(here) : CurlAsync(here, comment)
+            );
         }
 
         // All commands of a line must succeed, not only its last.
@@ -75,7 +79,11 @@ internal sealed partial class PageShell(TestCluster cluster) : IAsyncDisposable
             await Eventually.HoldsAsync(
                 $"{node.Id} is no member",
                 TestCluster.StartBound,
-                async () => (await leader.SendAsync(HttpMethod.Delete, $"/v1/members/{node.Id}", body: null)).Status is 200 or 404);
+                async () =>
+                    (await leader.SendAsync(HttpMethod.Delete, $"/v1/members/{node.Id}", body: null)).Status
+                        is 200
+                            or 404
+            );
             await node.DisposeAsync();
         }
 
@@ -83,7 +91,11 @@ internal sealed partial class PageShell(TestCluster cluster) : IAsyncDisposable
         var tables = (await leader.SendAsync(HttpMethod.Get, "/v1/tables", body: null)).Json.GetProperty("items");
         foreach (var table in tables.EnumerateArray().Where(table => !table.TryGetProperty("builtIn", out _)))
         {
-            await leader.SendAsync(HttpMethod.Delete, $"/v1/tables/{table.GetProperty("name").GetString()}", body: null);
+            await leader.SendAsync(
+                HttpMethod.Delete,
+                $"/v1/tables/{table.GetProperty("name").GetString()}",
+                body: null
+            );
         }
     }
 
@@ -92,14 +104,21 @@ internal sealed partial class PageShell(TestCluster cluster) : IAsyncDisposable
         var words = command.Split(' ', StringSplitOptions.RemoveEmptyEntries)[1..];
         var stated = words.Chunk(2).ToDictionary(pair => pair[0], pair => pair[1]);
         string[] known = ["--node", "--data", "--http", "--peer", "--join"];
-        var node = new NodeProcess(new NodeSettings(
-            stated["--node"],
-            Path.GetFullPath(stated["--data"], cluster.Folder),
-            new Uri(stated["--http"]),
-            stated["--peer"],
-            Members: null,
-            [.. stated.Where(option => !known.Contains(option.Key)).SelectMany(option => (string[])[option.Key, option.Value])],
-            stated.TryGetValue("--join", out var join) ? new Uri(join) : null));
+        var node = new NodeProcess(
+            new NodeSettings(
+                stated["--node"],
+                Path.GetFullPath(stated["--data"], cluster.Folder),
+                new Uri(stated["--http"]),
+                stated["--peer"],
+                Members: null,
+                [
+                    .. stated
+                        .Where(option => !known.Contains(option.Key))
+                        .SelectMany(option => (string[])[option.Key, option.Value]),
+                ],
+                stated.TryGetValue("--join", out var join) ? new Uri(join) : null
+            )
+        );
         _nodes.Add(node);
         node.Start();
         await node.ReadyAsync();
@@ -112,23 +131,33 @@ internal sealed partial class PageShell(TestCluster cluster) : IAsyncDisposable
         var member = command.Contains("format=debezium", StringComparison.Ordinal) ? "source" : "changes";
 
         // In a plain pipe curl would stay until its next event.
-        var (code, _, error) = await RunAsync($"""
+        var (code, _, error) = await RunAsync(
+            $"""
             rm -f feed; mkfifo feed; {command} -sS --max-time 60 >feed &
             grep -m 1 -q '"{member}":' feed; found=$?; kill $!; exit $found
-            """);
+            """
+        );
         return code == 0 ? null : $"no event came: {error}";
     }
 
     private async Task<string?> CurlAsync(string command, string comment)
     {
         var isSaved = command.Contains(" -O ", StringComparison.Ordinal);
-        var (code, output, error) = await RunAsync($"{command} -sS {(isSaved ? "" : "-o answer")} -w '%{{http_code}}' --max-time 60");
+        var (code, output, error) = await RunAsync(
+            $"{command} -sS {(isSaved ? "" : "-o answer")} -w '%{{http_code}}' --max-time 60"
+        );
         var body = isSaved ? "" : await File.ReadAllTextAsync(Path.Combine(cluster.Folder, "answer"), Cancellation);
         var told = $"{output} {error}\n{body}";
         var status = Status().Match(comment);
-        if (code != 0
+        if (
+            code != 0
             || !(status.Success ? output == status.Groups["status"].Value : output is "200" or "201")
-            || (output[0] >= '4' && status.Groups["code"].Success && !body.Contains($"\"code\":\"{status.Groups["code"].Value}\"", StringComparison.Ordinal)))
+            || (
+                output[0] >= '4'
+                && status.Groups["code"].Success
+                && !body.Contains($"\"code\":\"{status.Groups["code"].Value}\"", StringComparison.Ordinal)
+            )
+        )
         {
             return told;
         }
@@ -141,8 +170,10 @@ internal sealed partial class PageShell(TestCluster cluster) : IAsyncDisposable
         foreach (Match shown in Member().Matches(comment))
         {
             using var json = JsonDocument.Parse(body[body.IndexOf('{', StringComparison.Ordinal)..]);
-            if (!json.RootElement.TryGetProperty(shown.Groups["name"].Value, out var value)
-                || (shown.Groups["truth"].Success && value.GetRawText() != shown.Groups["truth"].Value))
+            if (
+                !json.RootElement.TryGetProperty(shown.Groups["name"].Value, out var value)
+                || (shown.Groups["truth"].Success && value.GetRawText() != shown.Groups["truth"].Value)
+            )
             {
                 return told;
             }
@@ -162,16 +193,27 @@ internal sealed partial class PageShell(TestCluster cluster) : IAsyncDisposable
         line = Address().Replace(line, address => $"127.0.0.1:{PortOf(address.Groups["port"].Value)}");
         line = line.Replace(ShownEvent, _event, StringComparison.Ordinal);
         line = line.Replace("./data/", $"{cluster.Folder}/", StringComparison.Ordinal);
-        return Id().Replace(line, id => id.Groups["before"].Value + _numbers.GetValueOrDefault(id.Groups["number"].Value, id.Groups["number"].Value));
+        return Id()
+            .Replace(
+                line,
+                id =>
+                    id.Groups["before"].Value
+                    + _numbers.GetValueOrDefault(id.Groups["number"].Value, id.Groups["number"].Value)
+            );
     }
 
-    /// <summary>8001 to 8003 and 7001 to 7003 are the cluster's nodes, as <c>raftctl up</c> has them; others get ports that nobody uses.</summary>
+    /// <summary>
+    /// 8001 to 8003 and 7001 to 7003 are the cluster's nodes, as <c>raftctl up</c> has them; others get ports that
+    /// nobody uses.
+    /// </summary>
     private int PortOf(string port)
     {
         if (port[1..] is "001" or "002" or "003")
         {
             var settings = cluster.Nodes[port[3] - '1'].Settings;
-            return port[0] == '8' ? settings.Http.Port : int.Parse(settings.Peer.Split(':')[1], CultureInfo.InvariantCulture);
+            return port[0] == '8'
+                ? settings.Http.Port
+                : int.Parse(settings.Peer.Split(':')[1], CultureInfo.InvariantCulture);
         }
 
         if (!_ports.TryGetValue(port, out var free))
@@ -184,13 +226,18 @@ internal sealed partial class PageShell(TestCluster cluster) : IAsyncDisposable
 
     private async Task<(int Code, string Output, string Error)> RunAsync(string line)
     {
-        using var shell = Process.Start(new ProcessStartInfo("sh", ["-c", string.Join('\n', [.. _assigned, line])])
-        {
-            WorkingDirectory = cluster.Folder,
-            RedirectStandardOutput = true,
-            RedirectStandardError = true,
-        })!;
-        var (output, error) = (shell.StandardOutput.ReadToEndAsync(Cancellation), shell.StandardError.ReadToEndAsync(Cancellation));
+        using var shell = Process.Start(
+            new ProcessStartInfo("sh", ["-c", string.Join('\n', [.. _assigned, line])])
+            {
+                WorkingDirectory = cluster.Folder,
+                RedirectStandardOutput = true,
+                RedirectStandardError = true,
+            }
+        )!;
+        var (output, error) = (
+            shell.StandardOutput.ReadToEndAsync(Cancellation),
+            shell.StandardError.ReadToEndAsync(Cancellation)
+        );
         await shell.WaitForExitAsync(Cancellation);
         return (shell.ExitCode, await output, await error);
     }

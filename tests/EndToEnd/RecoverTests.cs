@@ -43,19 +43,32 @@ public sealed class RecoverTests : ClusterTests
         foreach (var entry in ledger.Entries.Where(entry => entry.Result is WriteResult.Acknowledged))
         {
             Assert.Equal(
-                new Audit.Row(entry.Value, ((WriteResult.Acknowledged)entry.Result).Revision, 1), rows.GetValueOrDefault(entry.Key));
+                new Audit.Row(entry.Value, ((WriteResult.Acknowledged)entry.Result).Revision, 1),
+                rows.GetValueOrDefault(entry.Key)
+            );
         }
 
         await using var joined = new NodeProcess(
-            TestCluster.NewSettings("n4", Path.Combine(Cluster.Folder, "n4"), Options) with { Join = recovered.Settings.Http });
+            TestCluster.NewSettings("n4", Path.Combine(Cluster.Folder, "n4"), Options) with
+            {
+                Join = recovered.Settings.Http,
+            }
+        );
         joined.Start();
         await joined.ReadyAsync();
         await Eventually.HoldsAsync("two voters", Bound, async () => await VotersAsync(joined) == 2);
-        Assert.Equal(201, (await joined.Client.PutAsync("after", "it", ("Raft-Durability", "all"), ("Raft-Wait", "2m"))).Status);
+        Assert.Equal(
+            201,
+            (await joined.Client.PutAsync("after", "it", ("Raft-Durability", "all"), ("Raft-Wait", "2m"))).Status
+        );
 
         // What is left of the old cluster disturbs nobody: it is of another one.
         stale.Start();
-        var refused = await recovered.Client.GetAsync("any", ("Raft-Session", ledger.Newest.Session), ("Raft-Consistency", "session"));
+        var refused = await recovered.Client.GetAsync(
+            "any",
+            ("Raft-Session", ledger.Newest.Session),
+            ("Raft-Consistency", "session")
+        );
         Assert.Equal((400, "malformed"), (refused.Status, refused.Code));
         Assert.Contains("epoch 2", refused.Text, StringComparison.Ordinal);
         Assert.Equal("it", (await recovered.Client.GetAsync("after")).Text);
@@ -101,7 +114,11 @@ public sealed class RecoverTests : ClusterTests
         // While a node runs on it, nothing is done to it.
         var refused = await RecoverAsync(left.Settings.Data, "--i-accept-data-loss");
         Assert.Equal(3, refused.ExitCode);
-        Assert.Contains("stop every node of the cluster first; nothing was changed", refused.Error, StringComparison.Ordinal);
+        Assert.Contains(
+            "stop every node of the cluster first; nothing was changed",
+            refused.Error,
+            StringComparison.Ordinal
+        );
     }
 
     [Theory]
@@ -123,30 +140,42 @@ public sealed class RecoverTests : ClusterTests
         if (hasWritten)
         {
             await Eventually.HoldsAsync(
-                "a write", Bound, async () => (await wiped[0].Client.PutAsync("new", "v")).Status < 300);
+                "a write",
+                Bound,
+                async () => (await wiped[0].Client.PutAsync("new", "v")).Status < 300
+            );
         }
 
         foreach (var node in wiped)
         {
             // Each has then applied all that its history has.
             await Eventually.HoldsAsync(
-                "a read", Bound, async () => (await node.Client.GetAsync("new")).Status == (hasWritten ? 200 : 404));
+                "a read",
+                Bound,
+                async () => (await node.Client.GetAsync("new")).Status == (hasWritten ? 200 : 404)
+            );
         }
 
         survivor.Start();
         await await Task.WhenAny(wiped.Select(node => node.SaysAsync("have different histories")));
         await Eventually.HoldsAsync(
-            "the doctor's finding", Bound,
-            async () => (await RaftctlRun.OfAsync(Cluster.Nodes, ["doctor"])).Out
-                .Contains("restarted with empty folders", StringComparison.Ordinal));
+            "the doctor's finding",
+            Bound,
+            async () =>
+                (await RaftctlRun.OfAsync(Cluster.Nodes, ["doctor"])).Out.Contains(
+                    "restarted with empty folders",
+                    StringComparison.Ordinal
+                )
+        );
         await TestCluster.KillAsync(Cluster.Nodes);
 
         // It never chooses the new cluster's folder over the survivor's.
         var mixed = await RecoverAsync($"{wiped[0].Settings.Data},{survivor.Settings.Data}");
         Assert.True(
             mixed.Error.Contains("two histories", StringComparison.Ordinal)
-            || mixed.Out.Contains($"{survivor.Settings.Data}   <- the newest", StringComparison.Ordinal),
-            mixed.Out);
+                || mixed.Out.Contains($"{survivor.Settings.Data}   <- the newest", StringComparison.Ordinal),
+            mixed.Out
+        );
         (await RecoverAsync(survivor.Settings.Data, "--i-accept-data-loss")).Succeeds();
         await using var recovered = new NodeProcess(survivor.Settings with { Members = null });
         recovered.Start();
@@ -155,20 +184,30 @@ public sealed class RecoverTests : ClusterTests
         Assert.Equal(404, (await recovered.Client.GetAsync("new")).Status);
     }
 
-    private static string Newest(RaftctlRun shown) => JsonDocument.Parse(shown.Out).RootElement.GetProperty("folders").EnumerateArray()
-        .Single(folder => folder.GetProperty("newest").GetBoolean()).GetProperty("folder").GetString()!;
+    private static string Newest(RaftctlRun shown) =>
+        JsonDocument
+            .Parse(shown.Out)
+            .RootElement.GetProperty("folders")
+            .EnumerateArray()
+            .Single(folder => folder.GetProperty("newest").GetBoolean())
+            .GetProperty("folder")
+            .GetString()!;
 
     private static async Task<int> VotersAsync(NodeProcess node)
     {
         var answer = await node.Client.SendAsync(HttpMethod.Get, "/v1/members", body: null);
         return answer.Status != 200
             ? 0
-            : answer.Json.GetProperty("members").EnumerateArray().Count(member => member.GetProperty("role").GetString() == "voter");
+            : answer
+                .Json.GetProperty("members")
+                .EnumerateArray()
+                .Count(member => member.GetProperty("role").GetString() == "voter");
     }
 
-    private static Dictionary<string, (long, DateTime)> Files(string folder) => new DirectoryInfo(folder)
-        .EnumerateFiles("*", SearchOption.AllDirectories)
-        .ToDictionary(file => file.FullName, file => (file.Length, file.LastWriteTimeUtc));
+    private static Dictionary<string, (long, DateTime)> Files(string folder) =>
+        new DirectoryInfo(folder)
+            .EnumerateFiles("*", SearchOption.AllDirectories)
+            .ToDictionary(file => file.FullName, file => (file.Length, file.LastWriteTimeUtc));
 
     private Task<RaftctlRun> RecoverAsync(string data, params string[] words) =>
         RaftctlRun.OfAsync(Cluster.Nodes, ["recover", "--data", data, .. words]);

@@ -21,7 +21,8 @@ public sealed class RollingRestartTests(SharedCluster shared) : SharedClusterTes
         await using (var writers = Writers.Start(Cluster, ledger, "w", count: 4))
         {
             await writers.ProgressAsync(50);
-            // docs/operate/failover.md promises an election at most: a node that has ended is started again only once the others took more writes.
+            // docs/operate/failover.md promises an election at most: a node that has ended is started again only once
+            // the others took more writes.
             supervisor = SuperviseAsync(supervising.Token, () => writers.ProgressAsync(50));
             (code, said) = await RestartAsync("--exec", "kill -TERM {pid}", "--yes", "--json");
             Assert.True(code == 0, said);
@@ -30,7 +31,10 @@ public sealed class RollingRestartTests(SharedCluster shared) : SharedClusterTes
 
         await supervising.CancelAsync();
         await supervisor;
-        var events = said.Split('\n').Where(line => line.StartsWith('{')).Select(line => JsonDocument.Parse(line).RootElement).ToArray();
+        var events = said.Split('\n')
+            .Where(line => line.StartsWith('{'))
+            .Select(line => JsonDocument.Parse(line).RootElement)
+            .ToArray();
         Assert.Equal(3, events.Count(line => line.GetProperty("event").GetString() == "back"));
         Assert.Equal("done", events[^1].GetProperty("event").GetString());
         var again = await StartsAsync();
@@ -51,7 +55,11 @@ public sealed class RollingRestartTests(SharedCluster shared) : SharedClusterTes
         await others[0].KillAsync();
         var (code, said) = await RestartAsync("--exec", "kill -TERM {pid}", "--yes", "--skip", others[0].Id);
         Assert.True(code == 6, said);
-        Assert.Contains($"{others[1].Id} can't be restarted now: {others[0].Id} can't be reached", said, StringComparison.Ordinal);
+        Assert.Contains(
+            $"{others[1].Id} can't be restarted now: {others[0].Id} can't be reached",
+            said,
+            StringComparison.Ordinal
+        );
         Assert.Contains($"with --skip {others[0].Id} continues from here", said, StringComparison.Ordinal);
         Assert.True(others[1].IsUp && leader.IsUp, "nobody was stopped");
 
@@ -64,7 +72,10 @@ public sealed class RollingRestartTests(SharedCluster shared) : SharedClusterTes
         await supervising.CancelAsync();
         await supervisor;
         Assert.Contains("done: ", said, StringComparison.Ordinal);
-        Assert.All([others[1], leader], node => Assert.Contains($"{node.Id}: back after", said, StringComparison.Ordinal));
+        Assert.All(
+            [others[1], leader],
+            node => Assert.Contains($"{node.Id}: back after", said, StringComparison.Ordinal)
+        );
         Assert.DoesNotContain($"{others[0].Id}: restarting", said, StringComparison.Ordinal);
     }
 
@@ -75,20 +86,23 @@ public sealed class RollingRestartTests(SharedCluster shared) : SharedClusterTes
     }
 
     /// <summary>Starts a node again that has ended, as a service manager would.</summary>
-    private Task SuperviseAsync(CancellationToken end, Func<Task>? first = null) => Task.WhenAll(Cluster.Nodes.Select(async node =>
-    {
-        while (!end.IsCancellationRequested)
-        {
-            if (!node.IsUp)
+    private Task SuperviseAsync(CancellationToken end, Func<Task>? first = null) =>
+        Task.WhenAll(
+            Cluster.Nodes.Select(async node =>
             {
-                Assert.Equal(ExitCode.Ok, await node.EndAsync());
-                await (first?.Invoke() ?? Task.CompletedTask);
-                node.Start();
-            }
+                while (!end.IsCancellationRequested)
+                {
+                    if (!node.IsUp)
+                    {
+                        Assert.Equal(ExitCode.Ok, await node.EndAsync());
+                        await (first?.Invoke() ?? Task.CompletedTask);
+                        node.Start();
+                    }
 
-            await Task.Delay(20, CancellationToken.None);
-        }
-    }));
+                    await Task.Delay(20, CancellationToken.None);
+                }
+            })
+        );
 
     private async Task<Dictionary<string, string>> StartsAsync()
     {

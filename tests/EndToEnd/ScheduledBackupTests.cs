@@ -16,10 +16,16 @@ public sealed class ScheduledBackupTests : ClusterTests
     private long _rows;
 
     private protected override string[] Options =>
-    [
-        "--backup-folder", _folder, "--backup-every", "1s", "--backup-keep", $"{Kept}",
-        "--backup-increments", $"{Increments}",
-    ];
+        [
+            "--backup-folder",
+            _folder,
+            "--backup-every",
+            "1s",
+            "--backup-keep",
+            $"{Kept}",
+            "--backup-increments",
+            $"{Increments}",
+        ];
 
     [Fact]
     public async Task Each_node_keeps_so_many_backups_and_says_how_they_are()
@@ -39,14 +45,18 @@ public sealed class ScheduledBackupTests : ClusterTests
                 full.UnionWith(Files().Where(file => !file.Contains("-since", StringComparison.Ordinal)));
                 return Cluster.Nodes.All(node => full.Count(file => IsOf(node, file)) > Kept);
             },
-            () => string.Join(", ", full));
+            () => string.Join(", ", full)
+        );
         await File.WriteAllTextAsync(left, "a", TestContext.Current.CancellationToken);
         foreach (var node in Cluster.Nodes)
         {
             // One may be just about to make one more, or to remove one.
             Assert.InRange(Files().Count(file => IsOf(node, file)), 1, (Kept + 1) * (Increments + 1));
             var backup = (await StatusAsync(node)).GetProperty("backup");
-            Assert.Equal((_folder, JsonValueKind.Null), (backup.GetProperty("folder").GetString(), backup.GetProperty("error").ValueKind));
+            Assert.Equal(
+                (_folder, JsonValueKind.Null),
+                (backup.GetProperty("folder").GetString(), backup.GetProperty("error").ValueKind)
+            );
         }
 
         await Eventually.HoldsAsync("what was left is gone", Bound, () => Task.FromResult(!File.Exists(left)));
@@ -58,7 +68,9 @@ public sealed class ScheduledBackupTests : ClusterTests
             var files = Files().Where(file => IsOf(node, file)).Order(StringComparer.Ordinal).ToList();
             var whole = files.FindAll(file => !file.Contains("-since", StringComparison.Ordinal));
             Assert.Equal(Kept, whole.Count);
-            (await RaftctlRun.OfAsync(Cluster.Nodes, ["backup", "verify", .. files[files.IndexOf(whole[^1])..]])).Succeeds();
+            (
+                await RaftctlRun.OfAsync(Cluster.Nodes, ["backup", "verify", .. files[files.IndexOf(whole[^1])..]])
+            ).Succeeds();
             Assert.Empty(Directory.GetFiles(_folder, "*.part"));
         }
 
@@ -75,14 +87,24 @@ public sealed class ScheduledBackupTests : ClusterTests
         await Eventually.HoldsAsync("the folder is gone", Bound, () => Task.FromResult(Replace()));
         var node = Cluster.Nodes[0];
         await Eventually.HoldsAsync("the node says so", Bound, async () => await ErrorAsync(node) is not null);
-        await Eventually.HoldsAsync("its log says so too", () => node.Log.Errors.Any(
-            line => line.Contains("the backup into", StringComparison.Ordinal) && line.Contains("FAILED", StringComparison.Ordinal)));
+        await Eventually.HoldsAsync(
+            "its log says so too",
+            () =>
+                node.Log.Errors.Any(line =>
+                    line.Contains("the backup into", StringComparison.Ordinal)
+                    && line.Contains("FAILED", StringComparison.Ordinal)
+                )
+        );
         var status = await RaftctlRun.OfAsync(Cluster.Nodes, "status");
         Assert.Contains("the backups of n1 fail: ", status.Error, StringComparison.Ordinal);
         Assert.Equal(200, (await node.Client.SendAsync(HttpMethod.Get, "/readyz", body: null)).Status);
 
         File.Delete(_folder);
-        await Eventually.HoldsAsync("it is made again", Bound, async () => await ErrorAsync(node) is null && Files().Count > 0);
+        await Eventually.HoldsAsync(
+            "it is made again",
+            Bound,
+            async () => await ErrorAsync(node) is null && Files().Count > 0
+        );
         await StopAsync();
         Directory.Delete(_folder, recursive: true);
     }
@@ -115,10 +137,12 @@ public sealed class ScheduledBackupTests : ClusterTests
     }
 
     private async Task WriteAsync() =>
-        Assert.Equal(201, (await Cluster.Nodes[0].Client.PutAsync($"row/{_rows++}", "value", ("Raft-Wait", "2m"))).Status);
+        Assert.Equal(
+            201,
+            (await Cluster.Nodes[0].Client.PutAsync($"row/{_rows++}", "value", ("Raft-Wait", "2m"))).Status
+        );
 
-    private List<string> Files() =>
-        Directory.Exists(_folder) ? [.. Directory.GetFiles(_folder, "*.raftbackup")] : [];
+    private List<string> Files() => Directory.Exists(_folder) ? [.. Directory.GetFiles(_folder, "*.raftbackup")] : [];
 
     private static bool IsOf(NodeProcess node, string file) =>
         Path.GetFileName(file).StartsWith($"test-{node.Id}-e1-", StringComparison.Ordinal);

@@ -32,9 +32,15 @@ public sealed class SetBackCopyTests : ClusterTests
         FolderCopy.Make(folder, old);
         node.Start();
         await WriteAsync(HttpMethod.Delete, "gone", null);
-        await Eventually.HoldsAsync("the tombstone is forgotten", TestCluster.StartBound, async () =>
-            (await other.SendAsync(HttpMethod.Get, "/v1/tables/carts/copies", null)).Json.GetProperty("copies")
-                .EnumerateArray().All(static copy => copy.TryGetProperty("deleted", out var n) && n.GetInt64() == 0));
+        await Eventually.HoldsAsync(
+            "the tombstone is forgotten",
+            TestCluster.StartBound,
+            async () =>
+                (await other.SendAsync(HttpMethod.Get, "/v1/tables/carts/copies", null))
+                    .Json.GetProperty("copies")
+                    .EnumerateArray()
+                    .All(static copy => copy.TryGetProperty("deleted", out var n) && n.GetInt64() == 0)
+        );
 
         await node.StopAsync();
         Directory.Delete(folder, recursive: true);
@@ -48,14 +54,21 @@ public sealed class SetBackCopyTests : ClusterTests
         await ShowsAsync("kept0", 200);
         await ShowsAsync("gone", 404);
 
-        Task ShowsAsync(string key, int status) => Eventually.HoldsAsync(
-            $"all replicas respond {status} for {key}", TestCluster.StartBound,
-            async () => (await other.SendAsync(HttpMethod.Get, $"{Rows}/{key}?r=all", null)).Status == status);
+        Task ShowsAsync(string key, int status) =>
+            Eventually.HoldsAsync(
+                $"all replicas respond {status} for {key}",
+                TestCluster.StartBound,
+                async () => (await other.SendAsync(HttpMethod.Get, $"{Rows}/{key}?r=all", null)).Status == status
+            );
 
-        Task WriteAsync(HttpMethod method, string key, string? value) => Eventually.HoldsAsync(
-            "all replicas have the write", TestCluster.StartBound,
-            async () => (await other.SendAsync(method, $"{Rows}/{key}?w=all", value)).Status is 200 or 201 or 404
-                && (await other.SendAsync(HttpMethod.Get, $"{Rows}/{key}?r=all", null)).Status
-                    == (value is null ? 404 : 200));
+        Task WriteAsync(HttpMethod method, string key, string? value) =>
+            Eventually.HoldsAsync(
+                "all replicas have the write",
+                TestCluster.StartBound,
+                async () =>
+                    (await other.SendAsync(method, $"{Rows}/{key}?w=all", value)).Status is 200 or 201 or 404
+                    && (await other.SendAsync(HttpMethod.Get, $"{Rows}/{key}?r=all", null)).Status
+                        == (value is null ? 404 : 200)
+            );
     }
 }

@@ -55,8 +55,12 @@ public sealed class SmallMemoryTests : ClusterTests
         await SendAsync(HttpMethod.Post, "/v1/txn", $$"""{"then":[{{string.Join(',', patches)}}]}""");
         await SendAsync(HttpMethod.Put, "/v1/tables/t/rows/behind", "{}");
 
-        await Eventually.HoldsAsync("the other site has the next write", TimeSpan.FromMinutes(10), async () =>
-            (await other.Nodes[0].Client.SendAsync(HttpMethod.Get, "/v1/tables/t/rows/behind", null)).Status == 200);
+        await Eventually.HoldsAsync(
+            "the other site has the next write",
+            TimeSpan.FromMinutes(10),
+            async () =>
+                (await other.Nodes[0].Client.SendAsync(HttpMethod.Get, "/v1/tables/t/rows/behind", null)).Status == 200
+        );
         var last = await SendAsync(HttpMethod.Get, $"/v1/tables/t/rows/{rows[^1]}", at: other);
         Assert.True(last.Text == $$"""{"text":"{{text}}","n":1}""");
         AssertWithinMemory(Cluster);
@@ -79,7 +83,9 @@ public sealed class SmallMemoryTests : ClusterTests
         var list = await SendAsync(HttpMethod.Get, "/v1/tables/t/rows?limit=2");
 
         Assert.Equal(
-            ["0", "1"], list.Json.GetProperty("items").EnumerateArray().Select(row => $"{row.GetProperty("key")}"));
+            ["0", "1"],
+            list.Json.GetProperty("items").EnumerateArray().Select(row => $"{row.GetProperty("key")}")
+        );
         AssertWithinMemory(Cluster);
     }
 

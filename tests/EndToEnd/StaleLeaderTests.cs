@@ -32,7 +32,10 @@ public sealed class StaleLeaderTests : ClusterTests
                 {
                     var (status, body) = await probe.AnswerAsync();
                     Assert.True(status is 200 or 503 or 504, $"{status} {body}");
-                    Assert.True(status != 200 || body.Contains($"new {round}", StringComparison.Ordinal), $"old data: {body}");
+                    Assert.True(
+                        status != 200 || body.Contains($"new {round}", StringComparison.Ordinal),
+                        $"old data: {body}"
+                    );
                     answered += status == 200 ? 1 : 0;
                 }
             }
@@ -52,11 +55,25 @@ public sealed class StaleLeaderTests : ClusterTests
             probes.Add(await RawRequest.SendAsync(node, "/v1/kv/key"));
             probes.Add(await RawRequest.SendAsync(node, "/v1/kv?prefix=key", ("Raft-Consistency", "linearizable")));
             probes.Add(await RawRequest.SendAsync(node, "/v1/kv/key", ("Raft-Fallback", "fail")));
-            probes.Add(await RawRequest.SendAsync(node, "/v1/kv/key", ("Raft-Consistency", "session"), ("Raft-Session", session)));
+            probes.Add(
+                await RawRequest.SendAsync(
+                    node,
+                    "/v1/kv/key",
+                    ("Raft-Consistency", "session"),
+                    ("Raft-Session", session)
+                )
+            );
 
-            // The new value was written after the pause began, longer ago than this for certain: an election came between.
-            probes.Add(await RawRequest.SendAsync(
-                node, "/v1/kv/key", ("Raft-Consistency", "bounded"), ("Raft-Max-Staleness", "1ms")));
+            // The new value was written after the pause began, longer ago than this for certain: an election came
+            // between.
+            probes.Add(
+                await RawRequest.SendAsync(
+                    node,
+                    "/v1/kv/key",
+                    ("Raft-Consistency", "bounded"),
+                    ("Raft-Max-Staleness", "1ms")
+                )
+            );
         }
 
         return probes;

@@ -31,7 +31,13 @@ public sealed class StartTests(SharedCluster shared) : SharedClusterTests(shared
         var one = Cluster.Nodes[0];
         await one.StopAsync();
 
-        await RefusesAsync(one.Settings with { Options = [.. one.Settings.Options, "--cluster-id", "0123456789abcdef"] }, ExitCode.DataFolder);
+        await RefusesAsync(
+            one.Settings with
+            {
+                Options = [.. one.Settings.Options, "--cluster-id", "0123456789abcdef"],
+            },
+            ExitCode.DataFolder
+        );
     }
 
     [Fact]
@@ -70,10 +76,17 @@ public sealed class StartTests(SharedCluster shared) : SharedClusterTests(shared
         await Eventually.HoldsAsync(
             "it says what to do",
             TimeSpan.FromSeconds(60),
-            () => Task.FromResult(one.Log.Tail(int.MaxValue).Contains("--accept-history-time", StringComparison.Ordinal)));
+            () =>
+                Task.FromResult(one.Log.Tail(int.MaxValue).Contains("--accept-history-time", StringComparison.Ordinal))
+        );
         Assert.Equal(ExitCode.Ok, await one.StopAsync());
 
-        await using var told = new NodeProcess(one.Settings with { Options = [.. one.Settings.Options, "--accept-history-time"] });
+        await using var told = new NodeProcess(
+            one.Settings with
+            {
+                Options = [.. one.Settings.Options, "--accept-history-time"],
+            }
+        );
         told.Start();
         await told.ReadyAsync();
         Assert.Equal(201, (await told.Client.PutAsync("b", "2")).Status);
@@ -86,7 +99,10 @@ public sealed class StartTests(SharedCluster shared) : SharedClusterTests(shared
         var member = new Member(settings.Id, settings.Http, IPEndPoint.Parse(settings.Peer));
         await using var storage = await NodeStorage.OpenAsync(settings.Data, [member]);
         var entry = EntryCodec.ComposeEntry(
-            RequestId.From(Guid.NewGuid()), (at - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond, Consensus.Put("a", "1"));
+            RequestId.From(Guid.NewGuid()),
+            (at - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond,
+            Consensus.Put("a", "1")
+        );
         Assert.True(await storage.Log.SyncAsync(storage.Log.Append(storage.Votes.Term, LogEntryKind.Command, entry)));
         foreach (var each in storage.Log.Read(storage.Rows.Applied.Index + 1, storage.Log.LastIndex, int.MaxValue))
         {
@@ -109,7 +125,14 @@ public sealed class StartTests(SharedCluster shared) : SharedClusterTests(shared
     private NodeSettings Alone(string id, int[] ports)
     {
         var (http, peer) = (new Uri($"http://127.0.0.1:{ports[0]}"), $"127.0.0.1:{ports[1]}");
-        return new NodeSettings(id, Path.Combine(Cluster.Folder, id), http, peer, $"{id}={http.GetLeftPart(UriPartial.Authority)}/{peer}", []);
+        return new NodeSettings(
+            id,
+            Path.Combine(Cluster.Folder, id),
+            http,
+            peer,
+            $"{id}={http.GetLeftPart(UriPartial.Authority)}/{peer}",
+            []
+        );
     }
 
     /// <summary>It ends with the code and one line that a person can act on.</summary>

@@ -14,7 +14,10 @@ public sealed class StateVersionTests : ClusterTests
     {
         // As after an upgrade: the cluster has an old state version, and all nodes can apply more.
         await Eventually.HoldsAsync(
-            "the leader knows every member's version, and the cluster has begun", TestCluster.StartBound, IsBegunAsync);
+            "the leader knows every member's version, and the cluster has begun",
+            TestCluster.StartBound,
+            IsBegunAsync
+        );
         await TestCluster.KillAsync([.. Cluster.Nodes]);
         Cluster.Nodes.ToList().ForEach(held => held.StartWith());
         await Cluster.ReadyAsync();
@@ -26,12 +29,17 @@ public sealed class StateVersionTests : ClusterTests
             """
             {"items":[{"op":"put","key":"a","value":"1"},{"if":[{"key":"a","value":0,"op":"ge"}],"then":[{"op":"add","key":"a"}]},
             {"op":"put","key":"a","value":"100"}]}
-            """);
+            """
+        );
 
         Assert.Equal(
             ["(201, 1)", "(200, 2)", "(200, 3)"],
-            JsonDocument.Parse(batch.Text).RootElement.GetProperty("items").EnumerateArray()
-                .Select(item => $"({item.GetProperty("status")}, {item.GetProperty("revision")})"));
+            JsonDocument
+                .Parse(batch.Text)
+                .RootElement.GetProperty("items")
+                .EnumerateArray()
+                .Select(item => $"({item.GetProperty("status")}, {item.GetProperty("revision")})")
+        );
         Assert.Equal("100", (await node.Client.GetAsync("a")).Text);
         Assert.Equal(3, await VersionAsync(node));
 
@@ -48,9 +56,14 @@ public sealed class StateVersionTests : ClusterTests
     {
         var answer = await Cluster.Nodes[0].Client.SendAsync(HttpMethod.Post, "/v1/cluster/upgrade", body: null);
         return answer.Text.Contains(
-            "n1 applies up to 2, n2 applies up to 2, n3 applies up to 2", StringComparison.Ordinal);
+            "n1 applies up to 2, n2 applies up to 2, n3 applies up to 2",
+            StringComparison.Ordinal
+        );
     }
 
     private static async Task<int> VersionAsync(NodeProcess node) =>
-        JsonDocument.Parse((await node.Client.SendAsync(HttpMethod.Get, "/v1/cluster", body: null)).Text).RootElement.GetProperty("stateVersion").GetInt32();
+        JsonDocument
+            .Parse((await node.Client.SendAsync(HttpMethod.Get, "/v1/cluster", body: null)).Text)
+            .RootElement.GetProperty("stateVersion")
+            .GetInt32();
 }

@@ -28,7 +28,11 @@ public sealed class SupervisionTests(SharedCluster shared) : SharedClusterTests(
         Assert.Equal(HttpStatusCode.OK, (await http.GetAsync("/livez", Cancellation)).StatusCode);
         await one.ReadyAsync();
         await manager.HearsAsync("WATCHDOG=1");
-        Assert.Contains($"{one.Id} serves {one.Settings.Url}, leads", await manager.HearsAsync("STATUS="), StringComparison.Ordinal);
+        Assert.Contains(
+            $"{one.Id} serves {one.Settings.Url}, leads",
+            await manager.HearsAsync("STATUS="),
+            StringComparison.Ordinal
+        );
 
         Assert.Equal(ExitCode.Ok, await one.StopAsync());
         await manager.HearsAsync("STOPPING=1");
@@ -51,10 +55,19 @@ public sealed class SupervisionTests(SharedCluster shared) : SharedClusterTests(
         await one.Client.PutAsync("a", "2"); // What was begun before may still have a line.
         one.Log.Mark("from here on as before");
         await one.Client.PutAsync("a", "3");
-        Assert.DoesNotContain(" debug ", one.Log.Tail(1000).Split("from here on as before")[1], StringComparison.Ordinal);
+        Assert.DoesNotContain(
+            " debug ",
+            one.Log.Tail(1000).Split("from here on as before")[1],
+            StringComparison.Ordinal
+        );
 
-        Task SaysAsync(string what) => Eventually.HoldsAsync(
-            what, TestCluster.StartBound, () => Task.FromResult(one.Log.Tail(1000).Contains(what, StringComparison.Ordinal)), () => one.Log.Tail(50));
+        Task SaysAsync(string what) =>
+            Eventually.HoldsAsync(
+                what,
+                TestCluster.StartBound,
+                () => Task.FromResult(one.Log.Tail(1000).Contains(what, StringComparison.Ordinal)),
+                () => one.Log.Tail(50)
+            );
     }
 
     [Fact]
@@ -67,7 +80,11 @@ public sealed class SupervisionTests(SharedCluster shared) : SharedClusterTests(
         await using var two = new NodeProcess(settings with { Join = new Uri($"http://127.0.0.1:{ports[0]}") });
         two.Start(manager.Environment());
         await Eventually.HoldsAsync(
-            "it can't join", TestCluster.StartBound, () => Task.FromResult(two.Log.Tail(50).Contains("could not join yet", StringComparison.Ordinal)), () => two.Log.Tail(50));
+            "it can't join",
+            TestCluster.StartBound,
+            () => Task.FromResult(two.Log.Tail(50).Contains("could not join yet", StringComparison.Ordinal)),
+            () => two.Log.Tail(50)
+        );
 
         Assert.Equal(ExitCode.Ok, await two.StopAsync());
         Assert.Contains("joins through", await manager.HearsAsync("STATUS="), StringComparison.Ordinal);
@@ -105,20 +122,30 @@ public sealed class SupervisionTests(SharedCluster shared) : SharedClusterTests(
 
         var there = new UriBuilder(settings.Http) { Host = "127.0.0.2" }.Uri;
         using var http = new HttpClient { BaseAddress = there };
-        await Eventually.HoldsAsync("it serves there", TestCluster.StartBound, async () =>
-        {
-            try
+        await Eventually.HoldsAsync(
+            "it serves there",
+            TestCluster.StartBound,
+            async () =>
             {
-                return (await http.GetAsync("/readyz", Cancellation)).IsSuccessStatusCode;
+                try
+                {
+                    return (await http.GetAsync("/readyz", Cancellation)).IsSuccessStatusCode;
+                }
+                catch (HttpRequestException)
+                {
+                    return false;
+                }
             }
-            catch (HttpRequestException)
-            {
-                return false;
-            }
-        });
-        Assert.Contains($"\"{settings.Url}\"", await http.GetStringAsync("/v1/cluster", Cancellation), StringComparison.Ordinal);
+        );
+        Assert.Contains(
+            $"\"{settings.Url}\"",
+            await http.GetStringAsync("/v1/cluster", Cancellation),
+            StringComparison.Ordinal
+        );
         using var client = new TcpClient();
-        await Assert.ThrowsAsync<SocketException>(() => client.ConnectAsync(IPAddress.Loopback, settings.Http.Port, Cancellation).AsTask());
+        await Assert.ThrowsAsync<SocketException>(() =>
+            client.ConnectAsync(IPAddress.Loopback, settings.Http.Port, Cancellation).AsTask()
+        );
         Assert.Equal((0, "ok"), await HealthAsync(settings));
         Assert.Equal((0, "ok"), await HealthAsync(settings, "--ready"));
         Assert.Equal(2, (await HealthAsync(settings, "--redy")).Code);
@@ -128,7 +155,12 @@ public sealed class SupervisionTests(SharedCluster shared) : SharedClusterTests(
     private static async Task<(int Code, string Said)> HealthAsync(NodeSettings settings, params string[] words)
     {
         using var said = new StringWriter();
-        var code = await HealthCommand.RunAsync([.. words, .. settings.Arguments], new Dictionary<string, string>(), said, said);
+        var code = await HealthCommand.RunAsync(
+            [.. words, .. settings.Arguments],
+            new Dictionary<string, string>(),
+            said,
+            said
+        );
         return (code, said.ToString().TrimEnd());
     }
 }

@@ -6,9 +6,9 @@ using RaftCluster.Tests.EndToEnd.Model;
 namespace RaftCluster.Tests.EndToEnd;
 
 /// <summary>
-/// Tables, transactions, idempotency keys, leases, locks and the feed against a model, with leaders killed in the middle of
-/// requests and all nodes between them. A request that got no certain answer is sent again under its key, so that exactly one
-/// history is right.
+/// Tables, transactions, idempotency keys, leases, locks and the feed against a model, with leaders killed in the
+/// middle of requests and all nodes between them. A request that got no certain answer is sent again under its key, so
+/// that exactly one history is right.
 /// </summary>
 [Long]
 public sealed class ThemeModelTests : ClusterTests
@@ -30,7 +30,10 @@ public sealed class ThemeModelTests : ClusterTests
 
     private async Task PlayAsync(Act[] acts)
     {
-        await DefineAsync("t", """{"columns":[{"name":"s","type":"string"},{"name":"n","type":"number","default":0}]}""");
+        await DefineAsync(
+            "t",
+            """{"columns":[{"name":"s","type":"string"},{"name":"n","type":"number","default":0}]}"""
+        );
         await DefineAsync("log", """{"key":"revision"}""");
         for (var i = 0; i < acts.Length; i++)
         {
@@ -54,7 +57,9 @@ public sealed class ThemeModelTests : ClusterTests
             catch (Exception failure)
             {
                 throw new InvalidOperationException(
-                    $"request {i}: {failure.Message}\nThe last ones were\n{string.Join('\n', acts.Take(i + 1).TakeLast(8))}", failure);
+                    $"request {i}: {failure.Message}\nThe last ones were\n{string.Join('\n', acts.Take(i + 1).TakeLast(8))}",
+                    failure
+                );
             }
         }
 
@@ -92,7 +97,13 @@ public sealed class ThemeModelTests : ClusterTests
             case Act.Reuse reuse when _done.Count > 0:
                 var used = _done[_done.Count - 1 - (reuse.Which % _done.Count)];
                 var refused = await SettleAsync(
-                    new Exchange(HttpMethod.Put, "/v1/kv/other", "another request", null, 422, null, 0) { Key = used.Key }, act.Node, victim);
+                    new Exchange(HttpMethod.Put, "/v1/kv/other", "another request", null, 422, null, 0)
+                    {
+                        Key = used.Key,
+                    },
+                    act.Node,
+                    victim
+                );
                 Assert.True(refused.Status == 422 && refused.Code == "idempotency-key-reused", refused.ToString());
                 break;
             case Act.Repeat or Act.Reuse:
@@ -100,14 +111,23 @@ public sealed class ThemeModelTests : ClusterTests
             default:
                 var exchange = _world.Do(act) with { Key = $"request {number}" };
                 var answer = await SettleAsync(exchange, act.Node, victim);
-                Assert.True((answer.Status, answer.Code) == (exchange.Status, exchange.Code), $"{exchange.Status} {exchange.Code} expected: {answer}");
+                Assert.True(
+                    (answer.Status, answer.Code) == (exchange.Status, exchange.Code),
+                    $"{exchange.Status} {exchange.Code} expected: {answer}"
+                );
                 if (answer.Status is 200 or 201)
                 {
-                    Assert.True(answer.Json.GetProperty("revision").GetInt64() == exchange.Revision, $"revision {exchange.Revision} expected: {answer}");
+                    Assert.True(
+                        answer.Json.GetProperty("revision").GetInt64() == exchange.Revision,
+                        $"revision {exchange.Revision} expected: {answer}"
+                    );
                 }
 
                 exchange.Answer = answer.Text;
-                if (exchange.Method != HttpMethod.Put || !exchange.Target.StartsWith("/v1/locks/", StringComparison.Ordinal))
+                if (
+                    exchange.Method != HttpMethod.Put
+                    || !exchange.Target.StartsWith("/v1/locks/", StringComparison.Ordinal)
+                )
                 {
                     // Who asks for a lock again is told what is true by then: LockRepeatTests.
                     _done.Add(exchange);
@@ -126,7 +146,10 @@ public sealed class ThemeModelTests : ClusterTests
     private async Task RepeatAsync(Exchange exchange, int node, NodeProcess? victim = null)
     {
         var again = await SettleAsync(exchange, node, victim);
-        Assert.True((again.Status, again.Code) == (exchange.Status, exchange.Code), $"{exchange} was answered {exchange.Answer}, and then {again}");
+        Assert.True(
+            (again.Status, again.Code) == (exchange.Status, exchange.Code),
+            $"{exchange} was answered {exchange.Answer}, and then {again}"
+        );
         Assert.Equal("true", again.Headers.GetValueOrDefault("Raft-Replayed"));
         if (again.Status is 200 or 201)
         {
@@ -134,13 +157,20 @@ public sealed class ThemeModelTests : ClusterTests
         }
     }
 
-    /// <summary>Sends a request under its key, to one node after the other, until somebody knows what became of it; kills a node while the first is under way.</summary>
+    /// <summary>
+    /// Sends a request under its key, to one node after the other, until somebody knows what became of it; kills a node
+    /// while the first is under way.
+    /// </summary>
     private Task<Answer> SettleAsync(Exchange exchange, int node, NodeProcess? victim)
     {
-        (string, string)[] headers = [("Idempotency-Key", exchange.Key.Replace(' ', '-')), ("Raft-Wait", "2s"),
+        (string, string)[] headers =
+        [
+            ("Idempotency-Key", exchange.Key.Replace(' ', '-')),
+            ("Raft-Wait", "2s"),
             .. exchange.Fence is null ? Array.Empty<(string, string)>() : [("Raft-Fence", exchange.Fence)],
             // The answer of long ago, sent again, has the token of long ago, unless a newer one is shown.
-            .. _session is null ? Array.Empty<(string, string)>() : [("Raft-Session", _session)]];
+            .. _session is null ? Array.Empty<(string, string)>() : [("Raft-Session", _session)],
+        ];
         return Eventually.HasAsync(
             $"{exchange.Method} {exchange.Target} is settled",
             Bound,
@@ -148,7 +178,9 @@ public sealed class ThemeModelTests : ClusterTests
             {
                 try
                 {
-                    var sending = Cluster.Nodes[node++ % Cluster.Nodes.Count].Client.SendAsync(exchange.Method, exchange.Target, exchange.Body, headers);
+                    var sending = Cluster
+                        .Nodes[node++ % Cluster.Nodes.Count]
+                        .Client.SendAsync(exchange.Method, exchange.Target, exchange.Body, headers);
                     if (victim is { IsUp: true })
                     {
                         await victim.KillAsync();
@@ -162,36 +194,67 @@ public sealed class ThemeModelTests : ClusterTests
                 {
                     return null;
                 }
-            });
+            }
+        );
     }
 
     /// <summary>Everything there is, read from one node after the other.</summary>
     private async Task CompareAsync(int at)
     {
         var rows = new List<string>();
-        foreach (var (table, target) in new[] { ("kv", "/v1/kv"), ("log", "/v1/tables/log/rows"), ("t", "/v1/tables/t/rows") })
+        foreach (
+            var (table, target) in new[]
+            {
+                ("kv", "/v1/kv"),
+                ("log", "/v1/tables/log/rows"),
+                ("t", "/v1/tables/t/rows"),
+            }
+        )
         {
-            rows.AddRange((await ReadAsync(at, target)).Json.GetProperty("items").EnumerateArray().Select(item => Describe(table, item)));
+            rows.AddRange(
+                (await ReadAsync(at, target))
+                    .Json.GetProperty("items")
+                    .EnumerateArray()
+                    .Select(item => Describe(table, item))
+            );
         }
 
         Assert.Equal(_world.Rows, rows);
-        var leases = (await ReadAsync(at + 1, "/v1/tables/$leases/rows")).Json.GetProperty("items").EnumerateArray()
-            .Select(item => long.Parse(item.GetProperty("key").GetString()!, System.Globalization.CultureInfo.InvariantCulture)).Order().ToList();
+        var leases = (await ReadAsync(at + 1, "/v1/tables/$leases/rows"))
+            .Json.GetProperty("items")
+            .EnumerateArray()
+            .Select(item =>
+                long.Parse(item.GetProperty("key").GetString()!, System.Globalization.CultureInfo.InvariantCulture)
+            )
+            .Order()
+            .ToList();
         var held = await ReadAsync(at + 2, "/v1/locks/l");
         var holder = held.Status == 200 && held.Json.TryGetProperty("owner", out var owner) ? owner.GetString() : null;
         Assert.Equal(_world.Holder, holder is null ? "nobody" : $"{holder} {held.Json.GetProperty("fence")}");
-        Assert.Equal(_world.Leases, holder is null ? leases : leases.Where(lease => lease != held.Json.GetProperty("lease").GetInt64()));
+        Assert.Equal(
+            _world.Leases,
+            holder is null ? leases : leases.Where(lease => lease != held.Json.GetProperty("lease").GetInt64())
+        );
     }
 
-    private Task<Answer> ReadAsync(int node, string target) => Eventually.HasAsync(
-        $"{target} is read",
-        Bound,
-        async () =>
-        {
-            var answer = await Cluster.Nodes[node % Cluster.Nodes.Count].Client.SendAsync(
-                HttpMethod.Get, target, body: null, ("Raft-Consistency", node % 2 == 0 ? "linearizable" : "session"), ("Raft-Session", _session!));
-            return answer.Status is 503 or 504 ? null : answer;
-        });
+    private Task<Answer> ReadAsync(int node, string target) =>
+        Eventually.HasAsync(
+            $"{target} is read",
+            Bound,
+            async () =>
+            {
+                var answer = await Cluster
+                    .Nodes[node % Cluster.Nodes.Count]
+                    .Client.SendAsync(
+                        HttpMethod.Get,
+                        target,
+                        body: null,
+                        ("Raft-Consistency", node % 2 == 0 ? "linearizable" : "session"),
+                        ("Raft-Session", _session!)
+                    );
+                return answer.Status is 503 or 504 ? null : answer;
+            }
+        );
 
     private static string Describe(string table, JsonElement item)
     {
@@ -205,16 +268,30 @@ public sealed class ThemeModelTests : ClusterTests
     private async Task<List<string>> FeedAsync(NodeProcess node)
     {
         var events = new List<string>();
-        for (var next = 1L; next <= _world.Revision;)
+        for (var next = 1L; next <= _world.Revision; )
         {
-            var batch = await node.Client.SendAsync(HttpMethod.Get, $"/v1/changes?from={next}", body: null, ("Accept", "application/json"));
+            var batch = await node.Client.SendAsync(
+                HttpMethod.Get,
+                $"/v1/changes?from={next}",
+                body: null,
+                ("Accept", "application/json")
+            );
             Assert.True(batch.Status == 200, batch.ToString());
             foreach (var transaction in batch.Json.GetProperty("events").EnumerateArray())
             {
                 Assert.Equal(next++, transaction.GetProperty("revision").GetInt64());
-                events.Add(string.Join("; ", transaction.GetProperty("changes").EnumerateArray()
-                    .Where(change => !change.GetProperty("table").GetString()!.StartsWith('$'))
-                    .Select(change => $"{change.GetProperty("op").GetString()} {change.GetProperty("table").GetString()} {change.GetProperty("key").GetString()}")));
+                events.Add(
+                    string.Join(
+                        "; ",
+                        transaction
+                            .GetProperty("changes")
+                            .EnumerateArray()
+                            .Where(change => !change.GetProperty("table").GetString()!.StartsWith('$'))
+                            .Select(change =>
+                                $"{change.GetProperty("op").GetString()} {change.GetProperty("table").GetString()} {change.GetProperty("key").GetString()}"
+                            )
+                    )
+                );
             }
         }
 

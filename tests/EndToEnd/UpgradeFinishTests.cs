@@ -18,7 +18,10 @@ public sealed class UpgradeFinishTests
 
         Assert.Equal(EntryCodec.Format, StatusReport.NewestStateVersion);
         Assert.Contains(
-            "state version 6: the newest formats", await RunAsync(node, 0, "status"), StringComparison.Ordinal);
+            "state version 6: the newest formats",
+            await RunAsync(node, 0, "status"),
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]

@@ -54,7 +54,10 @@ public sealed class CacheTests : NodeTests
         Assert.Equal([1], await Cache.GetAsync("k", Cancellation));
 
         Assert.InRange(
-            (await Rows.GetAsync("k", cancellation: Cancellation)).Row!.TimeLeft!.Value, Hour / 2, Hour * 1.1);
+            (await Rows.GetAsync("k", cancellation: Cancellation)).Row!.TimeLeft!.Value,
+            Hour / 2,
+            Hour * 1.1
+        );
     }
 
     [Theory, InlineData(true), InlineData(false)]
@@ -62,9 +65,9 @@ public sealed class CacheTests : NodeTests
     {
         await AgeAsync();
         var moves = 0;
-        using var handler = new Interceptor(request => request.Method != HttpMethod.Patch || moves++ > 0
-            ? Task.CompletedTask
-            : ChangeAsync());
+        using var handler = new Interceptor(request =>
+            request.Method != HttpMethod.Patch || moves++ > 0 ? Task.CompletedTask : ChangeAsync()
+        );
         using var late = new RaftClusterClient(ClientOptions with { Handler = handler, ThrowOnRefusal = true });
 
         await new RaftClusterCache(late).RefreshAsync("k", Cancellation);
@@ -103,8 +106,9 @@ public sealed class CacheTests : NodeTests
         Exception[] refusals =
         [
             Assert.Throws<OptionsValidationException>(() => Of("a b")),
-            await Assert.ThrowsAsync<InvalidOperationException>(
-                () => Of("led").SetAsync("k", [], _forEver, Cancellation)),
+            await Assert.ThrowsAsync<InvalidOperationException>(() =>
+                Of("led").SetAsync("k", [], _forEver, Cancellation)
+            ),
         ];
 
         Assert.All(refusals, refusal => Assert.Contains("Options.Table", refusal.Message, StringComparison.Ordinal));
@@ -176,8 +180,9 @@ public sealed class CacheTests : NodeTests
     {
         await Cache.SetAsync("k", [1], _forEver, Cancellation);
 
-        await Task.WhenAll(Enumerable.Range(0, 4).Select(
-            _ => Cache.SetAsync("k", new byte[1 << 20], _forEver, Cancellation)));
+        await Task.WhenAll(
+            Enumerable.Range(0, 4).Select(_ => Cache.SetAsync("k", new byte[1 << 20], _forEver, Cancellation))
+        );
 
         Assert.Equal(2, (await PartsAsync()).Count(part => part.TimeLeft is null));
         Assert.Equal(1 << 20, (await Cache.GetAsync("k", Cancellation))!.Length);
@@ -193,7 +198,12 @@ public sealed class CacheTests : NodeTests
             return Task.CompletedTask;
         });
         using var local = new RaftClusterClient(
-            ClientOptions with { Handler = handler, Consistency = Consistency.Local });
+            ClientOptions with
+            {
+                Handler = handler,
+                Consistency = Consistency.Local,
+            }
+        );
 
         await new RaftClusterCache(local).GetAsync("k", Cancellation);
 

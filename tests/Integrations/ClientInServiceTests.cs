@@ -13,10 +13,18 @@ public sealed class ClientInServiceTests : NodeTests
     {
         using var strict = new RaftClusterClient(ClientOptions with { ThrowOnRefusal = true });
 
-        var rows = await Task.WhenAll(Enumerable.Range(0, 8).Select(_ => strict.UpdateAsync(
-            "n",
-            row => Encoding.UTF8.GetBytes($"{int.Parse(row?.Text ?? "0", CultureInfo.InvariantCulture) + 1}"),
-            cancellationToken: Cancellation)));
+        var rows = await Task.WhenAll(
+            Enumerable
+                .Range(0, 8)
+                .Select(_ =>
+                    strict.UpdateAsync(
+                        "n",
+                        row =>
+                            Encoding.UTF8.GetBytes($"{int.Parse(row?.Text ?? "0", CultureInfo.InvariantCulture) + 1}"),
+                        cancellationToken: Cancellation
+                    )
+                )
+        );
 
         Assert.Equal("12345678", string.Concat(rows.Select(row => row.Text).Order(StringComparer.Ordinal)));
     }
@@ -30,7 +38,10 @@ public sealed class ClientInServiceTests : NodeTests
         await users.Rows.PutAsync("ada", json, new() { TimeToLive = Hour }, Cancellation);
 
         var updated = await users.UpdateAsync(
-            "ada", user => user! with { Logins = 2 }, cancellationToken: Cancellation);
+            "ada",
+            user => user! with { Logins = 2 },
+            cancellationToken: Cancellation
+        );
 
         Assert.InRange(updated.TimeLeft.GetValueOrDefault(), TimeSpan.FromMilliseconds(1), Hour);
         var row = (await users.Rows.GetAsync("ada", cancellation: Cancellation)).Row!;
@@ -61,21 +72,24 @@ public sealed class ClientInServiceTests : NodeTests
         var otherwise = strict.Transaction().If(a.Absent()).Else(a.Get());
         Assert.False((await otherwise.CommitAsync(cancellation: Cancellation)).Succeeded);
         Assert.IsType<PutResult.Refused>(
-            await strict.PutAsync("a", default, absent with { ThrowOnRefusal = false }, Cancellation));
+            await strict.PutAsync("a", default, absent with { ThrowOnRefusal = false }, Cancellation)
+        );
     }
 
     [Fact]
     public async Task Single_instance_service_runs_once_and_is_taken_over()
     {
         var turns = Channel.CreateUnbounded<(Worker Worker, Fence Fence)>();
-        using Worker one = new(Client, turns.Writer), other = new(Client, turns.Writer);
+        using Worker one = new(Client, turns.Writer),
+            other = new(Client, turns.Writer);
         await one.StartAsync(Cancellation);
         var first = await turns.Reader.ReadAsync(Cancellation);
         await other.StartAsync(Cancellation);
         await EndToEnd.Cluster.Eventually.HoldsAsync(
             "a waiter",
             TimeSpan.Zero,
-            async () => await Client.Locks.GetAsync("worker", cancellation: Cancellation) is { Waiters.Count: 1 });
+            async () => await Client.Locks.GetAsync("worker", cancellation: Cancellation) is { Waiters.Count: 1 }
+        );
         Assert.False(turns.Reader.TryRead(out _));
 
         await one.StopAsync(Cancellation);
@@ -124,8 +138,10 @@ public sealed class ClientInServiceTests : NodeTests
         private int _grants;
 
         public override Task<LockHandle> AcquireAsync(
-            string name, LockOptions? options = null, CancellationToken cancellation = default) =>
-            Task.FromResult<LockHandle>(new Grant(new Fence(name, ++_grants)));
+            string name,
+            LockOptions? options = null,
+            CancellationToken cancellation = default
+        ) => Task.FromResult<LockHandle>(new Grant(new Fence(name, ++_grants)));
     }
 
     private sealed class Grant(Fence fence) : LockHandle

@@ -29,7 +29,9 @@ public sealed class ConfigurationTests : NodeTests
         await PutAsync("config/apple/Other", "c");
         using var configuration = Load();
         Assert.Equal(
-            ("b", "25", "y"), (configuration["Mail:Host"], configuration["Mail:Port"], configuration["Tags:1"]));
+            ("b", "25", "y"),
+            (configuration["Mail:Host"], configuration["Mail:Port"], configuration["Tags:1"])
+        );
         Assert.DoesNotContain(configuration.AsEnumerable(), setting => setting.Value == "c");
         var reloaded = ((IConfiguration)configuration).GetReloadToken();
 
@@ -113,7 +115,8 @@ public sealed class ConfigurationTests : NodeTests
         Assert.Contains(
             "'config/app/Mail/Host' and 'config/app/mail/host'",
             Assert.Single(_errors).Message,
-            StringComparison.Ordinal);
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]
@@ -121,7 +124,8 @@ public sealed class ConfigurationTests : NodeTests
     {
         await PutAsync("config/app/A", "0");
         using var configuration = Load();
-        using var listener = ((IConfiguration)configuration).GetReloadToken()
+        using var listener = ((IConfiguration)configuration)
+            .GetReloadToken()
             .RegisterChangeCallback(_ => throw new InvalidOperationException("refused"), null);
 
         await PutAsync("config/app/A", "1");
@@ -143,14 +147,19 @@ public sealed class ConfigurationTests : NodeTests
         Assert.Equal("s", configuration["Secret"]);
         Assert.True(
             OperatingSystem.IsWindows()
-                || File.GetUnixFileMode(Copy) == (UnixFileMode.UserRead | UnixFileMode.UserWrite));
+                || File.GetUnixFileMode(Copy) == (UnixFileMode.UserRead | UnixFileMode.UserWrite)
+        );
     }
 
     [Fact]
-    public void Start_without_endpoints_names_the_setting() => Assert.Contains(
-        "RaftCluster:Endpoints",
-        Assert.Throws<OptionsValidationException>(() => new ConfigurationBuilder().AddRaftCluster("a").Build()).Message,
-        StringComparison.Ordinal);
+    public void Start_without_endpoints_names_the_setting() =>
+        Assert.Contains(
+            "RaftCluster:Endpoints",
+            Assert
+                .Throws<OptionsValidationException>(() => new ConfigurationBuilder().AddRaftCluster("a").Build())
+                .Message,
+            StringComparison.Ordinal
+        );
 
     [Theory, Long]
     [InlineData("plain\r\n", "A=plain")]
@@ -209,19 +218,26 @@ public sealed class ConfigurationTests : NodeTests
         Assert.Empty(_errors);
     }
 
-    private ConfigurationRoot Load(
-        bool isAway = false,
-        Action<RaftClusterConfigurationSource>? configure = null) => (ConfigurationRoot)new ConfigurationBuilder()
-        .AddInMemoryCollection(new Dictionary<string, string?>
-        {
-            ["RaftCluster:Endpoints"] = isAway ? $"http://127.0.0.1:{FreePorts.Find(1)[0]}" : Url.ToString(),
-            ["RaftCluster:Timeout"] = isAway ? "00:00:00.05" : "00:04:00",
-        })
-        .AddRaftCluster("config/app", source =>
-        {
-            source.LocalCopyPath = Copy;
-            source.OnError = _errors.Enqueue;
-            configure?.Invoke(source);
-        })
-        .Build();
+    private ConfigurationRoot Load(bool isAway = false, Action<RaftClusterConfigurationSource>? configure = null) =>
+        (ConfigurationRoot)
+            new ConfigurationBuilder()
+                .AddInMemoryCollection(
+                    new Dictionary<string, string?>
+                    {
+                        ["RaftCluster:Endpoints"] = isAway
+                            ? $"http://127.0.0.1:{FreePorts.Find(1)[0]}"
+                            : Url.ToString(),
+                        ["RaftCluster:Timeout"] = isAway ? "00:00:00.05" : "00:04:00",
+                    }
+                )
+                .AddRaftCluster(
+                    "config/app",
+                    source =>
+                    {
+                        source.LocalCopyPath = Copy;
+                        source.OnError = _errors.Enqueue;
+                        configure?.Invoke(source);
+                    }
+                )
+                .Build();
 }

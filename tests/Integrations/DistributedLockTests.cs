@@ -48,16 +48,18 @@ public sealed class DistributedLockTests : NodeTests
         var semaphore = Locks.CreateSemaphore("a", 2);
         await using var first = await semaphore.AcquireAsync(cancellationToken: Cancellation);
         await using var second = await semaphore.AcquireAsync(cancellationToken: Cancellation);
-        await Assert.ThrowsAsync<TimeoutException>(
-            () => semaphore.AcquireAsync(TimeSpan.FromMilliseconds(20), Cancellation).AsTask());
+        await Assert.ThrowsAsync<TimeoutException>(() =>
+            semaphore.AcquireAsync(TimeSpan.FromMilliseconds(20), Cancellation).AsTask()
+        );
         var third = semaphore.AcquireAsync(cancellationToken: Cancellation).AsTask();
         await TicketsAsync(3);
 
         await Client.Locks.ReleaseAsync(first.GetFence().Lock, new() { Force = true }, Cancellation);
 
         await using var next = await third;
-        await Assert.ThrowsAsync<FencedException>(
-            () => Client.PutAsync("a", default, new() { Fences = [first.GetFence()] }, Cancellation));
+        await Assert.ThrowsAsync<FencedException>(() =>
+            Client.PutAsync("a", default, new() { Fences = [first.GetFence()] }, Cancellation)
+        );
     }
 
     [Fact]
@@ -66,12 +68,14 @@ public sealed class DistributedLockTests : NodeTests
         var semaphore = Locks.CreateSemaphore("a", 1);
         await using var held = await semaphore.AcquireAsync(cancellationToken: Cancellation);
         using var giveUp = new CancellationTokenSource();
-        using var handler = new Interceptor(
-            request => request.RequestUri!.AbsolutePath == "/v1/changes" ? giveUp.CancelAsync() : Task.CompletedTask);
+        using var handler = new Interceptor(request =>
+            request.RequestUri!.AbsolutePath == "/v1/changes" ? giveUp.CancelAsync() : Task.CompletedTask
+        );
         using var other = new RaftClusterClient(ClientOptions with { Handler = handler });
 
         var waiter = new RaftClusterDistributedSemaphore("a", 1, other, new() { Expiry = Hour })
-            .AcquireAsync(cancellationToken: giveUp.Token).AsTask();
+            .AcquireAsync(cancellationToken: giveUp.Token)
+            .AsTask();
 
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => waiter);
         Assert.Single(await Client.Locks.ListAsync(cancellation: Cancellation).ToListAsync(Cancellation));
@@ -88,8 +92,10 @@ public sealed class DistributedLockTests : NodeTests
         Assert.Equal(reader.GetFence().Number, (await Client.GetAsync("a", null, Cancellation)).Source.Revision);
     }
 
-    private Task TicketsAsync(int count) => Eventually.HoldsAsync(
-        $"{count} tickets",
-        TimeSpan.Zero,
-        async () => await Client.Locks.ListAsync(cancellation: Cancellation).CountAsync(Cancellation) == count);
+    private Task TicketsAsync(int count) =>
+        Eventually.HoldsAsync(
+            $"{count} tickets",
+            TimeSpan.Zero,
+            async () => await Client.Locks.ListAsync(cancellation: Cancellation).CountAsync(Cancellation) == count
+        );
 }

@@ -5,7 +5,9 @@ internal sealed class Interceptor(Func<HttpRequestMessage, Task> before)
     : DelegatingHandler(new SocketsHttpHandler { UseProxy = false })
 {
     protected override async Task<HttpResponseMessage> SendAsync(
-        HttpRequestMessage request, CancellationToken cancellationToken)
+        HttpRequestMessage request,
+        CancellationToken cancellationToken
+    )
     {
         await before(request);
         return await base.SendAsync(request, cancellationToken);

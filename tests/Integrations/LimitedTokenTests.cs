@@ -24,10 +24,12 @@ public sealed class LimitedTokenTests : IAsyncLifetime
     public async ValueTask InitializeAsync()
     {
         await File.WriteAllTextAsync(_file, Admin, Cancellation);
-        _node = await TestNode.LeaderAsync(options => options with
-        {
-            Security = new NodeSecurity(null, AdminTokens.Open(_file, TimeProvider.System, NullLogger.Instance)),
-        });
+        _node = await TestNode.LeaderAsync(options =>
+            options with
+            {
+                Security = new NodeSecurity(null, AdminTokens.Open(_file, TimeProvider.System, NullLogger.Instance)),
+            }
+        );
         var options = new RaftClusterOptions { Endpoints = [_node.Self.Url], Patience = TimeSpan.FromMinutes(4) };
         _admin = new RaftClusterClient(options with { Token = Admin });
         var token = await _admin.Tokens.CreateAsync("shop", TokenRole.Write, ["cache/shop:"], Cancellation);
@@ -62,8 +64,9 @@ public sealed class LimitedTokenTests : IAsyncLifetime
     [Fact]
     public async Task Cache_says_how_its_missing_table_is_made()
     {
-        var refused = await Assert.ThrowsAsync<RaftClusterException>(
-            () => Cache.SetAsync("k", [1], new(), Cancellation));
+        var refused = await Assert.ThrowsAsync<RaftClusterException>(() =>
+            Cache.SetAsync("k", [1], new(), Cancellation)
+        );
 
         Assert.Contains("raftctl table create cache --leaderless", refused.Message, StringComparison.Ordinal);
     }
@@ -72,7 +75,10 @@ public sealed class LimitedTokenTests : IAsyncLifetime
     public async Task Cache_keeps_hashed_keys_and_parts_within_its_instance()
     {
         await _admin.Tables.DefineAsync(
-            "cache", new TableDefinition { Leaderless = new() }, cancellation: Cancellation);
+            "cache",
+            new TableDefinition { Leaderless = new() },
+            cancellation: Cancellation
+        );
         (string Key, int Length)[] entries = [(new('k', 2000), 1), ("~key/", 2), ("long", 600_000)];
 
         foreach (var (key, length) in entries)

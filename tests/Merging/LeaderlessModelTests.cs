@@ -33,21 +33,34 @@ public sealed class LeaderlessModelTests
 
         public bool HasContexts => true;
 
-        public void Define(string columns) => _table = StoredDefinition.Read(
-            Encoding.UTF8.GetBytes($$"""{"key":"given","leaderless":{},"conflicts":"merge","columns":{{columns}}}"""));
+        public void Define(string columns) =>
+            _table = StoredDefinition.Read(
+                Encoding.UTF8.GetBytes(
+                    $$"""{"key":"given","leaderless":{},"conflicts":"merge","columns":{{columns}}}"""
+                )
+            );
 
         public (string? Json, string? Context) Get(int place)
         {
             var row = ReplicaRecord.TryRead(_records[place])!;
-            var context = ReadContext.Of(MergedRowExpiry.At(row.Merged ?? MergedRow.None, _clock.Now), _table.Forms).Write(
-                []);
+            var context = ReadContext
+                .Of(MergedRowExpiry.At(row.Merged ?? MergedRow.None, _clock.Now), _table.Forms)
+                .Write([]);
             return ShownRow.Live(row, _clock.Now) is [var shown]
                 ? (Encoding.UTF8.GetString(new RowShape(_table).Apply(shown.Value).Span), context)
                 : (null, context);
         }
 
         public void Put(int place, string json, long ttlMs, string? context) =>
-            Write(place, new WantedWrite { Value = Encoding.UTF8.GetBytes(json), TtlMs = ttlMs, Context = context });
+            Write(
+                place,
+                new WantedWrite
+                {
+                    Value = Encoding.UTF8.GetBytes(json),
+                    TtlMs = ttlMs,
+                    Context = context,
+                }
+            );
 
         public void Add(int place, string column, string amount) => Step(place, StepKind.Add, column, amount);
 

@@ -64,8 +64,9 @@ internal sealed class MergeModel(int places, bool expiresWhole)
         read = here.Count == 0 ? [] : read ?? here;
         var before = RowOf(read);
         write.Removes.UnionWith(read.Where(fact => !row.ContainsKey(fact.Cell)));
-        foreach (var (cell, value) in row.Where(
-            cell => !before.TryGetValue(cell.Key, out var old) || old != cell.Value))
+        foreach (
+            var (cell, value) in row.Where(cell => !before.TryGetValue(cell.Key, out var old) || old != cell.Value)
+        )
         {
             Set(write, here, cell, IsSum(cell.Column) ? value - before.GetValueOrDefault(cell) : value);
         }

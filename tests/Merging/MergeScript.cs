@@ -90,9 +90,9 @@ internal sealed class MergeScript(IMergedPlaces real, int seed)
             {
                 "sum" => [(0, (int)column.Value.GetDecimal())],
                 "set" => column.Value.EnumerateArray().Select(one => ((int)one.GetDecimal(), 0)),
-                "map" =>
-                    column.Value.EnumerateObject().Select(
-                        one => (int.Parse(one.Name, CultureInfo.InvariantCulture), NumberIn(one.Value))),
+                "map" => column
+                    .Value.EnumerateObject()
+                    .Select(one => (int.Parse(one.Name, CultureInfo.InvariantCulture), NumberIn(one.Value))),
                 _ => [(0, NumberIn(column.Value))],
             };
             foreach (var (item, value) in cells)
@@ -182,12 +182,13 @@ internal sealed class MergeScript(IMergedPlaces real, int seed)
         };
     }
 
-    private string Spell(int number) => _random.Next(4) switch
-    {
-        0 => $"{number}.0",
-        1 => $"{number * 10}e-1",
-        _ => $"{number}",
-    };
+    private string Spell(int number) =>
+        _random.Next(4) switch
+        {
+            0 => $"{number}.0",
+            1 => $"{number * 10}e-1",
+            _ => $"{number}",
+        };
 
     private string SpellObject(int number) =>
         _random.Next(2) == 0 ? $$"""{"a":{{Spell(number)}},"b":"é"}""" : $$"""{"b":"\u00e9","a":{{Spell(number)}}}""";
@@ -231,9 +232,10 @@ internal sealed class MergeScript(IMergedPlaces real, int seed)
     {
         for (var place = 0; place < Places; place++)
         {
-            var (expected, shown) = (_model.Show(place)?.ToString(), real.Get(place).Json is { } json
-                ? RowOf(json).ToString()
-                : null);
+            var (expected, shown) = (
+                _model.Show(place)?.ToString(),
+                real.Get(place).Json is { } json ? RowOf(json).ToString() : null
+            );
             if (expected != shown)
             {
                 Assert.Fail($"{string.Join('\n', _done)}\n{place} shows {shown}\n and not {expected}");

@@ -18,8 +18,8 @@ public sealed class SharedModelTests
     public void Sites_show_what_the_model_says()
     {
         using var sites = new Sites();
-        Gen.Int.Seeded().Sample(
-            seed => new MergeScript(sites.WithNewRow(), seed).Run(steps: 40), iter: 100, threads: 1);
+        Gen.Int.Seeded()
+            .Sample(seed => new MergeScript(sites.WithNewRow(), seed).Run(steps: 40), iter: 100, threads: 1);
     }
 
     [Theory]
@@ -27,7 +27,11 @@ public sealed class SharedModelTests
     [InlineData(2, 1, 2, false)]
     [InlineData(1, 1, -8, false)]
     public void Row_made_anew_counts_by_the_rules_that_entries_have_chosen(
-        int rules, int otherFormat, int sum, bool isBranched)
+        int rules,
+        int otherFormat,
+        int sum,
+        bool isBranched
+    )
     {
         using var sites = new Sites(rules, otherFormat);
         sites.Define(Sum);
@@ -39,7 +43,9 @@ public sealed class SharedModelTests
         sites.Tell(0, 1);
 
         Assert.Equal(
-            ($$"""{"n":{{sum}}}""", isBranched), (sites.Get(1).Json, sites.RecordAt(1).Versions.Merged!.IsBranched));
+            ($$"""{"n":{{sum}}}""", isBranched),
+            (sites.Get(1).Json, sites.RecordAt(1).Versions.Merged!.IsBranched)
+        );
     }
 
     [Theory]
@@ -49,7 +55,12 @@ public sealed class SharedModelTests
     [InlineData("\"object\",\"merge\":\"map\"", "{}", "{}", "\"array\",\"merge\":\"set\"", "[1]")]
     [InlineData("\"array\"", "[1]", "[1]", "\"array\",\"merge\":\"set\"", "[]")]
     public void Later_write_under_a_new_rule_beats_the_old_form(
-        string before, string old, string concurrent, string after, string written)
+        string before,
+        string old,
+        string concurrent,
+        string after,
+        string written
+    )
     {
         const string Other = """{"name":"o","nullable":false,"type":"number"}""";
         using var sites = new Sites();
@@ -110,12 +121,17 @@ public sealed class SharedModelTests
         {
             var small = new RowStoreOptions { BlockCacheBytes = 8 << 20, WriteBufferBytes = 8 << 20 };
             _stores =
-                [.. Enumerable.Range(0, MergeScript.Places).Select(
-                    site => RowStore.Open(_folder.Sub($"{site}"), small))];
+            [
+                .. Enumerable.Range(0, MergeScript.Places).Select(site => RowStore.Open(_folder.Sub($"{site}"), small)),
+            ];
             for (var site = 0; site < _stores.Length; site++)
             {
-                Write(site, SystemTables.Sites, Bytes("$own"),
-                    $$"""{"name":"s{{site}}","id":"{{site + 1:x16}}","rules":{{rules}}}""");
+                Write(
+                    site,
+                    SystemTables.Sites,
+                    Bytes("$own"),
+                    $$"""{"name":"s{{site}}","id":"{{site + 1:x16}}","rules":{{rules}}}"""
+                );
                 foreach (var other in Enumerable.Range(0, _stores.Length).Where(other => other != site))
                 {
                     Write(site, SystemTables.Sites, Bytes($"s{other}"), $$"""{"format":{{otherFormat}}}""");
@@ -147,9 +163,12 @@ public sealed class SharedModelTests
         public (string? Json, string? Context) Get(int place)
         {
             using var rows = _stores[place].Read();
-            return (rows.Get(Name, _key, rows.Position.Revision) is { } row
-                ? Encoding.UTF8.GetString(new RowShape(_table).Apply(row.Value).Span)
-                : null, null);
+            return (
+                rows.Get(Name, _key, rows.Position.Revision) is { } row
+                    ? Encoding.UTF8.GetString(new RowShape(_table).Apply(row.Value).Span)
+                    : null,
+                null
+            );
         }
 
         public SharedRecord RecordAt(int place)
@@ -209,7 +228,13 @@ public sealed class SharedModelTests
         private void Write(int place, string table, byte[] key, string json) =>
             Do(place, new Operation.Put(table, key, Bytes(json), SystemTables.ContentType));
 
-        private void Do(int place, Operation operation) => Assert.IsType<Outcome.Transacted>(_stores[place].DoEncoded(
-            EntryCodec.EncodeTransaction(Transaction.Of(operation)), later: ++_now - _stores[place].Applied.Time));
+        private void Do(int place, Operation operation) =>
+            Assert.IsType<Outcome.Transacted>(
+                _stores[place]
+                    .DoEncoded(
+                        EntryCodec.EncodeTransaction(Transaction.Of(operation)),
+                        later: ++_now - _stores[place].Applied.Time
+                    )
+            );
     }
 }

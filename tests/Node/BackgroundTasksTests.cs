@@ -89,8 +89,14 @@ public sealed class BackgroundTasksTests
             isApplied: () => whileJudging ? throw new InsufficientMemoryException() : true,
             cluster.Core.Versions,
             matches: null!,
-            new ConsensusOptions { Self = members[0], Members = members, ClusterId = 1 },
-            TimeProvider.System)
+            new ConsensusOptions
+            {
+                Self = members[0],
+                Members = members,
+                ClusterId = 1,
+            },
+            TimeProvider.System
+        )
         {
             Admission = whileJudging ? new DiskAdmission("n1", rows, _ => null!, static () => null) : null,
         };

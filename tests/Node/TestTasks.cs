@@ -40,8 +40,12 @@ internal sealed class TestTasks : ILogger, IDisposable
     bool ILogger.IsEnabled(LogLevel logLevel) => true;
 
     void ILogger.Log<TState>(
-        LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter) =>
-        Failures.Enqueue($"{formatter(state, exception)}: {exception?.Message}");
+        LogLevel logLevel,
+        EventId eventId,
+        TState state,
+        Exception? exception,
+        Func<TState, Exception?, string> formatter
+    ) => Failures.Enqueue($"{formatter(state, exception)}: {exception?.Message}");
 
     private void Start(string name)
     {

@@ -25,14 +25,16 @@ internal sealed class Device : IAsyncDisposable
     public Device(RestorableNode node, string path)
     {
         (Wire, Path) = (new Wire(node), path);
-        Client = new RaftClusterClient(new RaftClusterOptions
-        {
-            Endpoints = [node.Node.Self.Url],
-            Handler = Wire,
-            FollowLeader = false,
-            Patience = TimeSpan.FromMinutes(2),
-            TokenProvider = _ => new(Token),
-        });
+        Client = new RaftClusterClient(
+            new RaftClusterOptions
+            {
+                Endpoints = [node.Node.Self.Url],
+                Handler = Wire,
+                FollowLeader = false,
+                Patience = TimeSpan.FromMinutes(2),
+                TokenProvider = _ => new(Token),
+            }
+        );
     }
 
     public Wire Wire { get; }
@@ -78,16 +80,20 @@ internal sealed class Device : IAsyncDisposable
         {
             await Replica.SyncAsync();
         }
-        catch (LinkDownException) when (link != Link.Up)
-        {
-        }
+        catch (LinkDownException) when (link != Link.Up) { }
 
         Wire.Link = Link.Up;
     }
 
     /// <summary>All rows, as <c>key=title/hours</c>, with a star while they are pending.</summary>
-    public async Task<string> ShowAsync() => string.Join(' ', await Tasks.ListAsync()
-        .Select(row => $"{row.Key}={row.Value.Title}/{row.Value.Hours}{(row.IsPending ? "*" : "")}").ToListAsync());
+    public async Task<string> ShowAsync() =>
+        string.Join(
+            ' ',
+            await Tasks
+                .ListAsync()
+                .Select(row => $"{row.Key}={row.Value.Title}/{row.Value.Hours}{(row.IsPending ? "*" : "")}")
+                .ToListAsync()
+        );
 
     /// <summary>The refused writes, as <c>code:key</c>.</summary>
     public async Task<string> RefusedAsync() =>

@@ -37,17 +37,23 @@ public sealed class ReplicaModelTests : DeviceTests
         {
             var device = Devices[(int)random.Next((uint)Devices.Count)];
             backup = random.Next(25) == 0 ? Cluster.Backup : backup;
-            await (random.Next(100) switch
-            {
-                < 45 => WriteAsync(device, random),
-                < 80 => device.SyncAsync((Link)(random.Next(6) % 4)),
-                < 87 when device.Wire.Late.TryDequeue(out var late) =>
-                    Cluster.SendAsync("POST", "/v1/uploads", late.Body, late.Headers),
-                < 92 => device.OpenAsync(),
-                < 95 when Devices.Count < MostDevices => DeviceAsync(copyOf: device),
-                < 98 => CompactAsync(),
-                _ => Cluster.RestoreAsync(backup),
-            });
+            await (
+                random.Next(100) switch
+                {
+                    < 45 => WriteAsync(device, random),
+                    < 80 => device.SyncAsync((Link)(random.Next(6) % 4)),
+                    < 87 when device.Wire.Late.TryDequeue(out var late) => Cluster.SendAsync(
+                        "POST",
+                        "/v1/uploads",
+                        late.Body,
+                        late.Headers
+                    ),
+                    < 92 => device.OpenAsync(),
+                    < 95 when Devices.Count < MostDevices => DeviceAsync(copyOf: device),
+                    < 98 => CompactAsync(),
+                    _ => Cluster.RestoreAsync(backup),
+                }
+            );
         }
 
         foreach (var device in Devices.Concat(Devices))
@@ -73,12 +79,17 @@ public sealed class ReplicaModelTests : DeviceTests
         }
 
         // The last row has the title, so that a conflict comes after a row that could be merged.
-        await device.Replica.WriteAsync(reads.Select(read => device.Tasks.Patch(
-            read,
-            new Job(retitles && read == reads[^1] ? mark : read.Value.Title, read.Value.Hours + 1)
-            {
-                Tags = [.. read.Value.Tags, mark],
-            })));
+        await device.Replica.WriteAsync(
+            reads.Select(read =>
+                device.Tasks.Patch(
+                    read,
+                    new Job(retitles && read == reads[^1] ? mark : read.Value.Title, read.Value.Hours + 1)
+                    {
+                        Tags = [.. read.Value.Tags, mark],
+                    }
+                )
+            )
+        );
         _made.Add(new Made(mark, device, reads.ConvertAll(read => read.Key), retitles ? reads[^1].Value.Title : null));
     }
 
@@ -96,7 +107,8 @@ public sealed class ReplicaModelTests : DeviceTests
         {
             Assert.Equal(
                 string.Join(' ', _keys.Select(key => $"{key}={rows[key].Title}/{rows[key].Hours}")),
-                await device.ShowAsync());
+                await device.ShowAsync()
+            );
             refused[device] = (await device.Replica.RefusedAsync()).ToDictionary(MarkOf, write => write.Code);
         }
 
@@ -107,7 +119,9 @@ public sealed class ReplicaModelTests : DeviceTests
             var code = refused[write.Author].GetValueOrDefault(write.Mark);
             Assert.True(isApplied || code is not null, $"{write.Mark} is lost");
             Assert.False(
-                isApplied && code is "conflict" && !Devices.Skip(2).Any(), $"{write.Mark} is applied and refused");
+                isApplied && code is "conflict" && !Devices.Skip(2).Any(),
+                $"{write.Mark} is applied and refused"
+            );
             if (isApplied && write.SeenTitle is not null)
             {
                 Assert.Equal(titles[write.Keys[^1]], write.SeenTitle);

@@ -78,7 +78,8 @@ public sealed class ReplicaTests : DeviceTests
         var (ada, bob) = (await DeviceAsync(), await DeviceAsync());
         var title = new string('x', 2000);
         await bob.Replica.WriteAsync(
-            Enumerable.Range(100, 700).Select(at => bob.Tasks.Insert($"{at}", new Job(title))));
+            Enumerable.Range(100, 700).Select(at => bob.Tasks.Insert($"{at}", new Job(title)))
+        );
         await bob.SyncAsync();
         await ada.SyncAsync();
         await ada.Tasks.InsertAsync("own", new Job("Mine"));
@@ -151,9 +152,15 @@ public sealed class ReplicaTests : DeviceTests
         var ada = await DeviceAsync();
         await ada.SyncAsync();
         await WriteAsync(
-            "PUT", "/v1/tables/tasks", Device.Definition(""",{"name":"rank","type":"number","default":5}"""));
+            "PUT",
+            "/v1/tables/tasks",
+            Device.Definition(""",{"name":"rank","type":"number","default":5}""")
+        );
         await WriteAsync(
-            "PUT", "/v1/tables/tasks", Device.Definition(""",{"name":"rank","type":"number","default":6}"""));
+            "PUT",
+            "/v1/tables/tasks",
+            Device.Definition(""",{"name":"rank","type":"number","default":6}""")
+        );
         await ada.SyncAsync();
         await WriteAsync("PATCH", "/v1/tables/tasks/rows/a", """{"title":"Jam"}""");
         await ada.SyncAsync();
@@ -261,12 +268,15 @@ public sealed class ReplicaTests : DeviceTests
         var (tasks, job) = (ada.Tasks, new Job("Tea"));
         Func<Task>[] wrong =
         [
-            () => tasks.InsertAsync("", job), () => tasks.InsertAsync("a\0", job),
+            () => tasks.InsertAsync("", job),
+            () => tasks.InsertAsync("a\0", job),
             () => tasks.InsertAsync("\ud800", job),
-            () => tasks.InsertAsync(new string('ü', 513), job), () => tasks.InsertAsync("a", new(new('x', 4 << 20))),
+            () => tasks.InsertAsync(new string('ü', 513), job),
+            () => tasks.InsertAsync("a", new(new('x', 4 << 20))),
             () => ada.Replica.WriteAsync(tasks.Insert("a", job), tasks.Insert("a", job)),
             () => ada.Replica.WriteAsync(Enumerable.Range(0, 1001).Select(at => tasks.Insert($"{at}", job))),
-            () => DeviceAsync(new() { Scopes = ["kv/app/"] }), () => DeviceAsync(new() { Scopes = ["/ada"] }),
+            () => DeviceAsync(new() { Scopes = ["kv/app/"] }),
+            () => DeviceAsync(new() { Scopes = ["/ada"] }),
             () => DeviceAsync(new() { Scopes = [.. Enumerable.Range(0, 17).Select(at => $"t{at}")] }),
         ];
 
@@ -292,8 +302,9 @@ public sealed class ReplicaTests : DeviceTests
         await Cluster.RestoreAsync(Cluster.Backup);
         using var later = new RaftClusterClient(Cluster.Node.Self.Url);
 
-        var refused = await Assert.ThrowsAsync<RaftClusterException>(
-            async () => await later.Follow(query).FirstAsync());
+        var refused = await Assert.ThrowsAsync<RaftClusterException>(async () =>
+            await later.Follow(query).FirstAsync()
+        );
         Assert.Contains("another history", refused.Message, StringComparison.Ordinal);
         Assert.False(FeedCursor.TryParse("12", out _));
     }

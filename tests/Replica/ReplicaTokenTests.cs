@@ -80,7 +80,8 @@ public sealed class ReplicaTokenTests : DeviceTests
 
     private Task<Answer> UploadAsync(string? token, string device, int number, int refusals)
     {
-        var writes = Enumerable.Range(0, refusals)
+        var writes = Enumerable
+            .Range(0, refusals)
             .Select(id => $$"""{"id":"{{id}}","rows":[{"table":"tasks","key":"eve/1","value":{} }]}""");
         var body = $$"""{"device":"{{device}}","number":{{number}},"writes":[{{string.Join(',', writes)}}]}""";
         return Cluster.SendAsync("POST", "/v1/uploads", body, $"Authorization: Bearer {token}");
@@ -97,6 +98,7 @@ public sealed class ReplicaTokenTests : DeviceTests
     }
 
     private async Task<string?> TokenAsync(string name) =>
-        (await WriteAsync("PUT", $"/v1/tokens/{name}", """{"role":"write","on":["tasks/ada/"]}""")).Json
-            .GetProperty("token").GetString();
+        (await WriteAsync("PUT", $"/v1/tokens/{name}", """{"role":"write","on":["tasks/ada/"]}"""))
+            .Json.GetProperty("token")
+            .GetString();
 }

@@ -13,12 +13,21 @@ public sealed class SampleTests
         using var folder = new StateMachine.TemporaryFolder();
         var built = new DirectoryInfo(AppContext.BaseDirectory);
         var program = Path.Combine(
-            Repository.Root, "samples/tasks/bin", built.Parent!.Name, built.Name, "RaftCluster.Samples.Tasks.dll");
+            Repository.Root,
+            "samples/tasks/bin",
+            built.Parent!.Name,
+            built.Name,
+            "RaftCluster.Samples.Tasks.dll"
+        );
         string[] arguments = [program, Path.Combine(folder.Path, "laptop.db"), node.Self.Url.ToString()];
-        await node.SendAsync("PUT", "/v1/tables/tasks", """
+        await node.SendAsync(
+            "PUT",
+            "/v1/tables/tasks",
+            """
             {"conflicts":"merge","columns":[{"name":"title","type":"string"},
              {"name":"hours","type":"number","merge":"sum"},{"name":"done","type":"boolean"}]}
-            """);
+            """
+        );
         await node.SendAsync("PUT", "/v1/tables/tasks/rows/ada/1", """{"title":"Tea","hours":0,"done":false}""");
 
         var offline = await TypeAsync([.. arguments, "--offline"], "sync", "hours 1 3", "title 1 Milk", "list");
@@ -27,7 +36,9 @@ public sealed class SampleTests
 
         Assert.Equal(["[ ] 1: Milk, 3 h (pending)"], offline);
         Assert.Equal(
-            ["[ ] 1: Jam, 5 h", """conflict: {"title":"Milk","hours":3,"done":false}""", "[ ] 1: Milk, 5 h"], online);
+            ["[ ] 1: Jam, 5 h", """conflict: {"title":"Milk","hours":3,"done":false}""", "[ ] 1: Milk, 5 h"],
+            online
+        );
     }
 
     [Fact]
@@ -46,7 +57,8 @@ public sealed class SampleTests
             {
                 RedirectStandardError = true,
                 RedirectStandardOutput = true,
-            })!;
+            }
+        )!;
 
         var complaints = await test.StandardError.ReadToEndAsync(TestContext.Current.CancellationToken);
         await test.WaitForExitAsync(TestContext.Current.CancellationToken);
@@ -59,7 +71,8 @@ public sealed class SampleTests
     private static async Task<List<string>> TypeAsync(string[] arguments, params string[] commands)
     {
         using var app = Process.Start(
-            new ProcessStartInfo("dotnet", arguments) { RedirectStandardInput = true, RedirectStandardOutput = true })!;
+            new ProcessStartInfo("dotnet", arguments) { RedirectStandardInput = true, RedirectStandardOutput = true }
+        )!;
         try
         {
             var printed = new List<string>();
@@ -71,8 +84,10 @@ public sealed class SampleTests
                 {
                     Assert.True(tries == 0 || (command == "sync" && tries < 10), line);
                     await app.StandardInput.WriteLineAsync(command);
-                    while ((line = await app.StandardOutput.ReadLineAsync() ?? "failed: it ended") != "ok"
-                        && !line.StartsWith("failed", StringComparison.Ordinal))
+                    while (
+                        (line = await app.StandardOutput.ReadLineAsync() ?? "failed: it ended") != "ok"
+                        && !line.StartsWith("failed", StringComparison.Ordinal)
+                    )
                     {
                         printed.Add(line);
                     }

@@ -11,8 +11,10 @@ public sealed class SharedUploadTests
         await using var eu = await StartAsync("eu");
         await using var us = await StartAsync("us");
         await ShareAsync(
-            """{"sites":["eu","us"],"conflicts":"merge","columns":[{"name":"n","type":"number","merge":"sum"}]}""", eu,
-            us);
+            """{"sites":["eu","us"],"conflicts":"merge","columns":[{"name":"n","type":"number","merge":"sum"}]}""",
+            eu,
+            us
+        );
         await eu.SetAsync("r", """{"n":10}""");
         await us.SeesAsync("r", """{"n":10}""");
         await CutAsync(eu, us);
@@ -45,8 +47,10 @@ public sealed class SharedUploadTests
         }
 
         var answer = await eu.SendAsync(
-            "POST", "/v1/uploads",
-            Upload(1, Write("a", Row("r", "null", """{"m":1}""")), Write("b", Row("b", "null", "{}"))));
+            "POST",
+            "/v1/uploads",
+            Upload(1, Write("a", Row("r", "null", """{"m":1}""")), Write("b", Row("b", "null", "{}")))
+        );
 
         Assert.Equal([code], CodesOf(answer));
         await us.SeesAsync("b", "{}");

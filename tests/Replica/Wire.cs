@@ -93,7 +93,9 @@ internal sealed class Wire(RestorableNode node) : HttpMessageHandler
     public ConcurrentQueue<(string Target, int Bytes)> Seen { get; } = new();
 
     protected override async Task<HttpResponseMessage> SendAsync(
-        HttpRequestMessage request, CancellationToken cancellationToken)
+        HttpRequestMessage request,
+        CancellationToken cancellationToken
+    )
     {
         var (link, target) = (Link, request.RequestUri!.PathAndQuery);
         var body = request.Content is null ? null : await request.Content.ReadAsByteArrayAsync(cancellationToken);
@@ -131,12 +133,14 @@ internal sealed class Wire(RestorableNode node) : HttpMessageHandler
             throw new LinkDownException();
         }
 
-        var response = new HttpResponseMessage(
-            (HttpStatusCode)answer.Status)
-        { Content = new ByteArrayContent(answer.Bytes) };
+        var response = new HttpResponseMessage((HttpStatusCode)answer.Status)
+        {
+            Content = new ByteArrayContent(answer.Bytes),
+        };
         foreach (var (name, value) in answer.Headers)
         {
-            _ = response.Headers.TryAddWithoutValidation(name, value)
+            _ =
+                response.Headers.TryAddWithoutValidation(name, value)
                 || response.Content.Headers.TryAddWithoutValidation(name, value);
         }
 

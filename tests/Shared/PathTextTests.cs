@@ -36,7 +36,8 @@ public sealed class PathTextTests
     public void An_ordinary_path_is_none(string path) => Assert.Null(PathText.FindMistake(path));
 
     [Fact]
-    public void A_drive_is_a_slip_except_on_Windows() => Assert.Equal(OperatingSystem.IsWindows(), PathText.FindMistake(@"C:\Program Files (x86)\raft") is null);
+    public void A_drive_is_a_slip_except_on_Windows() =>
+        Assert.Equal(OperatingSystem.IsWindows(), PathText.FindMistake(@"C:\Program Files (x86)\raft") is null);
 
     [Fact]
     public void A_disk_with_a_number_may_have_folders()

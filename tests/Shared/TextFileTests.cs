@@ -11,16 +11,20 @@ namespace RaftCluster.Tests.Shared;
 public sealed class TextFileTests
 {
     /// <summary>Text in each encoding that people's programs save it in.</summary>
-    public static TheoryData<string, byte[]> Saved => new()
-    {
-        { "UTF-8", "{ \"a\": \"größe €\" }\n"u8.ToArray() },
-        { "UTF-8 with a mark", [0xEF, 0xBB, 0xBF, .. "{ \"a\": \"größe €\" }\n"u8] },
-        { "UTF-16 as PowerShell writes it", [0xFF, 0xFE, .. Encoding.Unicode.GetBytes("{ \"a\": \"größe €\" }\n")] },
-        { "UTF-16 the other way", [0xFE, 0xFF, .. Encoding.BigEndianUnicode.GetBytes("{ \"a\": \"größe €\" }\n")] },
-        { "UTF-16 without a mark", Encoding.Unicode.GetBytes("{ \"a\": \"größe €\" }\n") },
-        { "UTF-16 the other way without a mark", Encoding.BigEndianUnicode.GetBytes("{ \"a\": \"größe €\" }\n") },
-        { "UTF-32", [0xFF, 0xFE, 0, 0, .. Encoding.UTF32.GetBytes("{ \"a\": \"größe €\" }\n")] },
-    };
+    public static TheoryData<string, byte[]> Saved =>
+        new()
+        {
+            { "UTF-8", "{ \"a\": \"größe €\" }\n"u8.ToArray() },
+            { "UTF-8 with a mark", [0xEF, 0xBB, 0xBF, .. "{ \"a\": \"größe €\" }\n"u8] },
+            {
+                "UTF-16 as PowerShell writes it",
+                [0xFF, 0xFE, .. Encoding.Unicode.GetBytes("{ \"a\": \"größe €\" }\n")]
+            },
+            { "UTF-16 the other way", [0xFE, 0xFF, .. Encoding.BigEndianUnicode.GetBytes("{ \"a\": \"größe €\" }\n")] },
+            { "UTF-16 without a mark", Encoding.Unicode.GetBytes("{ \"a\": \"größe €\" }\n") },
+            { "UTF-16 the other way without a mark", Encoding.BigEndianUnicode.GetBytes("{ \"a\": \"größe €\" }\n") },
+            { "UTF-32", [0xFF, 0xFE, 0, 0, .. Encoding.UTF32.GetBytes("{ \"a\": \"größe €\" }\n")] },
+        };
 
     [Theory, MemberData(nameof(Saved))]
     public void A_text_is_the_same_however_it_was_saved(string how, byte[] content) =>
@@ -36,7 +40,11 @@ public sealed class TextFileTests
 
     [Fact]
     public void A_folder_where_a_file_is_meant_is_called_one() =>
-        Assert.Contains("is a folder", Assert.Throws<IOException>(() => TextFile.Read(Path.GetTempPath())).Message, StringComparison.Ordinal);
+        Assert.Contains(
+            "is a folder",
+            Assert.Throws<IOException>(() => TextFile.Read(Path.GetTempPath())).Message,
+            StringComparison.Ordinal
+        );
 
     [Fact]
     public void Certificates_are_all_read_however_their_file_was_put_together()
@@ -57,13 +65,24 @@ public sealed class TextFileTests
                 Encoding.ASCII.GetBytes((pem + "subject: CN = x\n" + pem).ReplaceLineEndings("\r\n")),
             ];
 
-            Assert.All(files, file => Assert.Equal((2, 0), (PemFile.Read(file).Certificates.Count, PemFile.Read(file).Unreadable.Count)));
+            Assert.All(
+                files,
+                file =>
+                    Assert.Equal((2, 0), (PemFile.Read(file).Certificates.Count, PemFile.Read(file).Unreadable.Count))
+            );
             using var certificate = X509CertificateLoader.LoadCertificate(one);
             Assert.Equal(certificate, Assert.Single(PemFile.Read(certificate.RawData).Certificates));
 
-            var damaged = PemFile.Read(Encoding.ASCII.GetBytes(pem + "-----BEGIN CERTIFICATE-----\nMIIBhroken\n-----END CERTIFICATE-----\n" + pem));
+            var damaged = PemFile.Read(
+                Encoding.ASCII.GetBytes(
+                    pem + "-----BEGIN CERTIFICATE-----\nMIIBhroken\n-----END CERTIFICATE-----\n" + pem
+                )
+            );
             Assert.Equal(2, damaged.Certificates.Count);
-            Assert.Equal($"certificate 2, which begins in line {pem.Count(letter => letter == '\n') + 1}, can't be read", Assert.Single(damaged.Unreadable));
+            Assert.Equal(
+                $"certificate 2, which begins in line {pem.Count(letter => letter == '\n') + 1}, can't be read",
+                Assert.Single(damaged.Unreadable)
+            );
         }
         finally
         {

@@ -32,15 +32,17 @@ internal sealed class Clients(SimulatedCluster cluster, World world)
     {
         foreach (var table in cluster.Tables)
         {
-            await Task.WhenAll(table.Rows.Select(async row =>
-            {
-                row.NoteEqualReplicas();
-                for (var tries = 1; await ReadAsync(table, row, isAudit: true) is null; tries++)
+            await Task.WhenAll(
+                table.Rows.Select(async row =>
                 {
-                    world.Require(tries < 50, $"{table.Name}/{row.Key} can't be read, although no fault is left");
-                    await world.DelayAsync(100, 500);
-                }
-            }));
+                    row.NoteEqualReplicas();
+                    for (var tries = 1; await ReadAsync(table, row, isAudit: true) is null; tries++)
+                    {
+                        world.Require(tries < 50, $"{table.Name}/{row.Key} can't be read, although no fault is left");
+                        await world.DelayAsync(100, 500);
+                    }
+                })
+            );
         }
     }
 
@@ -60,8 +62,9 @@ internal sealed class Clients(SimulatedCluster cluster, World world)
         }
 
         row.Add(write);
-        var outcome = await process.ServeAsync(
-            token => process.Node.Rows.WriteAsync(known, KeyOf(row), wanted, table.Options, token).AsTask());
+        var outcome = await process.ServeAsync(token =>
+            process.Node.Rows.WriteAsync(known, KeyOf(row), wanted, table.Options, token).AsTask()
+        );
         if (outcome is RowOutcome.Written or RowOutcome.Removed or RowOutcome.Absent)
         {
             write.AcknowledgedAt = world.Now;
@@ -119,8 +122,9 @@ internal sealed class Clients(SimulatedCluster cluster, World world)
 
         var (start, wasCovered) = (world.Now, IsCovered(table));
         var options = isAudit ? default : table.Options;
-        var outcome = await process.ServeAsync(
-            token => process.Node.Rows.ReadAsync(known, KeyOf(row), options, token).AsTask());
+        var outcome = await process.ServeAsync(token =>
+            process.Node.Rows.ReadAsync(known, KeyOf(row), options, token).AsTask()
+        );
         if (outcome is not (RowOutcome.Found or RowOutcome.Absent))
         {
             Record(row, process, start, $"reads: {outcome?.GetType().Name ?? "no response"}");
@@ -148,18 +152,22 @@ internal sealed class Clients(SimulatedCluster cluster, World world)
 
         var (start, wasCovered) = (world.Now, IsCovered(table));
         var page = await process.ServeAsync(async token =>
-            (await process.Node.Pages.ReadAsync(known, KeyRange.All, descending: false, table.Options, token)).Page);
+            (await process.Node.Pages.ReadAsync(known, KeyRange.All, descending: false, table.Options, token)).Page
+        );
         foreach (var row in page is { Rest: null } ? table.Rows : [])
         {
             string[] shown =
-                [.. page!.Rows.Where(one => one.Key.SequenceEqual(KeyOf(row))).Select(one => ValueOf(one.Row))];
+            [
+                .. page!.Rows.Where(one => one.Key.SequenceEqual(KeyOf(row))).Select(one => ValueOf(one.Row)),
+            ];
             Record(row, process, start, $"lists [{string.Join(' ', shown)}]");
             Judge(table, row, "list", row.Judge(shown, start, wasCovered && IsCovered(table)));
         }
     }
 
     /// <summary>A voter that has not heard of its demotion is a known issue of r=1.</summary>
-    private bool IsCovered(SimulatedTable table) => table.Promise == Promise.Majority
+    private bool IsCovered(SimulatedTable table) =>
+        table.Promise == Promise.Majority
         || (table.Promise == Promise.WriteAll && (table.Copies > 0 || !cluster.Log.HasUnawareLearner));
 
     private (NodeProcess Process, Table Table)? PickNode(SimulatedTable table) =>

@@ -18,8 +18,10 @@ public sealed class ClusterSimulationTests(ITestOutputHelper output)
     [Fact]
     public Task Sites_and_subscriptions_keep_their_promises() => RunTwiceAsync(SimulationProcess.Sites);
 
-    private static string TraceOf(string report, int seed) => Assert.Single(
-        report.Split('\n'), line => line.StartsWith($"seed {seed}: trace", StringComparison.Ordinal)).Split(':')[1];
+    private static string TraceOf(string report, int seed) =>
+        Assert
+            .Single(report.Split('\n'), line => line.StartsWith($"seed {seed}: trace", StringComparison.Ordinal))
+            .Split(':')[1];
 
     /// <summary>Runs the seeds, and then the last one alone, which must give the same trace.</summary>
     private async Task RunTwiceAsync(string kind)

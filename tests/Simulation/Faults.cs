@@ -13,7 +13,21 @@ internal sealed class Faults(SimulatedCluster cluster, World world, Clients clie
     public async Task RunAsync(TimeSpan time, bool letsMovesGoOn)
     {
         Action<SimulatedNode, TimeSpan>[] all =
-            [Isolate, Split, CutOneWay, Delay, Kill, KillAll, Stop, Pause, Stall, Lag, FillDisk, Elect, Elect];
+        [
+            Isolate,
+            Split,
+            CutOneWay,
+            Delay,
+            Kill,
+            KillAll,
+            Stop,
+            Pause,
+            Stall,
+            Lag,
+            FillDisk,
+            Elect,
+            Elect,
+        ];
         var brief = Array.FindAll(all, _ => world.Chance(letsMovesGoOn ? 0.15 : 0.5));
         brief = letsMovesGoOn ? [.. brief, Lag, Lag, CutPair, CutPair, Stall] : brief;
         Func<SimulatedNode, Task>[] ofDisks = [LoseDiskAsync, LoseDiskAsync, SetBackAsync, SetBackAsync, RecoverAsync];
@@ -209,7 +223,11 @@ internal sealed class Faults(SimulatedCluster cluster, World world, Clients clie
         survivor.LagsUntil = survivor.DownUntil = TimeSpan.Zero;
         survivor.Process = new NodeProcess(cluster, survivor);
         var next = new SimulatedTable(
-            $"t{cluster.Tables.Count}", Promise.Majority, keepsVersions: false, cluster.MaxSkew);
+            $"t{cluster.Tables.Count}",
+            Promise.Majority,
+            keepsVersions: false,
+            cluster.MaxSkew
+        );
         await cluster.CreateAsync(survivor.Process, next);
         cluster.Tables.Add(next);
         members.ForEach(node => node.SavedFolder = null);

@@ -68,8 +68,9 @@ internal sealed class ModelLog(SimulatedCluster cluster, World world)
     {
         Leader?.LeadsUntil = world.Now + world.Between(1, 1500);
         var electors = Voters.Where(voter => voter.RecoversAt is null).ToList();
-        var candidates = electors.FindAll(
-            one => electors.Count(other => AreConnected(one, other)) >= Committed.Configuration.Majority);
+        var candidates = electors.FindAll(one =>
+            electors.Count(other => AreConnected(one, other)) >= Committed.Configuration.Majority
+        );
         Leader = candidates.Count == 0 ? null : world.Pick(candidates).Process;
         if (Leader is not null)
         {
@@ -119,8 +120,10 @@ internal sealed class ModelLog(SimulatedCluster cluster, World world)
         _entries.RemoveRange(survivor.Applied, Length - survivor.Applied);
         Epoch++;
         Commit(ClusterConfiguration.Initial([survivor.Member]));
-        CopyLineage.Of(HistoryId, former, Committed.Index, Epoch - 1, CopyLineage.Load(survivor.Data))
-            .ForkedAt(survivor.Store.Applied.Revision).Save(survivor.Data);
+        CopyLineage
+            .Of(HistoryId, former, Committed.Index, Epoch - 1, CopyLineage.Load(survivor.Data))
+            .ForkedAt(survivor.Store.Applied.Revision)
+            .Save(survivor.Data);
         Apply(survivor, Length);
     }
 
@@ -145,11 +148,16 @@ internal sealed class ModelLog(SimulatedCluster cluster, World world)
             return decision is MembershipDecision.Nothing;
         }
 
-        var served = await leader.ServeAsync(
-            async token => Tuple.Create(await leader.Gate.WaitUntilReadyAsync(change, next, () => View(leader), token)));
+        var served = await leader.ServeAsync(async token =>
+            Tuple.Create(await leader.Gate.WaitUntilReadyAsync(change, next, () => View(leader), token))
+        );
         await world.DelayAsync(1, 50);
-        if (served?.Item1 is not { Rejection: null } verdict || ReadyLeader != leader || Committed != before
-            || Rules.Decide(View(leader), change) is not MembershipDecision.Propose)
+        if (
+            served?.Item1 is not { Rejection: null } verdict
+            || ReadyLeader != leader
+            || Committed != before
+            || Rules.Decide(View(leader), change) is not MembershipDecision.Propose
+        )
         {
             return false;
         }
@@ -168,7 +176,8 @@ internal sealed class ModelLog(SimulatedCluster cluster, World world)
         Apply(leader.Host, Length);
         world.Require(
             Voters.Count(voter => voter.RecoversAt is null) >= next.Majority,
-            "a change has left too few voters that would vote, so no leader can follow this one");
+            "a change has left too few voters that would vote, so no leader can follow this one"
+        );
         return true;
     }
 
@@ -178,19 +187,22 @@ internal sealed class ModelLog(SimulatedCluster cluster, World world)
             LedFor = world.Now - _electedAt,
         };
 
-    private MemberHealth HealthOf(SimulatedNode node) => _heardByLeader.TryGetValue(node, out var at)
-        ? new MemberHealth(world.Now - at, Length - node.Applied, node.Applied)
-        {
-            IsRecovering = node.RecoversAt is not null,
-            HasFailed = node.Process is null,
-        }
-        : new MemberHealth(null, Length, 0);
+    private MemberHealth HealthOf(SimulatedNode node) =>
+        _heardByLeader.TryGetValue(node, out var at)
+            ? new MemberHealth(world.Now - at, Length - node.Applied, node.Applied)
+            {
+                IsRecovering = node.RecoversAt is not null,
+                HasFailed = node.Process is null,
+            }
+            : new MemberHealth(null, Length, 0);
 
     private bool AreConnected(SimulatedNode one, SimulatedNode other) =>
-        one.Process is { Time.IsRunning: true } && other.Process is { Time.IsRunning: true }
+        one.Process is { Time.IsRunning: true }
+        && other.Process is { Time.IsRunning: true }
         && cluster.Network.Joins(one, other);
 
-    private bool HasQuorum(SimulatedNode leader) => leader.Process == Leader
+    private bool HasQuorum(SimulatedNode leader) =>
+        leader.Process == Leader
         && Voters.Count(voter => AreConnected(leader, voter)) >= Committed.Configuration.Majority;
 
     private void Replicate()

@@ -36,7 +36,12 @@ internal sealed class Network(World world)
 
     /// <returns>The whole frame of the response; null when none came in time.</returns>
     private Task<byte[]?> CallAsync(
-        NodeProcess from, SimulatedNode to, PeerChannel channel, byte[] body, TimeSpan limit)
+        NodeProcess from,
+        SimulatedNode to,
+        PeerChannel channel,
+        byte[] body,
+        TimeSpan limit
+    )
     {
         var response = new TaskCompletionSource<byte[]?>();
         var target = to.Process;
@@ -53,11 +58,15 @@ internal sealed class Network(World world)
         }
         else
         {
-            target.Time.After(Latency(from.Host, to), () => world.Start(async () =>
-            {
-                var frame = await target.AnswerAsync(channel, body);
-                Respond(target.Time.HasEnded ? null : frame);
-            }));
+            target.Time.After(
+                Latency(from.Host, to),
+                () =>
+                    world.Start(async () =>
+                    {
+                        var frame = await target.AnswerAsync(channel, body);
+                        Respond(target.Time.HasEnded ? null : frame);
+                    })
+            );
         }
 
         return response.Task;
@@ -75,8 +84,12 @@ internal sealed class Network(World world)
     private sealed class CopyLink(Network network, NodeProcess from, SimulatedNode to) : IReplicaLink
     {
         public async ValueTask<TReply> CallReplicaAsync<TReply>(
-            PeerChannel channel, ReadOnlyMemory<byte> frame, Func<ReadOnlyMemory<byte>, TReply> read, TimeSpan limit,
-            CancellationToken token)
+            PeerChannel channel,
+            ReadOnlyMemory<byte> frame,
+            Func<ReadOnlyMemory<byte>, TReply> read,
+            TimeSpan limit,
+            CancellationToken token
+        )
         {
             var response = await network.CallAsync(from, to, channel, frame[Frame.HeadLength..].ToArray(), limit);
             return response is null

@@ -83,9 +83,8 @@ internal sealed class NodeProcess : IReplicaNodes, IPlacementLog, ILogger
 
     public int StateVersion => EntryCodec.Format;
 
-    public IReplicaLink? LinkTo(string id) => Current.Nodes.Contains(id) || Current.Learners.Contains(id)
-        ? _cluster.Network.Link(this, _cluster[id])
-        : null;
+    public IReplicaLink? LinkTo(string id) =>
+        Current.Nodes.Contains(id) || Current.Learners.Contains(id) ? _cluster.Network.Link(this, _cluster[id]) : null;
 
     public ValueTask<Proposal> ProposeAsync(ReadOnlyMemory<byte> transaction, CancellationToken cancellation) =>
         new(_cluster.Log.ProposeAsync(this, transaction.ToArray()));
@@ -154,8 +153,12 @@ internal sealed class NodeProcess : IReplicaNodes, IPlacementLog, ILogger
     bool ILogger.IsEnabled(LogLevel logLevel) => logLevel >= LogLevel.Information;
 
     void ILogger.Log<TState>(
-        LogLevel logLevel, EventId eventId, TState state, Exception? exception,
-        Func<TState, Exception?, string> formatter)
+        LogLevel logLevel,
+        EventId eventId,
+        TState state,
+        Exception? exception,
+        Func<TState, Exception?, string> formatter
+    )
     {
         // The path differs from run to run.
         var line = formatter(state, exception).Replace(Host.Data, "DATA", StringComparison.Ordinal);
@@ -176,8 +179,10 @@ internal sealed class NodeProcess : IReplicaNodes, IPlacementLog, ILogger
 
     private TimeSpan SyncTime() => StallsUntil > _world.Now ? _world.Between(20, 3000) : _world.Between(0.1, 5);
 
-    private bool Listens(PeerAddress address) => _cluster.Members.Any(
-        node => node.Member.Peer == address && node.Process is not null && _cluster.Network.Joins(Host, node));
+    private bool Listens(PeerAddress address) =>
+        _cluster.Members.Any(node =>
+            node.Member.Peer == address && node.Process is not null && _cluster.Network.Joins(Host, node)
+        );
 
     private void EndByItself(int code)
     {

@@ -9,9 +9,11 @@ internal sealed class Operators(SimulatedCluster cluster, World world)
     private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(15);
 
     /// <summary>Makes one change after the other, for ever.</summary>
-    public Task RunAsync() => RunAsync(
-        [JoinAsync, ChangeVoteAsync, ChangeVoteAsync, RemoveAsync, WeighAsync, SetCopiesAsync],
-        maxPauseMs: world.Pick<double>([3000, 20_000]));
+    public Task RunAsync() =>
+        RunAsync(
+            [JoinAsync, ChangeVoteAsync, ChangeVoteAsync, RemoveAsync, WeighAsync, SetCopiesAsync],
+            maxPauseMs: world.Pick<double>([3000, 20_000])
+        );
 
     /// <summary>The same with changes that move partitions at once, so that many faults meet a move.</summary>
     public Task MoveOftenAsync() => RunAsync([WeighAsync, WeighAsync, WeighAsync, SetCopiesAsync], maxPauseMs: 2000);
@@ -69,8 +71,12 @@ internal sealed class Operators(SimulatedCluster cluster, World world)
     private async Task WeighAsync()
     {
         var (node, weight) = (world.Pick(cluster.Members), world.Pick<int>([0, 0, 100, 400]));
-        if (cluster.Log.ReadyLeader is { } leader && (weight > 0 || LeavesTwoWeights(node))
-            && leader.Node.Tables.Placed.Count > 0 && leader.Node.Placement.RejectWeight(node.Name, weight) is null)
+        if (
+            cluster.Log.ReadyLeader is { } leader
+            && (weight > 0 || LeavesTwoWeights(node))
+            && leader.Node.Tables.Placed.Count > 0
+            && leader.Node.Placement.RejectWeight(node.Name, weight) is null
+        )
         {
             world.Note($"an operator gives {node} the weight {weight}");
             await leader.ServeAsync(token => leader.Node.Placement.SetAsync(node.Name, zone: null, weight, token));
@@ -93,9 +99,11 @@ internal sealed class Operators(SimulatedCluster cluster, World world)
     /// <summary>With two replicas of each row, one disk may be lost.</summary>
     private bool LeavesTwoVoters(SimulatedNode without) => cluster.Log.Voters.Count(voter => voter != without) >= 2;
 
-    private bool LeavesTwoWeights(SimulatedNode without) => cluster.Log.ReadyLeader is { } leader
-        && cluster.Members.Count(
-            node => node != without && leader.Node.Placement.Settings.CandidateOf(node.Name).Weight > 0) >= 2;
+    private bool LeavesTwoWeights(SimulatedNode without) =>
+        cluster.Log.ReadyLeader is { } leader
+        && cluster.Members.Count(node =>
+            node != without && leader.Node.Placement.Settings.CandidateOf(node.Name).Weight > 0
+        ) >= 2;
 
     private async Task RepeatAsync(string what, Func<Task<bool>> attempt)
     {

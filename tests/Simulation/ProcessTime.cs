@@ -10,7 +10,6 @@ internal sealed class ProcessTime(World world, TimeSpan skew) : TimeProvider
 #if CHAOS
     /// <summary>The time of day of the process that has had the last event, in microseconds since 1970.</summary>
     public static long Current { get; private set; }
-
 #endif
     public bool HasEnded { get; set; }
 
@@ -26,20 +25,24 @@ internal sealed class ProcessTime(World world, TimeSpan skew) : TimeProvider
     public override DateTimeOffset GetUtcNow() => _start + world.Now + skew;
 
     /// <summary>Has something happen in the process.</summary>
-    public void After(TimeSpan delay, Action happen) => world.After(delay, () =>
-    {
-        if (IsRunning)
-        {
+    public void After(TimeSpan delay, Action happen) =>
+        world.After(
+            delay,
+            () =>
+            {
+                if (IsRunning)
+                {
 #if CHAOS
-            Current = (GetUtcNow() - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond;
+                    Current = (GetUtcNow() - DateTimeOffset.UnixEpoch).Ticks / TimeSpan.TicksPerMicrosecond;
 #endif
-            happen();
-        }
-        else if (!HasEnded)
-        {
-            After(PausedUntil - world.Now + world.Between(0.01, 1), happen);
-        }
-    });
+                    happen();
+                }
+                else if (!HasEnded)
+                {
+                    After(PausedUntil - world.Now + world.Between(0.01, 1), happen);
+                }
+            }
+        );
 
     public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
     {

@@ -16,9 +16,12 @@ internal sealed class ReadQuorums(SimulatedCluster cluster, World world)
 
     public void Check(SimulatedTable table, params IEnumerable<RowHistory> rows)
     {
-        if (table is not { Copies: > 0, Promise: not Promise.Sloppy } || cluster.LacksDisk
+        if (
+            table is not { Copies: > 0, Promise: not Promise.Sloppy }
+            || cluster.LacksDisk
             || cluster.Log.ReadyLeader is not { } leader
-            || leader.Node.Tables.FindLeaderless(table.Name) is not { } known)
+            || leader.Node.Tables.FindLeaderless(table.Name) is not { } known
+        )
         {
             return;
         }
@@ -40,8 +43,11 @@ internal sealed class ReadQuorums(SimulatedCluster cluster, World world)
     {
         foreach (var disk in layout.Owners)
         {
-            if (cluster[disk.Node].Process is { Time.HasEnded: false, IsStopping: false } process
-                && process.Node.Local.Open() is var copy && copy.Origin == disk.Id)
+            if (
+                cluster[disk.Node].Process is { Time.HasEnded: false, IsStopping: false } process
+                && process.Node.Local.Open() is var copy
+                && copy.Origin == disk.Id
+            )
             {
                 yield return (disk.Node, copy.Find(place));
             }
@@ -49,15 +55,23 @@ internal sealed class ReadQuorums(SimulatedCluster cluster, World world)
     }
 
     private void Check(
-        SimulatedTable table, RowHistory row, int size, List<(string Node, ReadOnlyMemory<byte> Record)> held)
+        SimulatedTable table,
+        RowHistory row,
+        int size,
+        List<(string Node, ReadOnlyMemory<byte> Record)> held
+    )
     {
         var sets = Enumerable.Range(0, 1 << held.Count);
         foreach (var set in sets.Where(set => BitOperations.PopCount((uint)set) == size))
         {
             var quorum = held.Where((_, at) => (set & (1 << at)) != 0).ToList();
             var merged = ReplicaRecord.Read(quorum.Select(one => one.Record).Aggregate(ReplicaRecord.Merge));
-            string[] shown = [.. merged.Versions.Where(version => !version.IsDelete)
-                .Select(version => Encoding.UTF8.GetString(ShownRow.Of(version).Value.Span))];
+            string[] shown =
+            [
+                .. merged
+                    .Versions.Where(version => !version.IsDelete)
+                    .Select(version => Encoding.UTF8.GetString(ShownRow.Of(version).Value.Span)),
+            ];
             if (row.Judge(shown, world.Now + TimeSpan.FromTicks(1), mustBeFresh: true) is { } wrong)
             {
                 var nodes = string.Join(" and ", quorum.Select(one => one.Node));

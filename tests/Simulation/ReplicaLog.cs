@@ -14,7 +14,7 @@ internal sealed class ReplicaLog : IRaftLog
     {
         _path = Path.Combine(Directory.CreateDirectory(folder).FullName, "entries");
         using var reader = new BinaryReader(File.Open(_path, FileMode.OpenOrCreate));
-        for (var length = reader.BaseStream.Length; reader.BaseStream.Position < length;)
+        for (var length = reader.BaseStream.Length; reader.BaseStream.Position < length; )
         {
             Append(term: 1, LogEntryKind.Command, reader.ReadBytes(reader.ReadInt32()));
         }

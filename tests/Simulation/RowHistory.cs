@@ -32,7 +32,9 @@ internal sealed class RowHistory(string key, Promise promise, bool keepsVersions
 {
     // A row begins as deleted.
     private readonly List<RowWrite> _writes =
-        [new(null, TimeSpan.FromDays(-2)) { AcknowledgedAt = TimeSpan.FromDays(-1) }];
+    [
+        new(null, TimeSpan.FromDays(-2)) { AcknowledgedAt = TimeSpan.FromDays(-1) },
+    ];
     private readonly List<(string? Value, TimeSpan Start, TimeSpan End)> _linearizableReads = [];
 
     /// <summary>How many of the first writes have reached all replicas, or never will.</summary>
@@ -75,8 +77,10 @@ internal sealed class RowHistory(string key, Promise promise, bool keepsVersions
     /// <returns>What is wrong with it; null for nothing.</returns>
     public string? Judge(IReadOnlyList<string> shown, TimeSpan start, bool mustBeFresh)
     {
-        if (shown.FirstOrDefault(value => !_writes.Exists(write => write.Value == value && !write.IsRejected))
-            is { } alien)
+        if (
+            shown.FirstOrDefault(value => !_writes.Exists(write => write.Value == value && !write.IsRejected)) is
+            { } alien
+        )
         {
             return $"shows {alien}, which nobody wrote, or whose write was rejected";
         }
@@ -103,10 +107,15 @@ internal sealed class RowHistory(string key, Promise promise, bool keepsVersions
 
     /// <summary>Whether something else was written or shown wholly after a write, and before a time.</summary>
     private bool IsReplaced(RowWrite write, TimeSpan before) =>
-        _writes.Exists(other => other.Value != write.Value && !other.MayBeLost
-            && other.Start - Margin > write.DoneAt && other.AcknowledgedAt < before)
+        _writes.Exists(other =>
+            other.Value != write.Value
+            && !other.MayBeLost
+            && other.Start - Margin > write.DoneAt
+            && other.AcknowledgedAt < before
+        )
         || _linearizableReads.Exists(read =>
-            read.Value != write.Value && read.Start > write.DoneAt && read.End < before);
+            read.Value != write.Value && read.Start > write.DoneAt && read.End < before
+        );
 
     private string? JudgeVersions(IReadOnlyList<string> shown, TimeSpan start)
     {
@@ -117,7 +126,10 @@ internal sealed class RowHistory(string key, Promise promise, bool keepsVersions
         }
 
         var mayBeGone = _writes.Where(write => !write.IsRejected).SelectMany(write => write.Replaces);
-        return certain.Select(write => write.Value).OfType<string>().Except(shown).Except(mayBeGone).FirstOrDefault()
-            is { } lost ? $"lacks {lost}, which was acknowledged, and which nobody has replaced" : null;
+        return
+            certain.Select(write => write.Value).OfType<string>().Except(shown).Except(mayBeGone).FirstOrDefault()
+                is { } lost
+            ? $"lacks {lost}, which was acknowledged, and which nobody has replaced"
+            : null;
     }
 }

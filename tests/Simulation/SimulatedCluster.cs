@@ -60,9 +60,17 @@ internal sealed class SimulatedCluster : IDisposable
     /// <summary>Starts the first members, and waits for a leader.</summary>
     public Task StartAsync(int voters, int learners)
     {
-        Log.Commit(new ClusterConfiguration([.. Enumerable.Range(0, voters + learners).Select(
-            at => new ConfiguredMember(
-                AddMachine().Member, at < voters ? MemberRole.Voter : MemberRole.Learner, Promotion.Manual))]));
+        Log.Commit(
+            new ClusterConfiguration([
+                .. Enumerable
+                    .Range(0, voters + learners)
+                    .Select(at => new ConfiguredMember(
+                        AddMachine().Member,
+                        at < voters ? MemberRole.Voter : MemberRole.Learner,
+                        Promotion.Manual
+                    )),
+            ])
+        );
         _nodes.ForEach(node => node.Learn(Log.Committed));
         Beat();
         return World.UntilAsync(() => Log.ReadyLeader is null ? "there is no leader" : null);
@@ -147,8 +155,10 @@ internal sealed class SimulatedCluster : IDisposable
                 resuming = leader.ServeAsync(token => leader.Node.Placement.PauseAsync(isPaused: false, token));
             }
 
-            return FindUnreadyNode() ?? Tables.Select(table => FindDifference(table.Name, forgets))
-                .FirstOrDefault(difference => difference is not null);
+            return FindUnreadyNode()
+                ?? Tables
+                    .Select(table => FindDifference(table.Name, forgets))
+                    .FirstOrDefault(difference => difference is not null);
         });
         World.Note("all replicas are equal");
         LacksDisk = false;
@@ -160,10 +170,11 @@ internal sealed class SimulatedCluster : IDisposable
         _folder.Dispose();
     }
 
-    private static IReadOnlyList<KeptRow> RowsOf(SimulatedNode node, long partition) => CopyPage.Read(
-        node.Process!.Node.Local.Open(), PlaceRange.Of(partition)).Rows;
+    private static IReadOnlyList<KeptRow> RowsOf(SimulatedNode node, long partition) =>
+        CopyPage.Read(node.Process!.Node.Local.Open(), PlaceRange.Of(partition)).Rows;
 
-    private static string KeyOf(KeptRow row) => Encoding.UTF8.GetString(row.StorageKey.AsSpan(StorageKeys.PrefixLength));
+    private static string KeyOf(KeptRow row) =>
+        Encoding.UTF8.GetString(row.StorageKey.AsSpan(StorageKeys.PrefixLength));
 
     private void Beat()
     {
@@ -192,8 +203,12 @@ internal sealed class SimulatedCluster : IDisposable
             return "there is no leader";
         }
 
-        var unready = Members.Find(node => node.Process is not { Time.IsRunning: true, IsStopping: false } process
-            || node.Applied < Log.Length || node.RecoversAt is not null || process.Node.IncompleteTables > 0);
+        var unready = Members.Find(node =>
+            node.Process is not { Time.IsRunning: true, IsStopping: false } process
+            || node.Applied < Log.Length
+            || node.RecoversAt is not null
+            || process.Node.IncompleteTables > 0
+        );
         return unready is null ? null : $"{unready} is not ready";
     }
 

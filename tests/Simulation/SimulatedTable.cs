@@ -38,14 +38,15 @@ internal sealed class SimulatedTable(string name, Promise promise, bool keepsVer
     public int Copies { get; set; }
 
     public RowHistory[] Rows { get; } =
-        [.. Enumerable.Range(0, RowCount).Select(at => new RowHistory($"k{at}", promise, keepsVersions, skew))];
+    [.. Enumerable.Range(0, RowCount).Select(at => new RowHistory($"k{at}", promise, keepsVersions, skew))];
 
-    public RowOptions Options => promise switch
-    {
-        Promise.Majority => default,
-        Promise.WriteAll => new RowOptions(W: RowOptions.All, R: 1),
-        _ => new RowOptions(W: 1, R: 1, Sloppy: true),
-    };
+    public RowOptions Options =>
+        promise switch
+        {
+            Promise.Majority => default,
+            Promise.WriteAll => new RowOptions(W: RowOptions.All, R: 1),
+            _ => new RowOptions(W: 1, R: 1, Sloppy: true),
+        };
 
     public Operation Definition()
     {
@@ -53,7 +54,11 @@ internal sealed class SimulatedTable(string name, Promise promise, bool keepsVer
         var rule = keepsVersions ? "record" : "newest";
         var json = $$"""{"leaderless":{ {{placed}} },"key":"given","conflicts":"{{rule}}"}""";
         return new Operation.Put(
-            SystemTables.Tables, Encoding.UTF8.GetBytes(name), Encoding.UTF8.GetBytes(json), SystemTables.ContentType);
+            SystemTables.Tables,
+            Encoding.UTF8.GetBytes(name),
+            Encoding.UTF8.GetBytes(json),
+            SystemTables.ContentType
+        );
     }
 
     public void NoteLostDisk() => Array.ForEach(Rows, row => row.NoteLostDisk());

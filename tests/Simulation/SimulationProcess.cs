@@ -22,7 +22,11 @@ internal static class SimulationProcess
     /// <summary>Starts the process, and waits for its end.</summary>
     /// <returns>Its exit code, and its output: a line for each seed, up to the report of a failure.</returns>
     public static async Task<(int Code, string Output)> RunAsync(
-        string kind, int first, int runs, CancellationToken cancellation)
+        string kind,
+        int first,
+        int runs,
+        CancellationToken cancellation
+    )
     {
         var assembly = typeof(SimulationProcess).Assembly;
         var start = new ProcessStartInfo(Path.Combine(AppContext.BaseDirectory, assembly.GetName().Name!))
@@ -47,7 +51,9 @@ internal static class SimulationProcess
         using var process = Process.Start(start)!;
         await using var ending = cancellation.Register(process.Kill);
         var texts = await Task.WhenAll(
-            process.StandardOutput.ReadToEndAsync(cancellation), process.StandardError.ReadToEndAsync(cancellation));
+            process.StandardOutput.ReadToEndAsync(cancellation),
+            process.StandardError.ReadToEndAsync(cancellation)
+        );
         await process.WaitForExitAsync(cancellation);
         return (process.ExitCode, string.Concat(texts));
     }
@@ -63,7 +69,9 @@ internal static class SimulationProcess
         Assert.Equal(1, threads);
 #if CHAOS
         RaftCluster.StateMachine.Mutant.Begin(
-            Environment.GetEnvironmentVariable("RAFTCLUSTER_MUTANT"), static () => ProcessTime.Current);
+            Environment.GetEnvironmentVariable("RAFTCLUSTER_MUTANT"),
+            static () => ProcessTime.Current
+        );
 #endif
         var isOfSites = Environment.GetEnvironmentVariable(KindVariable) == Sites;
         var test = isOfSites
@@ -75,8 +83,11 @@ internal static class SimulationProcess
         {
             var world = new World(seed);
             RandomNumbers.Seeded = world.Random;
-            new TaskFailures(new FailureLog(world), (_, why) => world.Fail(why), new ProcessTime(world, TimeSpan.Zero))
-                .UseForProcess();
+            new TaskFailures(
+                new FailureLog(world),
+                (_, why) => world.Fail(why),
+                new ProcessTime(world, TimeSpan.Zero)
+            ).UseForProcess();
             var written = await (isOfSites ? SitesRun.RunAsync(world) : LeaderlessRun.RunAsync(world));
             simulated += world.Now;
             Console.WriteLine($"seed {seed}: trace {world.Trace:x16}, {written} writes in {World.Show(world.Now)} s");
@@ -87,13 +98,15 @@ internal static class SimulationProcess
                 Console.WriteLine($"seed {seed} fails {violation}");
                 Console.WriteLine(
                     $"To repeat it: {SeedVariable}={seed} {RunsVariable}=1 tests/bin/Release/net10.0/RaftCluster.Tests "
-                    + $"-method '*.{test}'");
+                        + $"-method '*.{test}'"
+                );
             }
         }
 
         Console.WriteLine(
             $"{simulated.TotalHours:0.00} simulated hours in {Environment.CpuUsage.TotalTime.TotalSeconds:0.0} s of "
-            + "processor time");
+                + "processor time"
+        );
         return hasFailed ? 1 : 0;
     }
 
@@ -106,7 +119,11 @@ internal static class SimulationProcess
         public bool IsEnabled(LogLevel logLevel) => true;
 
         public void Log<TState>(
-            LogLevel logLevel, EventId eventId, TState state, Exception? exception,
-            Func<TState, Exception?, string> formatter) => world.Fail($"{formatter(state, exception)}: {exception}");
+            LogLevel logLevel,
+            EventId eventId,
+            TState state,
+            Exception? exception,
+            Func<TState, Exception?, string> formatter
+        ) => world.Fail($"{formatter(state, exception)}: {exception}");
     }
 }

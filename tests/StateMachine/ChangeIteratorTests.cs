@@ -31,7 +31,8 @@ public sealed class ChangeIteratorTests : IDisposable
                 "6 t1 i2 @2: kv/c insert - > 63=35 - @6 c6 v1",
                 "7 t1 i2 @2: kv/a delete 61=33 - @4 c4 v1 > -; kv/c delete 63=35 - @6 c6 v1 > -",
             ],
-            Walk(store, new ChangePlace(0)));
+            Walk(store, new ChangePlace(0))
+        );
         Assert.Equal(3, Walk(store, new ChangePlace(5)).Count);
         Assert.Empty(Walk(store, new ChangePlace(8)));
     }
@@ -117,38 +118,50 @@ public sealed class ChangeIteratorTests : IDisposable
     public void Tables_are_named_as_long_as_anything_of_them_is_kept()
     {
         using var store = RowStore.Open(Store);
-        store.Do(Put("a"), Put("a", table: "users"), Put("a", table: "gone"), Put("a", table: "b"), Put("\u00ff", table: "events"));
+        store.Do(
+            Put("a"),
+            Put("a", table: "users"),
+            Put("a", table: "gone"),
+            Put("a", table: "b"),
+            Put("\u00ff", table: "events")
+        );
         store.Do(DeleteRange("", "", table: "gone"));
         using var reader = store.Read();
         Assert.Equal(["b", "kv", "gone", "users", "events"], reader.Tables());
     }
 
     [Fact, Long]
-    public void Random_histories_are_walked_as_the_model_applied_them() => Generated.Command.Array[1, 6].Array[20, 60].Seeded().Sample(
-        entries =>
-        {
-            using var folder = new TemporaryFolder();
-            using var store = RowStore.Open(folder.Sub("store"));
-            using var model = new ModelStore();
-            foreach (var commands in entries)
-            {
-                var entry = Entry(model.Applied.Time + 1, commands);
-                model.Apply(model.Applied.Index + 1, 1 + (model.Applied.Index / 7), entry);
-                store.Apply(model.Applied.Index, model.Applied.Term, entry);
-                if (model.Applied.Index % 11 == 0)
+    public void Random_histories_are_walked_as_the_model_applied_them() =>
+        Generated
+            .Command.Array[1, 6]
+            .Array[20, 60]
+            .Seeded()
+            .Sample(
+                entries =>
                 {
-                    store.Flush();
-                }
-            }
+                    using var folder = new TemporaryFolder();
+                    using var store = RowStore.Open(folder.Sub("store"));
+                    using var model = new ModelStore();
+                    foreach (var commands in entries)
+                    {
+                        var entry = Entry(model.Applied.Time + 1, commands);
+                        model.Apply(model.Applied.Index + 1, 1 + (model.Applied.Index / 7), entry);
+                        store.Apply(model.Applied.Index, model.Applied.Term, entry);
+                        if (model.Applied.Index % 11 == 0)
+                        {
+                            store.Flush();
+                        }
+                    }
 
-            Assert.Equal(Walk(model, new ChangePlace(0)), Walk(store, new ChangePlace(0)));
-            var half = new ChangePlace(model.Applied.Revision / 2);
-            Assert.Equal(Walk(model, half), Walk(store, half));
-            using var expected = model.Read();
-            using var actual = store.Read();
-            Assert.Equal(expected.Tables(), actual.Tables());
-        },
-        iter: 40);
+                    Assert.Equal(Walk(model, new ChangePlace(0)), Walk(store, new ChangePlace(0)));
+                    var half = new ChangePlace(model.Applied.Revision / 2);
+                    Assert.Equal(Walk(model, half), Walk(store, half));
+                    using var expected = model.Read();
+                    using var actual = store.Read();
+                    Assert.Equal(expected.Tables(), actual.Tables());
+                },
+                iter: 40
+            );
 
     private static List<string> Walk(IStateMachine store, ChangePlace from)
     {
@@ -163,7 +176,8 @@ public sealed class ChangeIteratorTests : IDisposable
                 var (before, after) = (walk.ReadBefore(), walk.ReadAfter());
                 changes.Add(
                     $"{Text(walk.Table.ToArray())}/{Text(walk.Key.ToArray())} {walk.Kind.ToString().ToLowerInvariant()} "
-                    + $"{(before is null ? "-" : Describe(before))} > {(after is null ? "-" : Describe(after))}");
+                        + $"{(before is null ? "-" : Describe(before))} > {(after is null ? "-" : Describe(after))}"
+                );
             }
 
             Assert.Equal(walk.Count, changes.Count);

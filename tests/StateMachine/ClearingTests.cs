@@ -44,31 +44,35 @@ public sealed class ClearingTests : IDisposable
     }
 
     [Fact, Long]
-    public void Reads_after_a_clearing_equal_those_after_single_deletes() => Gen.Select(Gen.Int[0, int.MaxValue], Gen.Int[16, 48]).Seeded().Sample(
-        (seed, steps) =>
-        {
-            using var folder = new TemporaryFolder();
-            using var other = new TemporaryFolder();
-            var random = new Random(seed);
-            var together = RowStore.Open(folder.Path, _small);
-            using var single = RowStore.Open(other.Path, _small);
-            try
-            {
-                for (var step = 0; step < steps; step++)
+    public void Reads_after_a_clearing_equal_those_after_single_deletes() =>
+        Gen.Select(Gen.Int[0, int.MaxValue], Gen.Int[16, 48])
+            .Seeded()
+            .Sample(
+                (seed, steps) =>
                 {
-                    together = Step(random, folder.Path, together, single);
-                    if (step % 8 == 7)
+                    using var folder = new TemporaryFolder();
+                    using var other = new TemporaryFolder();
+                    var random = new Random(seed);
+                    var together = RowStore.Open(folder.Path, _small);
+                    using var single = RowStore.Open(other.Path, _small);
+                    try
                     {
-                        Assert.Equal(Everything(single), Everything(together));
+                        for (var step = 0; step < steps; step++)
+                        {
+                            together = Step(random, folder.Path, together, single);
+                            if (step % 8 == 7)
+                            {
+                                Assert.Equal(Everything(single), Everything(together));
+                            }
+                        }
                     }
-                }
-            }
-            finally
-            {
-                together.Dispose();
-            }
-        },
-        iter: 15);
+                    finally
+                    {
+                        together.Dispose();
+                    }
+                },
+                iter: 15
+            );
 
     [Fact]
     public void A_node_that_is_killed_goes_on_where_it_was()
@@ -100,8 +104,10 @@ public sealed class ClearingTests : IDisposable
         using var store = RowStore.Open(_folder.Path, _small);
         store.Do(new Operation.GrantLease(10_000, null));
         var lease = store.Applied.Revision;
-        store.Do(new Operation.Put("kv", Bytes("a"), Bytes("v"), null, new LeaseChoice(lease, 0)),
-            new Operation.Put("kv", Bytes("b"), Bytes("v"), null, new LeaseChoice(0, 5_000)));
+        store.Do(
+            new Operation.Put("kv", Bytes("a"), Bytes("v"), null, new LeaseChoice(lease, 0)),
+            new Operation.Put("kv", Bytes("b"), Bytes("v"), null, new LeaseChoice(0, 5_000))
+        );
         store.Do(Put("c"));
 
         Clear(store, "", "c");
@@ -134,12 +140,23 @@ public sealed class ClearingTests : IDisposable
                 {
                     if (walk.Kind == ChangeOperation.Clear)
                     {
-                        replay.Clear(walk.Table.ToArray(), new KeyRange(walk.Key.ToArray(), walk.End.ToArray()), walk.Size);
+                        replay.Clear(
+                            walk.Table.ToArray(),
+                            new KeyRange(walk.Key.ToArray(), walk.End.ToArray()),
+                            walk.Size
+                        );
                     }
                     else
                     {
                         var after = walk.ReadAfter()!;
-                        replay.Write(walk.Kind, walk.Table.ToArray(), walk.Key.ToArray(), new RecordedVersion(after.Created, after.Version, 0), [], after.Value.Span);
+                        replay.Write(
+                            walk.Kind,
+                            walk.Table.ToArray(),
+                            walk.Key.ToArray(),
+                            new RecordedVersion(after.Created, after.Version, 0),
+                            [],
+                            after.Value.Span
+                        );
                     }
                 }
 
@@ -157,11 +174,20 @@ public sealed class ClearingTests : IDisposable
     public void The_entry_is_of_format_4()
     {
         var clearing = new Clearing(
-            new Transaction([], [Condition.OnNumber("$tables", Bytes("t"), ConditionSubject.Exists, Comparison.Equal, 1)], [], []),
+            new Transaction(
+                [],
+                [Condition.OnNumber("$tables", Bytes("t"), ConditionSubject.Exists, Comparison.Equal, 1)],
+                [],
+                []
+            ),
             "t",
             Range("a", "b"),
-            new KnownSize(7, new TableSize(8, 9)));
-        var entry = EntryOf(5, EntryCodec.EncodeFramed(null, [new Fence("lock", 3)], EntryCodec.EncodeTransaction(clearing)));
+            new KnownSize(7, new TableSize(8, 9))
+        );
+        var entry = EntryOf(
+            5,
+            EntryCodec.EncodeFramed(null, [new Fence("lock", 3)], EntryCodec.EncodeTransaction(clearing))
+        );
         Golden.Matches("entry-4-clear", entry);
         Assert.Equal(4, EntryCodec.ReadHeader(entry).Format);
         var reader = EntryCodec.ReadTransactions(Golden.Read("entry-4-clear"));
@@ -172,16 +198,15 @@ public sealed class ClearingTests : IDisposable
         Assert.False(Growth.MayGrow(EntryCodec.EncodeTransaction(clearing)));
     }
 
-    private static Outcome Clear(RowStore store, string start, string end, KnownSize known = default) => store.DoEncoded(EncodeClear(start, end, known));
+    private static Outcome Clear(RowStore store, string start, string end, KnownSize known = default) =>
+        store.DoEncoded(EncodeClear(start, end, known));
 
     private static byte[] EncodeClear(string start, string end, KnownSize known) =>
         EntryCodec.EncodeTransaction(new Clearing(new Transaction([], [], [], []), "kv", Range(start, end), known));
 
     private static void SettleAll(RowStore store)
     {
-        while (store.Settle(100, long.MaxValue, Cancellation) > 0)
-        {
-        }
+        while (store.Settle(100, long.MaxValue, Cancellation) > 0) { }
 
         Assert.True(store.IsSettled);
     }
@@ -194,7 +219,10 @@ public sealed class ClearingTests : IDisposable
         switch (random.Next(12))
         {
             case 0 or 1:
-                var (start, end) = string.CompareOrdinal(key, other) < 0 ? (key, other) : (other, random.Next(3) == 0 ? "" : key + "\0");
+                var (start, end) =
+                    string.CompareOrdinal(key, other) < 0
+                        ? (key, other)
+                        : (other, random.Next(3) == 0 ? "" : key + "\0");
                 var known = default(KnownSize);
                 if (random.Next(2) == 0)
                 {
@@ -256,12 +284,19 @@ public sealed class ClearingTests : IDisposable
     private static string Everything(RowStore store)
     {
         using var rows = store.Read();
-        var lines = new List<string> { $"{rows.Position.Revision} {rows.OldestRevision} {rows.SizeOf("kv")} {rows.SizeOf("kv", Range("c", "h"))}" };
+        var lines = new List<string>
+        {
+            $"{rows.Position.Revision} {rows.OldestRevision} {rows.SizeOf("kv")} {rows.SizeOf("kv", Range("c", "h"))}",
+        };
         for (var revision = Math.Max(1, rows.OldestRevision); revision <= rows.Position.Revision; revision++)
         {
             lines.Add($"{revision}: {string.Join(", ", rows.Range("kv", KeyRange.All, revision).Select(Describe))}");
-            lines.Add($"{revision} back: {string.Join(", ", rows.Range("kv", Range("b", "k"), revision, descending: true).Select(Describe))}");
-            lines.Add($"{revision} one by one: {string.Join(", ", Enumerable.Range('a', 12).Select(key => Describe(rows.Get("kv", [(byte)key], revision))))}");
+            lines.Add(
+                $"{revision} back: {string.Join(", ", rows.Range("kv", Range("b", "k"), revision, descending: true).Select(Describe))}"
+            );
+            lines.Add(
+                $"{revision} one by one: {string.Join(", ", Enumerable.Range('a', 12).Select(key => Describe(rows.Get("kv", [(byte)key], revision))))}"
+            );
         }
 
         using var walk = rows.Changes(new ChangePlace(Math.Max(1, rows.OldestRevision)));
@@ -271,7 +306,9 @@ public sealed class ClearingTests : IDisposable
             var changes = new List<string>();
             while (walk.NextChange())
             {
-                changes.Add($"{Text(walk.Key.ToArray())} {walk.Kind} {Describe(walk.Revision > rows.OldestRevision ? walk.ReadBefore() : null)} > {Describe(walk.ReadAfter())}");
+                changes.Add(
+                    $"{Text(walk.Key.ToArray())} {walk.Kind} {Describe(walk.Revision > rows.OldestRevision ? walk.ReadBefore() : null)} > {Describe(walk.ReadAfter())}"
+                );
                 place = changes.Count == 1 ? walk.Position : place;
             }
 

@@ -11,8 +11,13 @@ public sealed class CountIndexTests : IDisposable
 {
     private static readonly RowStoreOptions _usual = new() { BlockCacheBytes = 4 << 20, WriteBufferBytes = 1 << 20 };
 
-    private static readonly RowStoreOptions _tiny =
-        _usual with { CountRunChanges = 3, CountBlockBytes = 24, StepsBeforeSkip = 1, IndexesInBackground = false };
+    private static readonly RowStoreOptions _tiny = _usual with
+    {
+        CountRunChanges = 3,
+        CountBlockBytes = 24,
+        StepsBeforeSkip = 1,
+        IndexesInBackground = false,
+    };
 
     private static readonly string[] _tables = ["kv", "kw", "t"];
 
@@ -23,20 +28,24 @@ public sealed class CountIndexTests : IDisposable
     public void Dispose() => _folder.Dispose();
 
     [Fact, Long]
-    public void Counts_equal_walks_over_clears_crashes_copies_and_old_versions() => Gen.Int.Seeded().Sample(
-        seed =>
-        {
-            using var life = new Life(new Random(seed));
-            for (var step = 1; step <= 250; step++)
-            {
-                life.Step();
-                life.Check(step % 50 == 0 ? 60 : 2);
-            }
+    public void Counts_equal_walks_over_clears_crashes_copies_and_old_versions() =>
+        Gen
+            .Int.Seeded()
+            .Sample(
+                seed =>
+                {
+                    using var life = new Life(new Random(seed));
+                    for (var step = 1; step <= 250; step++)
+                    {
+                        life.Step();
+                        life.Check(step % 50 == 0 ? 60 : 2);
+                    }
 
-            Assert.True(life.Answered > life.Declined, "the index answers most counts");
-        },
-        iter: 6,
-        threads: 1);
+                    Assert.True(life.Answered > life.Declined, "the index answers most counts");
+                },
+                iter: 6,
+                threads: 1
+            );
 
     [Fact]
     public void Counts_are_right_beside_a_writer_and_the_thread_of_the_index()
@@ -60,8 +69,9 @@ public sealed class CountIndexTests : IDisposable
         {
             for (var batch = 0; batch < 40; batch++)
             {
-                store.Do(
-                    [.. Enumerable.Range(0, 500).Select(row => Put($"{((batch * 500) + row) * 7919 % 20_000:d5}"))]);
+                store.Do([
+                    .. Enumerable.Range(0, 500).Select(row => Put($"{((batch * 500) + row) * 7919 % 20_000:d5}")),
+                ]);
             }
 
             filled = store.Applied.Revision;
@@ -88,7 +98,9 @@ public sealed class CountIndexTests : IDisposable
         Underneath(_folder.Path, (database, batch) => RemoveAll(database, batch, Family.Rows, RowOf("a100"), []));
         using var bare = RowStore.Open(_folder.Path, _usual);
         var counting = Transaction.Of(
-            Put("a").ToOperation(), new Operation.Range("kv", Bytes("a"), Bytes("b"), Limit: 1, CountOnly: true));
+            Put("a").ToOperation(),
+            new Operation.Range("kv", Bytes("a"), Bytes("b"), Limit: 1, CountOnly: true)
+        );
         var done = Assert.IsType<Outcome.Transacted>(bare.Do(counting));
         Assert.Equal(501, Assert.IsType<OperationResult.Ranged>(done.Results[1]).Count);
     }
@@ -137,12 +149,13 @@ public sealed class CountIndexTests : IDisposable
 
     private static byte[] RowOf(string key) => [2, .. "kv"u8, .. Bytes(key)];
 
-    private static string KeyOf(Random random) => random.Next(40) switch
-    {
-        0 => new string('k', 200) + random.Next(3),
-        1 => $"{random.Next(10)}\0\u00ff",
-        _ => $"{random.Next(150)}",
-    };
+    private static string KeyOf(Random random) =>
+        random.Next(40) switch
+        {
+            0 => new string('k', 200) + random.Next(3),
+            1 => $"{random.Next(10)}\0\u00ff",
+            _ => $"{random.Next(150)}",
+        };
 
     private static KeyRange RangeOf(Random random) =>
         Range(random.Next(5) == 0 ? "" : KeyOf(random), random.Next(3) == 0 ? "" : KeyOf(random));
@@ -167,7 +180,12 @@ public sealed class CountIndexTests : IDisposable
         + RemoveAll(database, batch, Family.Meta, CountRun.BlockPrefix, CountRun.EndOfPrefix(CountRun.BlockPrefix));
 
     private static int RemoveAll(
-        Database database, WriteBatch batch, Family family, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to)
+        Database database,
+        WriteBatch batch,
+        Family family,
+        ReadOnlySpan<byte> from,
+        ReadOnlySpan<byte> to
+    )
     {
         var count = 0;
         using var cursor = new Cursor(database, family, snapshot: 0, from, to);
@@ -214,7 +232,8 @@ public sealed class CountIndexTests : IDisposable
                     _store.Do(
                         new Operation.Delete(table, key),
                         new Operation.Put(table, key, Bytes("again"), null, default),
-                        new Operation.Put(table, Bytes(KeyOf(_random)), Bytes("v"), null, default));
+                        new Operation.Put(table, Bytes(KeyOf(_random)), Bytes("v"), null, default)
+                    );
                     break;
                 case < 58:
                     _store.Do(DeleteRange(Text(range.Start), Text(range.End), table));
@@ -286,9 +305,11 @@ public sealed class CountIndexTests : IDisposable
         private void Compact()
         {
             var now = _store.Applied.Revision;
-            _store.Do(_random.Next(6) == 0
-                ? new Operation.Compact(now + 1000, Raises: true)
-                : new Operation.Compact(Math.Max(1, now - _random.Next(100))));
+            _store.Do(
+                _random.Next(6) == 0
+                    ? new Operation.Compact(now + 1000, Raises: true)
+                    : new Operation.Compact(Math.Max(1, now - _random.Next(100)))
+            );
         }
 
         private void Interrupt()
@@ -317,8 +338,16 @@ public sealed class CountIndexTests : IDisposable
             }
             else if (kind == 3)
             {
-                Underneath(_folder, static (database, _) => new HistorySweep(database).Run(
-                    StoreFormat.ReadFloor(database), ClearedRanges.Read(database), long.MaxValue, Cancellation));
+                Underneath(
+                    _folder,
+                    static (database, _) =>
+                        new HistorySweep(database).Run(
+                            StoreFormat.ReadFloor(database),
+                            ClearedRanges.Read(database),
+                            long.MaxValue,
+                            Cancellation
+                        )
+                );
             }
 
             _store = RowStore.Open(_folder, _tiny);

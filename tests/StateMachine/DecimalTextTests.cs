@@ -9,8 +9,12 @@ namespace RaftCluster.Tests.StateMachine;
 public sealed class DecimalTextTests
 {
     private static readonly Gen<string> Number = Gen.Select(
-        Gen.OneOf("", "-"), Gen.Int[0, 2_000_000], Gen.OneOf("", ".0", ".5", ".25", ".000", ".000001", ".10"), Gen.OneOf("", "e0", "E+2", "e-3", "e007"),
-        (sign, whole, fraction, exponent) => $"{sign}{whole}{fraction}{exponent}");
+        Gen.OneOf("", "-"),
+        Gen.Int[0, 2_000_000],
+        Gen.OneOf("", ".0", ".5", ".25", ".000", ".000001", ".10"),
+        Gen.OneOf("", "e0", "E+2", "e-3", "e007"),
+        (sign, whole, fraction, exponent) => $"{sign}{whole}{fraction}{exponent}"
+    );
 
     [Theory]
     [InlineData("0")]
@@ -20,7 +24,8 @@ public sealed class DecimalTextTests
     [InlineData("1e5")]
     [InlineData("1E+05")]
     [InlineData("0.1e-99999999999999999999")]
-    public void A_number_is_what_json_says(string text) => Assert.True(DecimalText.TryParse(Encoding.ASCII.GetBytes(text), out _));
+    public void A_number_is_what_json_says(string text) =>
+        Assert.True(DecimalText.TryParse(Encoding.ASCII.GetBytes(text), out _));
 
     [Theory]
     [InlineData("")]
@@ -39,7 +44,8 @@ public sealed class DecimalTextTests
     [InlineData("NaN")]
     [InlineData("1e5.5")]
     [InlineData("--1")]
-    public void Anything_else_is_none(string text) => Assert.False(DecimalText.TryParse(Encoding.UTF8.GetBytes(text), out _));
+    public void Anything_else_is_none(string text) =>
+        Assert.False(DecimalText.TryParse(Encoding.UTF8.GetBytes(text), out _));
 
     // ascending; all on one line are equal
     private static readonly string[][] Order =
@@ -69,25 +75,31 @@ public sealed class DecimalTextTests
                 foreach (var (one, other) in Order[left].SelectMany(one => Order[right].Select(other => (one, other))))
                 {
                     Assert.True(
-                        Math.Sign(Parse(one).CompareTo(Parse(other))) == Math.Sign(left.CompareTo(right)), $"{one} and {other}");
+                        Math.Sign(Parse(one).CompareTo(Parse(other))) == Math.Sign(left.CompareTo(right)),
+                        $"{one} and {other}"
+                    );
                 }
             }
         }
     }
 
     [Fact]
-    public void Order_and_sum_agree_with_fractions_of_whole_numbers() => Gen.Select(Number, Number).Seeded().Sample(
-        static (left, right) =>
-        {
-            Assert.Equal(Millionths(left).CompareTo(Millionths(right)), Parse(left).CompareTo(Parse(right)));
-            Assert.True(Parse(left).TryAdd(Parse(right), out var sum));
-            var text = Encoding.ASCII.GetString(sum);
-            Assert.Equal(Millionths(left) + Millionths(right), Millionths(text));
-            Assert.DoesNotContain('e', text);
-            Assert.True(DecimalText.TryParse(sum, out _), text);
-            Assert.Equal(Math.Max(Places(left), Places(right)), Places(text));
-        },
-        iter: 20_000);
+    public void Order_and_sum_agree_with_fractions_of_whole_numbers() =>
+        Gen.Select(Number, Number)
+            .Seeded()
+            .Sample(
+                static (left, right) =>
+                {
+                    Assert.Equal(Millionths(left).CompareTo(Millionths(right)), Parse(left).CompareTo(Parse(right)));
+                    Assert.True(Parse(left).TryAdd(Parse(right), out var sum));
+                    var text = Encoding.ASCII.GetString(sum);
+                    Assert.Equal(Millionths(left) + Millionths(right), Millionths(text));
+                    Assert.DoesNotContain('e', text);
+                    Assert.True(DecimalText.TryParse(sum, out _), text);
+                    Assert.Equal(Math.Max(Places(left), Places(right)), Places(text));
+                },
+                iter: 20_000
+            );
 
     [Fact]
     public void A_sum_is_bounded()
@@ -116,7 +128,9 @@ public sealed class DecimalTextTests
     private static BigInteger Millionths(string text)
     {
         var parts = text.ToLowerInvariant().Split('e');
-        var places = parts[0].Contains('.', StringComparison.Ordinal) ? parts[0].Length - 1 - parts[0].IndexOf('.', StringComparison.Ordinal) : 0;
+        var places = parts[0].Contains('.', StringComparison.Ordinal)
+            ? parts[0].Length - 1 - parts[0].IndexOf('.', StringComparison.Ordinal)
+            : 0;
         var exponent = parts.Length > 1 ? int.Parse(parts[1], CultureInfo.InvariantCulture) : 0;
         return BigInteger.Parse(parts[0].Replace(".", "", StringComparison.Ordinal), CultureInfo.InvariantCulture)
             * BigInteger.Pow(10, 12 - places + exponent);
@@ -131,7 +145,9 @@ public sealed class DecimalTextTests
             parts = [parts[0]];
         }
 
-        var places = parts[0].Contains('.', StringComparison.Ordinal) ? parts[0].Length - 1 - parts[0].IndexOf('.', StringComparison.Ordinal) : 0;
+        var places = parts[0].Contains('.', StringComparison.Ordinal)
+            ? parts[0].Length - 1 - parts[0].IndexOf('.', StringComparison.Ordinal)
+            : 0;
         return Math.Max(0, places - (parts.Length > 1 ? int.Parse(parts[1], CultureInfo.InvariantCulture) : 0));
     }
 }

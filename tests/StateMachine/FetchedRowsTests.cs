@@ -26,6 +26,7 @@ public sealed class FetchedRowsTests
         using var rows = store.Read();
         Assert.Equal(
             Enumerable.Range(0, 70).Select(row => row < 50 ? 4L : 3L),
-            rows.Range("kv", KeyRange.All, rows.Position.Revision).Select(row => row.Version));
+            rows.Range("kv", KeyRange.All, rows.Position.Revision).Select(row => row.Version)
+        );
     }
 }

@@ -41,7 +41,9 @@ public sealed class FormerVersionsTests : IDisposable
         Assert.Equal(raised, hasFirst);
     }
 
-    /// <summary>A range cleared after a revision has readers walk history; without one they go by the change log.</summary>
+    /// <summary>
+    /// A range cleared after a revision has readers walk history; without one they go by the change log.
+    /// </summary>
     [Theory, Long]
     [InlineData(1, false)]
     [InlineData(2, false)]
@@ -78,7 +80,10 @@ public sealed class FormerVersionsTests : IDisposable
     }
 
     private static byte[] Encode(bool raised, params Operation[] operations) =>
-        EntryCodec.EncodeTransactionWithFormat(raised ? EntryFormats.OfNewestStore : EntryFormats.OfTransactions, Transaction.Of(operations));
+        EntryCodec.EncodeTransactionWithFormat(
+            raised ? EntryFormats.OfNewestStore : EntryFormats.OfTransactions,
+            Transaction.Of(operations)
+        );
 
     private static byte[] Next(Random random, bool raised, bool clears)
     {
@@ -89,7 +94,9 @@ public sealed class FormerVersionsTests : IDisposable
             0 or 1 => Encode(raised, Delete(key).ToOperation()),
             2 => Encode(raised, Delete(key).ToOperation(), put),
             3 => Encode(raised, Put(key, new string('v', FormerVersions.MaxRowLength)).ToOperation()),
-            4 when raised && clears => EntryCodec.EncodeTransaction(new Clearing(Transaction.Of(), Table, Range(key, ""), default)),
+            4 when raised && clears => EntryCodec.EncodeTransaction(
+                new Clearing(Transaction.Of(), Table, Range(key, ""), default)
+            ),
             < 10 => Encode(raised, put, Put("b").ToOperation()),
             _ => Encode(raised, put),
         };
@@ -110,7 +117,10 @@ public sealed class FormerVersionsTests : IDisposable
         {
             var revision = (int)walk.Revision;
             var rows = states[revision].OfType<Row>().Select(Describe);
-            Assert.Equal(states[revision].Select(Describe), _keys.Select(key => Describe(view.Get(Table, Bytes(key), revision))));
+            Assert.Equal(
+                states[revision].Select(Describe),
+                _keys.Select(key => Describe(view.Get(Table, Bytes(key), revision)))
+            );
             Assert.Equal(rows, view.Range(Table, KeyRange.All, revision).Select(Describe));
             Assert.Equal(rows.Reverse(), view.Range(Table, KeyRange.All, revision, descending: true).Select(Describe));
             while (walk.NextChange() && revision > view.OldestRevision)

@@ -14,8 +14,7 @@ internal static class Golden
     public static void Matches(string name, ReadOnlySpan<byte> actual, [CallerFilePath] string source = "")
     {
         var file = Path.Combine(Path.GetDirectoryName(source)!, "golden", name + ".hex");
-        var text = string.Concat(
-            Convert.ToHexStringLower(actual).Chunk(64).Select(line => new string(line) + "\n"));
+        var text = string.Concat(Convert.ToHexStringLower(actual).Chunk(64).Select(line => new string(line) + "\n"));
         if (Rewrite)
         {
             File.WriteAllText(file, text);

@@ -7,46 +7,56 @@ namespace RaftCluster.Tests.StateMachine;
 /// <summary>Rows kept beside RocksDB: a row that is there is what was noted of it last.</summary>
 public sealed class HotRowsTests
 {
-    private static readonly Gen<(int Key, int Length, int Kind)[]> Steps =
-        Gen.Select(Gen.Int[0, 60_000], Gen.Frequency((9, Gen.Int[1, 400]), (1, Gen.Int[500, 700])), Gen.Int[0, 9]).Array[1, 2_000];
+    private static readonly Gen<(int Key, int Length, int Kind)[]> Steps = Gen.Select(
+        Gen.Int[0, 60_000],
+        Gen.Frequency((9, Gen.Int[1, 400]), (1, Gen.Int[500, 700])),
+        Gen.Int[0, 9]
+    ).Array[1, 2_000];
 
     [Fact]
-    public void Cached_row_is_the_one_noted_last() => Steps.Seeded().Sample(
-        steps =>
-        {
-            var (hot, noted) = (new HotRows(), new Dictionary<int, (RowMetadata Held, byte[] Record)>());
-            for (var at = 0; at < steps.Length; at++)
-            {
-                // Half of the steps are about few rows, so that those are met again.
-                var key = at % 2 == 0 ? steps[at].Key % 50 : steps[at].Key;
-                if (steps[at].Kind == 0)
+    public void Cached_row_is_the_one_noted_last() =>
+        Steps
+            .Seeded()
+            .Sample(
+                steps =>
                 {
-                    hot.Remove(KeyOf(key));
-                    noted.Remove(key);
-                }
-                else
-                {
-                    var record = new byte[steps[at].Length];
-                    record.AsSpan().Fill((byte)at);
-                    noted[key] = (new RowMetadata(at + 1, 1, at + 1), record);
-                    hot.Set(KeyOf(key), noted[key].Held, record);
-                    Check(hot, noted, key);
-                    SetOften(hot, key, noted[key].Held, record);
-                    Assert.Equal(KeyOf(key).Length + record.Length <= HotRows.MaxRowLength, hot.TryGet(KeyOf(key), out _, out _));
-                }
+                    var (hot, noted) = (new HotRows(), new Dictionary<int, (RowMetadata Held, byte[] Record)>());
+                    for (var at = 0; at < steps.Length; at++)
+                    {
+                        // Half of the steps are about few rows, so that those are met again.
+                        var key = at % 2 == 0 ? steps[at].Key % 50 : steps[at].Key;
+                        if (steps[at].Kind == 0)
+                        {
+                            hot.Remove(KeyOf(key));
+                            noted.Remove(key);
+                        }
+                        else
+                        {
+                            var record = new byte[steps[at].Length];
+                            record.AsSpan().Fill((byte)at);
+                            noted[key] = (new RowMetadata(at + 1, 1, at + 1), record);
+                            hot.Set(KeyOf(key), noted[key].Held, record);
+                            Check(hot, noted, key);
+                            SetOften(hot, key, noted[key].Held, record);
+                            Assert.Equal(
+                                KeyOf(key).Length + record.Length <= HotRows.MaxRowLength,
+                                hot.TryGet(KeyOf(key), out _, out _)
+                            );
+                        }
 
-                Check(hot, noted, key);
-            }
+                        Check(hot, noted, key);
+                    }
 
-            foreach (var (key, _, _) in steps)
-            {
-                Check(hot, noted, key);
-            }
+                    foreach (var (key, _, _) in steps)
+                    {
+                        Check(hot, noted, key);
+                    }
 
-            hot.Clear();
-            Assert.All(noted.Keys, key => Assert.False(hot.TryGet(KeyOf(key), out _, out _)));
-        },
-        iter: 20);
+                    hot.Clear();
+                    Assert.All(noted.Keys, key => Assert.False(hot.TryGet(KeyOf(key), out _, out _)));
+                },
+                iter: 20
+            );
 
     [Fact]
     public void More_rows_than_there_are_places_leave_the_later_ones()
@@ -97,7 +107,10 @@ public sealed class HotRowsTests
         }
     }
 
-    private static byte[] KeyOf(int key) => System.Text.Encoding.UTF8.GetBytes(string.Create(System.Globalization.CultureInfo.InvariantCulture, $"kv{key}"));
+    private static byte[] KeyOf(int key) =>
+        System.Text.Encoding.UTF8.GetBytes(
+            string.Create(System.Globalization.CultureInfo.InvariantCulture, $"kv{key}")
+        );
 
     private static void Check(HotRows hot, Dictionary<int, (RowMetadata Held, byte[] Record)> noted, int key)
     {

@@ -38,7 +38,10 @@ public abstract class IdempotencyConformance : IDisposable
     public void Within_one_entry_it_is_done_once_too()
     {
         var outcomes = Store.Apply(1, 1, EntryOf(1, Keyed("k", Put("a")), Keyed("k", Put("a")), Keyed("l", Put("a"))));
-        Assert.Equal([new Outcome.Written(1, 1), new Outcome.Replayed(1, outcomes[0]), new Outcome.Written(2, 2)], outcomes);
+        Assert.Equal(
+            [new Outcome.Written(1, 1), new Outcome.Replayed(1, outcomes[0]), new Outcome.Written(2, 2)],
+            outcomes
+        );
     }
 
     [Fact]
@@ -57,18 +60,27 @@ public abstract class IdempotencyConformance : IDisposable
         var absent = Store.DoEncoded(Keyed("l", Delete("a")));
         var failed = Store.DoEncoded(Keyed("m", new Operation.Add(Table, Bytes("a"), null, Bytes("x"))));
         Store.Do(Put("a", "5"));
-        Assert.Equal(new Outcome.Replayed(1, refused), Store.DoEncoded(Keyed("k", Put("a", when: Precondition.Exists))));
+        Assert.Equal(
+            new Outcome.Replayed(1, refused),
+            Store.DoEncoded(Keyed("k", Put("a", when: Precondition.Exists)))
+        );
         Assert.Equal(new Outcome.Replayed(1, absent), Store.DoEncoded(Keyed("l", Delete("a"))));
         Assert.Equal(
             new Outcome.Replayed(1, failed),
-            Store.DoEncoded(Keyed("m", new Operation.Add(Table, Bytes("a"), null, Bytes("x")))));
+            Store.DoEncoded(Keyed("m", new Operation.Add(Table, Bytes("a"), null, Bytes("x"))))
+        );
         Assert.Equal("5", Store.Value("a"));
     }
 
     [Fact]
     public void A_changed_definition_is_not_kept_for_the_node_tries_again()
     {
-        var stale = new Transaction([new TableRequirement("users", 9)], [], [new Operation.Delete(Table, Bytes("a"))], []);
+        var stale = new Transaction(
+            [new TableRequirement("users", 9)],
+            [],
+            [new Operation.Delete(Table, Bytes("a"))],
+            []
+        );
         Assert.IsType<Outcome.Failed>(Store.DoEncoded(Keyed("k", EntryCodec.EncodeTransaction(stale))));
         Assert.Equal(new Outcome.Written(1, 1), Store.DoEncoded(Keyed("k", Put("a"))));
     }
@@ -77,7 +89,11 @@ public abstract class IdempotencyConformance : IDisposable
     public void The_results_of_a_transaction_come_again_as_they_were()
     {
         Store.Do(Put("a", "1", contentType: "text/plain"));
-        var transaction = Keyed("k", new Operation.Get(Table, Bytes("a")), new Operation.Add(Table, Bytes("a"), null, Bytes("1")));
+        var transaction = Keyed(
+            "k",
+            new Operation.Get(Table, Bytes("a")),
+            new Operation.Add(Table, Bytes("a"), null, Bytes("1"))
+        );
         var first = Store.DoEncoded(transaction);
         Assert.Equal("@2 then: got 61=31 text/plain @1 c1 v1; added 2 v2", Describe(first));
         Assert.Equal($"@2 replayed {Describe(first)}", Describe(Store.DoEncoded(transaction)));
@@ -116,7 +132,10 @@ public abstract class IdempotencyConformance : IDisposable
         Store.Apply(2, 1, EntryOf(5, Keyed("c", Put("x"), keepAtMost: 2)));
         Store.Apply(3, 1, EntryOf(5, Keyed("a", Put("x"), keepAtMost: 2)));
         // "a" went first, then it came anew, and again was the least: it is gone within its own entry.
-        Assert.Equal(new Outcome.Written(5, 5), Assert.Single(Store.Apply(4, 1, EntryOf(5, Keyed("a", Put("x"), keepAtMost: 2)))));
+        Assert.Equal(
+            new Outcome.Written(5, 5),
+            Assert.Single(Store.Apply(4, 1, EntryOf(5, Keyed("a", Put("x"), keepAtMost: 2))))
+        );
         Assert.IsType<Outcome.Replayed>(Store.DoEncoded(Keyed("b", Put("x"), keepAtMost: 2)));
         Assert.IsType<Outcome.Replayed>(Store.DoEncoded(Keyed("c", Put("x"), keepAtMost: 2)));
     }
@@ -124,8 +143,10 @@ public abstract class IdempotencyConformance : IDisposable
     [Fact]
     public void Late_outcome_with_a_lesser_key_of_the_same_time_is_the_oldest()
     {
-        Outcome Keep(string key, int keepAtMost) => Assert.Single(
-            Store.Apply(Store.Applied.Index + 1, 1, EntryOf(5, Keyed(key, Put("x"), keepAtMost: keepAtMost))));
+        Outcome Keep(string key, int keepAtMost) =>
+            Assert.Single(
+                Store.Apply(Store.Applied.Index + 1, 1, EntryOf(5, Keyed(key, Put("x"), keepAtMost: keepAtMost)))
+            );
         Keep("b", 10);
         Keep("c", 10);
         Keep("d", 2);
@@ -160,9 +181,18 @@ public abstract class IdempotencyConformance : IDisposable
         Assert.Equal(new Outcome.Replayed(1, first), other.DoEncoded(transaction));
     }
 
-    private static byte[] Keyed(string key, Command command, UInt128 hash = default, long keepForMs = 1_000, int keepAtMost = 100) =>
+    private static byte[] Keyed(
+        string key,
+        Command command,
+        UInt128 hash = default,
+        long keepForMs = 1_000,
+        int keepAtMost = 100
+    ) =>
         EntryCodec.EncodeFramed(
-            new IdempotencyOptions(key, hash, keepForMs, keepAtMost), [], EntryCodec.EncodeTransaction(command));
+            new IdempotencyOptions(key, hash, keepForMs, keepAtMost),
+            [],
+            EntryCodec.EncodeTransaction(command)
+        );
 
     private static byte[] Keyed(string key, params Operation[] operations) =>
         Keyed(key, EntryCodec.EncodeTransaction(Transaction.Of(operations)));

@@ -22,7 +22,12 @@ public sealed class ImportTests : IDisposable
     public void One_entry_makes_revisions_in_order_with_the_stated_versions()
     {
         var outcome = Apply(
-            Change("b", 1), Change("a", 1), Change("c", 1, begins: false), Change("b", 1001), Change("c", 0));
+            Change("b", 1),
+            Change("a", 1),
+            Change("c", 1, begins: false),
+            Change("b", 1001),
+            Change("c", 0)
+        );
 
         Assert.Equal(5, Assert.IsType<Outcome.Transacted>(outcome).Results.Length);
         Assert.Equal(["a 2 2 1", "b 1 3 1001"], Rows(4));
@@ -36,7 +41,8 @@ public sealed class ImportTests : IDisposable
 
         Assert.Equal(
             ["a 1 1 1", "a 1 2 2", "a 1 3 9", "a 1 4 10", "a 1 5 3", "a 6 6 1"],
-            Enumerable.Range(1, 6).SelectMany(revision => Rows(revision)));
+            Enumerable.Range(1, 6).SelectMany(revision => Rows(revision))
+        );
     }
 
     [Fact]
@@ -45,7 +51,8 @@ public sealed class ImportTests : IDisposable
         var lost = Change("c", 1, begins: false) with { Lease = 77 };
 
         Assert.Single(
-            Assert.IsType<Outcome.Transacted>(Apply(Change("a", 1), Change("b", 1), lost, Change("d", 1))).Results);
+            Assert.IsType<Outcome.Transacted>(Apply(Change("a", 1), Change("b", 1), lost, Change("d", 1))).Results
+        );
         Assert.Equal(FailureKind.LeaseAbsent, Assert.IsType<Outcome.Failed>(Apply(Change("b", 1), lost)).Kind);
         Assert.Equal(["a 1 1 1"], Rows(_store.Applied.Revision));
     }
@@ -68,26 +75,35 @@ public sealed class ImportTests : IDisposable
     {
         var changes = Transaction.Of(Change("a", 7) with { Lease = 9 }, Change("b", 0, begins: false));
         Golden.Matches(
-            "entry-5-import", EntryCodec.ComposeEntry(RequestId.None, 1, EntryCodec.EncodeTransaction(changes)));
+            "entry-5-import",
+            EntryCodec.ComposeEntry(RequestId.None, 1, EntryCodec.EncodeTransaction(changes))
+        );
 
         Assert.True(EntryCodec.ReadTransactions(Golden.Read("entry-5-import")).Next(out var read));
         Assert.Equal(
             [(9, 7, true), (0, 0, false)],
-            read.Transaction!.Then.Cast<Operation.Import>().Select(
-                change => (change.Lease, change.Version, change.BeginsRevision)));
+            read.Transaction!.Then.Cast<Operation.Import>()
+                .Select(change => (change.Lease, change.Version, change.BeginsRevision))
+        );
     }
 
     private static Operation.Import Change(string key, long version, bool begins = true) =>
         new("kv", Encoding.UTF8.GetBytes(key), "v"u8.ToArray(), Lease: 0, version, begins);
 
-    private Outcome Apply(params Operation[] operations) => _store.Apply(
-        _store.Applied.Index + 1, 1,
-        EntryCodec.ComposeEntry(RequestId.None, 1, EntryCodec.EncodeTransaction(Transaction.Of(operations))))[0];
+    private Outcome Apply(params Operation[] operations) =>
+        _store.Apply(
+            _store.Applied.Index + 1,
+            1,
+            EntryCodec.ComposeEntry(RequestId.None, 1, EntryCodec.EncodeTransaction(Transaction.Of(operations)))
+        )[0];
 
     private List<string> Rows(long revision)
     {
         using var rows = _store.Read();
-        return [.. rows.Range("kv", KeyRange.All, revision)
-            .Select(row => $"{Encoding.UTF8.GetString(row.Key.Span)} {row.Created} {row.Revision} {row.Version}")];
+        return
+        [
+            .. rows.Range("kv", KeyRange.All, revision)
+                .Select(row => $"{Encoding.UTF8.GetString(row.Key.Span)} {row.Created} {row.Revision} {row.Version}"),
+        ];
     }
 }

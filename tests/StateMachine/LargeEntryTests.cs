@@ -23,28 +23,38 @@ public sealed class LargeEntryTests : IDisposable
     public void Dispose() => _folder.Dispose();
 
     [Fact]
-    public void Entries_through_files_equal_those_in_memory() => _seeds.Seeded().Sample(
-        seed =>
-        {
-            using var folder = new TemporaryFolder();
-            var (random, steps) = (new Random(seed), 0);
-            using var ample = RowStore.Open(folder.Sub("ample"), _ample);
-            using var tight = RowStore.Open(folder.Sub("tight"), _tight with { AfterJournalStep = _ => steps++ });
-            var (expected, found) = (new List<Outcome>(), new List<Outcome>());
-            for (var index = 1; index <= 10; index++)
-            {
-                var entry = RandomEntry(random, index);
-                expected.AddRange(ample.Apply(index, 1, entry));
-                found.AddRange(tight.Apply(index, 1, entry));
-            }
+    public void Entries_through_files_equal_those_in_memory() =>
+        _seeds
+            .Seeded()
+            .Sample(
+                seed =>
+                {
+                    using var folder = new TemporaryFolder();
+                    var (random, steps) = (new Random(seed), 0);
+                    using var ample = RowStore.Open(folder.Sub("ample"), _ample);
+                    using var tight = RowStore.Open(
+                        folder.Sub("tight"),
+                        _tight with
+                        {
+                            AfterJournalStep = _ => steps++,
+                        }
+                    );
+                    var (expected, found) = (new List<Outcome>(), new List<Outcome>());
+                    for (var index = 1; index <= 10; index++)
+                    {
+                        var entry = RandomEntry(random, index);
+                        expected.AddRange(ample.Apply(index, 1, entry));
+                        found.AddRange(tight.Apply(index, 1, entry));
+                    }
 
-            // The answers of earlier entries must come from their files.
-            GC.Collect();
-            Assert.True(steps > 10);
-            Assert.Equal(expected.Select(Describe), found.Select(Describe));
-            Assert.Equal(Everything(ample), Everything(tight));
-        },
-        iter: 3);
+                    // The answers of earlier entries must come from their files.
+                    GC.Collect();
+                    Assert.True(steps > 10);
+                    Assert.Equal(expected.Select(Describe), found.Select(Describe));
+                    Assert.Equal(Everything(ample), Everything(tight));
+                },
+                iter: 3
+            );
 
     [Theory]
     [InlineData(1)]
@@ -139,23 +149,30 @@ public sealed class LargeEntryTests : IDisposable
 
         byte[] Value() => random.GetItems<byte>("abc"u8, random.Next(2) == 0 ? 200 : 6_000);
 
-        Operation Step() => random.Next(8) switch
-        {
-            0 => new Operation.Delete(Table, Key()),
-            1 => new Operation.Get(Table, Key()),
-            2 => new Operation.Range(Table, Key(), default, Limit: 3),
-            3 => new Operation.Put(Table, Key(), Value(), null, new LeaseChoice(0, TtlMs: 5_000)),
-            4 => new Operation.EndLeases([.. Enumerable.Range(0, 10).Select(_ => (long)random.Next(1, 100))], Term: 0),
-            _ => new Operation.Append(Table, Key(), Value(), null, MaxLength: 1 << 20),
-        };
+        Operation Step() =>
+            random.Next(8) switch
+            {
+                0 => new Operation.Delete(Table, Key()),
+                1 => new Operation.Get(Table, Key()),
+                2 => new Operation.Range(Table, Key(), default, Limit: 3),
+                3 => new Operation.Put(Table, Key(), Value(), null, new LeaseChoice(0, TtlMs: 5_000)),
+                4 => new Operation.EndLeases(
+                    [.. Enumerable.Range(0, 10).Select(_ => (long)random.Next(1, 100))],
+                    Term: 0
+                ),
+                _ => new Operation.Append(Table, Key(), Value(), null, MaxLength: 1 << 20),
+            };
     }
 
     /// <summary>The position, the rows, and every change with the versions before and after it.</summary>
     private static List<string> Everything(RowStore store)
     {
         using var rows = store.Read();
-        List<string> lines = [$"{rows.Position} {rows.SizeOf(Table)}",
-            .. rows.Range(Table, KeyRange.All, rows.Position.Revision).Select(Describe)];
+        List<string> lines =
+        [
+            $"{rows.Position} {rows.SizeOf(Table)}",
+            .. rows.Range(Table, KeyRange.All, rows.Position.Revision).Select(Describe),
+        ];
         using var walk = rows.Changes(new ChangePlace(1));
         while (walk.NextTransaction())
         {

@@ -76,12 +76,13 @@ public abstract class LeasedRowConformance : IDisposable, ILeaseListener
     public void A_single_command_takes_a_row_off_its_lease_too(string command)
     {
         Store.Do(On("a", New), On("b", New));
-        Command Of(string key) => command switch
-        {
-            "put" => Put(key, "x"),
-            "delete" => Delete(key),
-            _ => DeleteRange(key, key + "\0"),
-        };
+        Command Of(string key) =>
+            command switch
+            {
+                "put" => Put(key, "x"),
+                "delete" => Delete(key),
+                _ => DeleteRange(key, key + "\0"),
+            };
         // Both in one entry, and a refusal between them that changes nothing.
         var outcomes = Store.Do(Of("a"), Put("b", "x", Precondition.Absent), Of("b"));
         Assert.Equal([2, 2, 3], outcomes.Select(outcome => outcome.Revision));
@@ -107,8 +108,10 @@ public abstract class LeasedRowConformance : IDisposable, ILeaseListener
     public void A_lease_that_was_asked_for_stays_without_rows()
     {
         Make(7);
-        Store.Do(On("a", new LeaseChoice(7, 0)),
-            new Operation.Put("users", Bytes("b"), Bytes("{}"), null, new LeaseChoice(7, 0)));
+        Store.Do(
+            On("a", new LeaseChoice(7, 0)),
+            new Operation.Put("users", Bytes("b"), Bytes("{}"), null, new LeaseChoice(7, 0))
+        );
         Assert.Equal(["kv a", "users b"], RowsOf(7));
         Store.Do(Delete("a"), Delete("b", table: "users"));
         Assert.Empty(RowsOf(7));
@@ -120,9 +123,11 @@ public abstract class LeasedRowConformance : IDisposable, ILeaseListener
     {
         Assert.Equal(
             new Outcome.Failed(0, FailureKind.LeaseAbsent, 1, ""),
-            Assert.IsType<Outcome.Failed>(
-                Store.Do(On("a", default), On("b", new LeaseChoice(9, 0)))) with
-            { Detail = "" });
+            Assert.IsType<Outcome.Failed>(Store.Do(On("a", default), On("b", new LeaseChoice(9, 0)))) with
+            {
+                Detail = "",
+            }
+        );
         Assert.Empty(Store.Keys(KeyRange.All));
     }
 
@@ -133,8 +138,9 @@ public abstract class LeasedRowConformance : IDisposable, ILeaseListener
         Make(7);
         for (var first = 0; first < LeaseRecord.MaximumRows; first += Each)
         {
-            var puts = Enumerable.Range(first, Each).Select(
-                number => (Operation)On($"{number:d6}", new LeaseChoice(7, 0)));
+            var puts = Enumerable
+                .Range(first, Each)
+                .Select(number => (Operation)On($"{number:d6}", new LeaseChoice(7, 0)));
             Assert.IsType<Outcome.Transacted>(Store.Do([.. puts]));
         }
 
@@ -144,9 +150,13 @@ public abstract class LeasedRowConformance : IDisposable, ILeaseListener
 
         // What is on it may be written again, there is another lease for others, and who leaves makes room.
         Assert.IsType<Outcome.Transacted>(Store.Do(On("000000", full), On("other", New)));
-        var moved = Assert.IsType<Outcome.Failed>(Store.Do(new Operation.Delete(Table, Bytes("000001")), On("000001", full), On("other", full)));
+        var moved = Assert.IsType<Outcome.Failed>(
+            Store.Do(new Operation.Delete(Table, Bytes("000001")), On("000001", full), On("other", full))
+        );
         Assert.Equal((FailureKind.LeaseFull, 2), (moved.Kind, moved.Operation));
-        Assert.IsType<Outcome.Transacted>(Store.Do(On("000001", default), On("000002", default), On("000001", full), On("other", full)));
+        Assert.IsType<Outcome.Transacted>(
+            Store.Do(On("000001", default), On("000002", default), On("000001", full), On("other", full))
+        );
         Assert.IsType<Outcome.Failed>(Store.Do(On("000002", full)));
         Store.Do(Delete("000003"));
         Assert.IsType<Outcome.Transacted>(Store.Do(On("000002", full)));
@@ -155,7 +165,8 @@ public abstract class LeasedRowConformance : IDisposable, ILeaseListener
         revision = Store.Applied.Revision;
         Assert.Equal(
             [new OperationResult.LeasesEnded(1, LeaseRecord.MaximumRows)],
-            Assert.IsType<Outcome.Transacted>(Store.Do(new Operation.EndLeases([7], 0))).Results);
+            Assert.IsType<Outcome.Transacted>(Store.Do(new Operation.EndLeases([7], 0))).Results
+        );
         Assert.Equal(revision + 1, Store.Applied.Revision);
         Assert.Empty(Store.Keys(KeyRange.All));
     }
@@ -178,11 +189,15 @@ public abstract class LeasedRowConformance : IDisposable, ILeaseListener
     [Fact]
     public void A_patch_and_an_addition_leave_a_row_on_its_lease()
     {
-        Store.Do(new Operation.Put(Table, Bytes("a"), Bytes("{\"n\":1}"), null, New), new Operation.Put(Table, Bytes("n"), Bytes("1"), null, New));
+        Store.Do(
+            new Operation.Put(Table, Bytes("a"), Bytes("{\"n\":1}"), null, New),
+            new Operation.Put(Table, Bytes("n"), Bytes("1"), null, New)
+        );
         Store.Do(
             new Operation.Patch(Table, Bytes("a"), Bytes("{\"m\":2}"), false),
             new Operation.Add(Table, Bytes("a"), "n", Bytes("1")),
-            new Operation.Add(Table, Bytes("n"), null, Bytes("1")));
+            new Operation.Add(Table, Bytes("n"), null, Bytes("1"))
+        );
         Assert.Equal(["kv a", "kv n"], RowsOf(1));
         Assert.Equal("{\"n\":2,\"m\":2}", Store.Value("a"));
         Assert.Equal((1, 1), (Store.Row("a")!.Lease, Store.Row("n")!.Lease));
@@ -224,8 +239,13 @@ public abstract class LeasedRowConformance : IDisposable, ILeaseListener
 
     private static Operation.Put On(string key, LeaseChoice lease) => new(Table, Bytes(key), Bytes("v"), null, lease);
 
-    private static Operation.Put MakeOf(long id) => new(
-        SystemTables.Leases, Bytes($"{id}"), Bytes("{\"ttl\":1000,\"implicit\":false,\"created\":1}"), "application/json");
+    private static Operation.Put MakeOf(long id) =>
+        new(
+            SystemTables.Leases,
+            Bytes($"{id}"),
+            Bytes("{\"ttl\":1000,\"implicit\":false,\"created\":1}"),
+            "application/json"
+        );
 
     private void Make(long id) => Store.Do(MakeOf(id));
 

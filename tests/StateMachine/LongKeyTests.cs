@@ -4,7 +4,9 @@ using static RaftCluster.Tests.StateMachine.Entries;
 
 namespace RaftCluster.Tests.StateMachine;
 
-/// <summary>Keys of more than 1,024 bytes, which only entries of format 4 have, through all that the store keeps of them.</summary>
+/// <summary>
+/// Keys of more than 1,024 bytes, which only entries of format 4 have, through all that the store keeps of them.
+/// </summary>
 public sealed class LongKeyTests
 {
     private static readonly int[] _lengths = [1025, 65_534, 65_535, 70_000, FieldLimits.MaximumLongKeyLength];
@@ -13,17 +15,32 @@ public sealed class LongKeyTests
     public void An_entry_with_one_takes_format_4_and_any_other_the_format_that_it_had()
     {
         var (usual, longer) = (new byte[1024], new byte[1025]);
-        foreach (var of in (Func<byte[], byte[]>[])[
-            key => EntryCodec.EncodeTransaction(new Command.Put("kv", key, default, null, Precondition.None)),
-            key => EntryCodec.EncodeTransaction(new Command.Delete("kv", key, Precondition.None)),
-            key => EntryCodec.EncodeTransaction(new Command.DeleteRange("kv", default, key)),
-            key => EntryCodec.EncodeTransaction(Transaction.Of(new Operation.Put("kv", key, default, null))),
-            key => EntryCodec.EncodeTransaction(Transaction.Of(new Operation.Delete("kv", key))),
-            key => EntryCodec.EncodeTransaction(Transaction.Of(new Operation.DeleteRange("kv", key, default))),
-            key => EntryCodec.EncodeTransaction(Transaction.Of(new Operation.Get("kv", key))),
-            key => EntryCodec.EncodeTransaction(Transaction.Of(new Operation.Range("kv", default, key, 5))),
-            key => EntryCodec.EncodeTransaction(Transaction.Of(new Operation.Add("kv", key, null, "1"u8.ToArray()))),
-            key => EntryCodec.EncodeTransaction(new Transaction([], [Condition.OnNumber("kv", key, ConditionSubject.Version, Comparison.Equal, 1)], [], []))])
+        foreach (
+            var of in (Func<byte[], byte[]>[])
+                [
+                    key => EntryCodec.EncodeTransaction(new Command.Put("kv", key, default, null, Precondition.None)),
+                    key => EntryCodec.EncodeTransaction(new Command.Delete("kv", key, Precondition.None)),
+                    key => EntryCodec.EncodeTransaction(new Command.DeleteRange("kv", default, key)),
+                    key => EntryCodec.EncodeTransaction(Transaction.Of(new Operation.Put("kv", key, default, null))),
+                    key => EntryCodec.EncodeTransaction(Transaction.Of(new Operation.Delete("kv", key))),
+                    key => EntryCodec.EncodeTransaction(Transaction.Of(new Operation.DeleteRange("kv", key, default))),
+                    key => EntryCodec.EncodeTransaction(Transaction.Of(new Operation.Get("kv", key))),
+                    key => EntryCodec.EncodeTransaction(Transaction.Of(new Operation.Range("kv", default, key, 5))),
+                    key =>
+                        EntryCodec.EncodeTransaction(
+                            Transaction.Of(new Operation.Add("kv", key, null, "1"u8.ToArray()))
+                        ),
+                    key =>
+                        EntryCodec.EncodeTransaction(
+                            new Transaction(
+                                [],
+                                [Condition.OnNumber("kv", key, ConditionSubject.Version, Comparison.Equal, 1)],
+                                [],
+                                []
+                            )
+                        ),
+                ]
+        )
         {
             Assert.InRange(EntryCodec.FormatOf(of(usual)), 1, 2);
             Assert.Equal(EntryFormats.OfLongKeys, EntryCodec.FormatOf(of(longer)));
@@ -43,7 +60,9 @@ public sealed class LongKeyTests
         var keys = _lengths.Select(length => new byte[length]).ToList();
         foreach (var key in keys)
         {
-            Assert.IsType<Outcome.Written>(store.Do(new Command.Put("kv", key, "1"u8.ToArray(), null, Precondition.None))[0]);
+            Assert.IsType<Outcome.Written>(
+                store.Do(new Command.Put("kv", key, "1"u8.ToArray(), null, Precondition.None))[0]
+            );
         }
 
         var first = store.Applied.Revision;
@@ -63,7 +82,9 @@ public sealed class LongKeyTests
         store.Do(new Operation.EndLeases([lease.Id], 0));
         Assert.Empty(store.Keys(KeyRange.All));
         store.Do(new Command.Put("kv", keys[^1], "3"u8.ToArray(), null, Precondition.None));
-        store.DoEncoded(EntryCodec.EncodeTransaction(new Clearing(Transaction.Of(), "kv", new KeyRange(keys[0], default), default)));
+        store.DoEncoded(
+            EntryCodec.EncodeTransaction(new Clearing(Transaction.Of(), "kv", new KeyRange(keys[0], default), default))
+        );
         Assert.Empty(store.Keys(KeyRange.All));
         Assert.Equal("3", store.Value(Text(keys[^1]), store.Applied.Revision - 1));
     }
@@ -73,7 +94,10 @@ public sealed class LongKeyTests
         using var rows = store.Read();
         var now = rows.Position.Revision;
         Assert.Equal(_lengths, rows.Range("kv", KeyRange.All, first).Select(row => row.Key.Length));
-        Assert.Equal(_lengths.Where(length => length != keys[1].Length), rows.Range("kv", KeyRange.All, now).Select(row => row.Key.Length));
+        Assert.Equal(
+            _lengths.Where(length => length != keys[1].Length),
+            rows.Range("kv", KeyRange.All, now).Select(row => row.Key.Length)
+        );
         Assert.Equal(4, rows.RowsOfLease(lease).Count());
         foreach (var key in keys)
         {

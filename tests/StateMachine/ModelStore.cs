@@ -14,8 +14,9 @@ namespace RaftCluster.Tests.StateMachine;
 /// </summary>
 internal sealed class ModelStore : IStateMachine
 {
-    private SortedDictionary<(string Table, byte[] Key), List<(long Revision, Row? Row)>> _rows =
-        new(Comparer<(string Table, byte[] Key)>.Create(Compare));
+    private SortedDictionary<(string Table, byte[] Key), List<(long Revision, Row? Row)>> _rows = new(
+        Comparer<(string Table, byte[] Key)>.Create(Compare)
+    );
 
     private List<(long Index, long Term, byte[] Entry)> _log = [];
     private List<ModelChanges> _changes = [];
@@ -54,9 +55,7 @@ internal sealed class ModelStore : IStateMachine
 
     public IRowReader Read() => new Reader(this, Applied);
 
-    public void Flush()
-    {
-    }
+    public void Flush() { }
 
     /// <summary>Keeps everything for ever.</summary>
     public long SweepHistory(long max, CancellationToken stop) => 0;
@@ -108,9 +107,7 @@ internal sealed class ModelStore : IStateMachine
         onReleased?.Invoke();
     }
 
-    public void Dispose()
-    {
-    }
+    public void Dispose() { }
 
     internal Row? Find(string table, byte[] key, long revision)
     {
@@ -123,19 +120,26 @@ internal sealed class ModelStore : IStateMachine
     }
 
     internal List<Row> Scan(string table, KeyRange range, long revision) =>
-        [.. _rows.Keys
-            .Where(at => at.Table == table
-                && at.Key.AsSpan().SequenceCompareTo(range.Start.Span) >= 0
-                && (range.End.IsEmpty || at.Key.AsSpan().SequenceCompareTo(range.End.Span) < 0))
-            .Select(at => Find(table, at.Key, revision))
-            .OfType<Row>()];
+        [
+            .. _rows
+                .Keys.Where(at =>
+                    at.Table == table
+                    && at.Key.AsSpan().SequenceCompareTo(range.Start.Span) >= 0
+                    && (range.End.IsEmpty || at.Key.AsSpan().SequenceCompareTo(range.End.Span) < 0)
+                )
+                .Select(at => Find(table, at.Key, revision))
+                .OfType<Row>(),
+        ];
 
-    private List<RowName> Leased(long lease) => [.. _rows.Keys
-        .Where(at => Find(at.Table, at.Key, Applied.Revision)?.Lease == lease)
-        .OrderBy(at => at.Table.Length)
-        .ThenBy(at => at.Table, StringComparer.Ordinal)
-        .ThenBy(at => Convert.ToHexString(at.Key), StringComparer.Ordinal)
-        .Select(at => new RowName(at.Table, at.Key))];
+    private List<RowName> Leased(long lease) =>
+        [
+            .. _rows
+                .Keys.Where(at => Find(at.Table, at.Key, Applied.Revision)?.Lease == lease)
+                .OrderBy(at => at.Table.Length)
+                .ThenBy(at => at.Table, StringComparer.Ordinal)
+                .ThenBy(at => Convert.ToHexString(at.Key), StringComparer.Ordinal)
+                .Select(at => new RowName(at.Table, at.Key)),
+        ];
 
     private static int Compare((string Table, byte[] Key) left, (string Table, byte[] Key) right)
     {
@@ -195,7 +199,9 @@ internal sealed class ModelStore : IStateMachine
 
     private Outcome Run(TransactionView view)
     {
-        var rows = _rows.Keys.Select(at => (at.Table, Row: Find(at.Table, at.Key, Applied.Revision)!)).Where(at => at.Row is not null);
+        var rows = _rows
+            .Keys.Select(at => (at.Table, Row: Find(at.Table, at.Key, Applied.Revision)!))
+            .Where(at => at.Row is not null);
         var model = new ModelTransaction(rows, Applied.Revision + 1, Applied.Time, Applied.Term);
         if (view.Transaction is { } transaction)
         {
@@ -260,7 +266,13 @@ internal sealed class ModelStore : IStateMachine
         writer.Write(Applied.Time);
         foreach (var (table, key, before, after) in changes)
         {
-            writer.Write((byte)(after is null ? 3 : before is null ? 1 : 2));
+            writer.Write(
+                (byte)(
+                    after is null ? 3
+                    : before is null ? 1
+                    : 2
+                )
+            );
             writer.Write((byte)Encoding.UTF8.GetByteCount(table));
             writer.Write(Encoding.UTF8.GetBytes(table));
             writer.Write((ushort)key.Length);
@@ -283,7 +295,9 @@ internal sealed class ModelStore : IStateMachine
             if (table == SystemTables.Leases && before?.Created != after?.Created)
             {
                 var id = long.Parse(Encoding.ASCII.GetString(key), CultureInfo.InvariantCulture);
-                _leaseEvents.AddRange(new[] { before, after }.OfType<Row>().Select(row => (id, row.Created, row == after ? row : null)));
+                _leaseEvents.AddRange(
+                    new[] { before, after }.OfType<Row>().Select(row => (id, row.Created, row == after ? row : null))
+                );
             }
 
             if (!_rows.TryGetValue((table, key), out var versions))
@@ -294,9 +308,15 @@ internal sealed class ModelStore : IStateMachine
             versions.Add((revision, after));
         }
 
-        _changes.Add(new ModelChanges(
-            revision, Applied.Term, Applied.Index, Applied.Time,
-            [.. changes.Select(change => new ModelChange(change.Table, change.Key, change.Before, change.After))]));
+        _changes.Add(
+            new ModelChanges(
+                revision,
+                Applied.Term,
+                Applied.Index,
+                Applied.Time,
+                [.. changes.Select(change => new ModelChange(change.Table, change.Key, change.Before, change.After))]
+            )
+        );
 
         writer.Flush();
         Applied = Applied with { Revision = revision, StateHash = XxHash128.HashToUInt128(hashed.ToArray()) };
@@ -356,24 +376,39 @@ internal sealed class ModelStore : IStateMachine
             return new TableSize(rows.Count, rows.Sum(row => row.Key.Length + row.Value.Length));
         }
 
-        public IEnumerable<RowName> RowsOfLease(long lease) =>
-            store.Leased(lease);
+        public IEnumerable<RowName> RowsOfLease(long lease) => store.Leased(lease);
 
         public IReadOnlyList<string> Tables() =>
-            [.. store._rows.Keys.Select(at => at.Table).Distinct().OrderBy(table => table.Length).ThenBy(table => table, StringComparer.Ordinal)];
+            [
+                .. store
+                    ._rows.Keys.Select(at => at.Table)
+                    .Distinct()
+                    .OrderBy(table => table.Length)
+                    .ThenBy(table => table, StringComparer.Ordinal),
+            ];
 
         public IEnumerable<KeptOutcomeRecord> OutcomesStoredSince(long time) =>
-            store._kept.Where(kept => kept.Time >= time)
-                .OrderBy(kept => kept.Time).ThenBy(kept => kept.Key, StringComparer.Ordinal)
+            store
+                ._kept.Where(kept => kept.Time >= time)
+                .OrderBy(kept => kept.Time)
+                .ThenBy(kept => kept.Key, StringComparer.Ordinal)
                 .Select(kept => new KeptOutcomeRecord(
-                    kept.Time, Encoding.UTF8.GetBytes(kept.Key), new KeptOutcome(kept.Time, kept.Hash, kept.Outcome).ToRecord()));
+                    kept.Time,
+                    Encoding.UTF8.GetBytes(kept.Key),
+                    new KeptOutcome(kept.Time, kept.Hash, kept.Outcome).ToRecord()
+                ));
 
-        public IChangeIterator Changes(ChangePlace from) => new ModelWalk(
-            [.. store._changes.Where(changes => changes.Revision >= from.Revision && changes.Revision <= position.Revision)], from.Offset);
+        public IChangeIterator Changes(ChangePlace from) =>
+            new ModelWalk(
+                [
+                    .. store._changes.Where(changes =>
+                        changes.Revision >= from.Revision && changes.Revision <= position.Revision
+                    ),
+                ],
+                from.Offset
+            );
 
-        public void Dispose()
-        {
-        }
+        public void Dispose() { }
     }
 }
 

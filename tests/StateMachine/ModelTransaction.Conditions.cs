@@ -38,9 +38,11 @@ internal sealed partial class ModelTransaction
             case ConditionSubject.Amount:
                 return Amount(condition, row);
             case ConditionSubject.RevisionIn:
-                var revisions = Enumerable.Range(0, condition.Operand.Length / 8)
+                var revisions = Enumerable
+                    .Range(0, condition.Operand.Length / 8)
                     .Select(i => BitConverter.ToInt64(condition.Operand.Span[(8 * i)..]));
-                return (row is not null && revisions.Contains(row.Revision)) == (condition.Comparison == Comparison.Equal);
+                return (row is not null && revisions.Contains(row.Revision))
+                    == (condition.Comparison == Comparison.Equal);
             default:
                 return Column(condition, row);
         }
@@ -51,7 +53,10 @@ internal sealed partial class ModelTransaction
         try
         {
             var found = Number(row is null ? "0" : Encoding.Latin1.GetString(row.Value.Span));
-            return Holds(found.CompareTo(Number(Encoding.ASCII.GetString(condition.Operand.Span))), condition.Comparison);
+            return Holds(
+                found.CompareTo(Number(Encoding.ASCII.GetString(condition.Operand.Span))),
+                condition.Comparison
+            );
         }
         catch (FailedException)
         {
@@ -65,7 +70,8 @@ internal sealed partial class ModelTransaction
         try
         {
             var json = row is null ? null : JsonNode.Parse(row.Value.Span) as JsonObject;
-            found = json is null ? null
+            found =
+                json is null ? null
                 : json.ContainsKey(condition.Column!) || condition.Missing.IsEmpty ? json[condition.Column!]
                 : JsonNode.Parse(condition.Missing.Span);
         }
@@ -82,23 +88,28 @@ internal sealed partial class ModelTransaction
 
         int? order = (found?.GetValueKind(), named?.GetValueKind()) switch
         {
-            (JsonValueKind.Number, JsonValueKind.Number) => Number(found.ToJsonString()).CompareTo(Number(named.ToJsonString())),
-            (JsonValueKind.String, JsonValueKind.String) =>
-                string.CompareOrdinal(found.GetValue<string>(), named.GetValue<string>()),
-            (JsonValueKind.True or JsonValueKind.False, JsonValueKind.True or JsonValueKind.False) =>
-                found.GetValue<bool>().CompareTo(named.GetValue<bool>()),
+            (JsonValueKind.Number, JsonValueKind.Number) => Number(found.ToJsonString())
+                .CompareTo(Number(named.ToJsonString())),
+            (JsonValueKind.String, JsonValueKind.String) => string.CompareOrdinal(
+                found.GetValue<string>(),
+                named.GetValue<string>()
+            ),
+            (JsonValueKind.True or JsonValueKind.False, JsonValueKind.True or JsonValueKind.False) => found
+                .GetValue<bool>()
+                .CompareTo(named.GetValue<bool>()),
             _ => null,
         };
         return order is { } known && Holds(known, condition.Comparison);
     }
 
-    private static bool Holds(int order, Comparison comparison) => comparison switch
-    {
-        Comparison.Equal => order == 0,
-        Comparison.NotEqual => order != 0,
-        Comparison.Less => order < 0,
-        Comparison.LessOrEqual => order <= 0,
-        Comparison.Greater => order > 0,
-        _ => order >= 0,
-    };
+    private static bool Holds(int order, Comparison comparison) =>
+        comparison switch
+        {
+            Comparison.Equal => order == 0,
+            Comparison.NotEqual => order != 0,
+            Comparison.Less => order < 0,
+            Comparison.LessOrEqual => order <= 0,
+            Comparison.Greater => order > 0,
+            _ => order >= 0,
+        };
 }

@@ -9,7 +9,9 @@ using RaftCluster.StateMachine.Leases;
 
 namespace RaftCluster.Tests.StateMachine;
 
-/// <summary>The plainest transaction: it changes a copy of all rows, and its changes are what is different afterwards.</summary>
+/// <summary>
+/// The plainest transaction: it changes a copy of all rows, and its changes are what is different afterwards.
+/// </summary>
 internal sealed partial class ModelTransaction
 {
     private readonly Dictionary<(string Table, string Key), Row> _before;
@@ -65,19 +67,40 @@ internal sealed partial class ModelTransaction
 
     public IReadOnlyList<(string Table, byte[] Key, Row? Before, Row? After)> Changes()
     {
-        foreach (var unused in _rows
-            .Where(at => at.Key.Table == SystemTables.Leases && JsonNode.Parse(at.Value.Value.Span)!["implicit"]!.GetValue<bool>())
-            .Select(at => (Id: long.Parse(Encoding.ASCII.GetString(at.Value.Key.Span), CultureInfo.InvariantCulture), at.Value.Key))
-            .Where(lease => _rows.Values.All(row => row.Lease != lease.Id))
-            .OrderBy(lease => lease.Id)
-            .ToList())
+        foreach (
+            var unused in _rows
+                .Where(at =>
+                    at.Key.Table == SystemTables.Leases
+                    && JsonNode.Parse(at.Value.Value.Span)!["implicit"]!.GetValue<bool>()
+                )
+                .Select(at =>
+                    (
+                        Id: long.Parse(Encoding.ASCII.GetString(at.Value.Key.Span), CultureInfo.InvariantCulture),
+                        at.Value.Key
+                    )
+                )
+                .Where(lease => _rows.Values.All(row => row.Lease != lease.Id))
+                .OrderBy(lease => lease.Id)
+                .ToList()
+        )
         {
             Delete(SystemTables.Leases, unused.Key);
         }
 
-        return [.. _touched.Distinct()
-            .Select(at => (at.Table, Convert.FromHexString(at.Key), _before.GetValueOrDefault(at), _rows.GetValueOrDefault(at)))
-            .Where(change => change.Item3 is not null || change.Item4 is not null)];
+        return
+        [
+            .. _touched
+                .Distinct()
+                .Select(at =>
+                    (
+                        at.Table,
+                        Convert.FromHexString(at.Key),
+                        _before.GetValueOrDefault(at),
+                        _rows.GetValueOrDefault(at)
+                    )
+                )
+                .Where(change => change.Item3 is not null || change.Item4 is not null),
+        ];
     }
 
     public Row? Find(string table, ReadOnlyMemory<byte> key) => _rows.GetValueOrDefault((table, Hex(key)));
@@ -85,7 +108,10 @@ internal sealed partial class ModelTransaction
     public Row Put(string table, ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, string? contentType, long lease)
     {
         var now = Find(table, key);
-        var version = now is null ? 1 : now.Revision == _revision ? now.Version : now.Version + 1;
+        var version =
+            now is null ? 1
+            : now.Revision == _revision ? now.Version
+            : now.Version + 1;
         var row = new Row(key, value, contentType, _revision, now?.Created ?? _revision, version, lease);
         _touched.Add((table, Hex(key)));
         return _rows[(table, Hex(key))] = row;
@@ -117,12 +143,17 @@ internal sealed partial class ModelTransaction
         }
     }
 
-    private List<Row> Scan(string table, ReadOnlyMemory<byte> start, ReadOnlyMemory<byte> end) => [.. _rows
-        .Where(at => at.Key.Table == table
-            && at.Value.Key.Span.SequenceCompareTo(start.Span) >= 0
-            && (end.IsEmpty || at.Value.Key.Span.SequenceCompareTo(end.Span) < 0))
-        .OrderBy(at => at.Key.Key, StringComparer.Ordinal)
-        .Select(at => at.Value)];
+    private List<Row> Scan(string table, ReadOnlyMemory<byte> start, ReadOnlyMemory<byte> end) =>
+        [
+            .. _rows
+                .Where(at =>
+                    at.Key.Table == table
+                    && at.Value.Key.Span.SequenceCompareTo(start.Span) >= 0
+                    && (end.IsEmpty || at.Value.Key.Span.SequenceCompareTo(end.Span) < 0)
+                )
+                .OrderBy(at => at.Key.Key, StringComparer.Ordinal)
+                .Select(at => at.Value),
+        ];
 
     /// <summary>All nested conditions are decided before anything is done.</summary>
     private void Decide(IEnumerable<Operation> branch)
@@ -154,11 +185,20 @@ internal sealed partial class ModelTransaction
             case Operation.Rewrite rewrite:
                 var kept = Find(rewrite.Table, rewrite.Key);
                 Require(kept is not null, FailureKind.RowAbsent);
-                return Put(new Operation.Put(
-                    rewrite.Table, rewrite.Key, rewrite.Value ?? kept!.Value, kept!.ContentType,
-                    new LeaseChoice(rewrite.Lease ?? kept.Lease, 0)));
+                return Put(
+                    new Operation.Put(
+                        rewrite.Table,
+                        rewrite.Key,
+                        rewrite.Value ?? kept!.Value,
+                        kept!.ContentType,
+                        new LeaseChoice(rewrite.Lease ?? kept.Lease, 0)
+                    )
+                );
             case Operation.Choose choose:
-                return new OperationResult.Chosen(_decided[choose], [.. (_decided[choose] ? choose.Then : choose.Else).Select(Do)]);
+                return new OperationResult.Chosen(
+                    _decided[choose],
+                    [.. (_decided[choose] ? choose.Then : choose.Else).Select(Do)]
+                );
             case Operation.Put put:
                 return Put(put);
             case Operation.Delete delete:
@@ -177,7 +217,13 @@ internal sealed partial class ModelTransaction
                 var old = Find(append.Table, append.Key);
                 byte[] whole = [.. old?.Value.ToArray() ?? [], .. append.Value.ToArray()];
                 Require(whole.Length <= append.MaxLength, FailureKind.ResultTooLarge);
-                var longer = Put(append.Table, append.Key, whole, old is null ? append.ContentType : old.ContentType, old?.Lease ?? 0);
+                var longer = Put(
+                    append.Table,
+                    append.Key,
+                    whole,
+                    old is null ? append.ContentType : old.ContentType,
+                    old?.Lease ?? 0
+                );
                 return new OperationResult.Written(append.Key, longer.Version, old?.Lease ?? 0);
             case Operation.GrantLease grant:
                 return Grant(grant);
@@ -195,7 +241,13 @@ internal sealed partial class ModelTransaction
         var value = $"{{\"ttl\":{grant.TtlMs},\"implicit\":false,\"created\":{_time}{owner}{large}}}";
         Require(grant.Id == 0 || FindLease(grant.Id) is null, FailureKind.LeaseExists);
         var id = grant.Id > 0 ? grant.Id : FreeId();
-        Put(SystemTables.Leases, Encoding.ASCII.GetBytes($"{id}"), Encoding.ASCII.GetBytes(value), "application/json", 0);
+        Put(
+            SystemTables.Leases,
+            Encoding.ASCII.GetBytes($"{id}"),
+            Encoding.ASCII.GetBytes(value),
+            "application/json",
+            0
+        );
         return new OperationResult.LeaseGranted(id, grant.TtlMs);
     }
 
@@ -219,16 +271,25 @@ internal sealed partial class ModelTransaction
         foreach (var (at, id) in end.Ids.Index())
         {
             var key = Encoding.ASCII.GetBytes($"{id}");
-            if (Find(SystemTables.Leases, key) is not { } lease
-                || (end.Term != 0 && (end.Term != _term || lease.Created != (end.Created.IsEmpty ? id : end.Created[at]))))
+            if (
+                Find(SystemTables.Leases, key) is not { } lease
+                || (
+                    end.Term != 0
+                    && (end.Term != _term || lease.Created != (end.Created.IsEmpty ? id : end.Created[at]))
+                )
+            )
             {
                 continue;
             }
 
             leases++;
-            var doomed = _rows.Where(at => at.Value.Lease == id)
-                .OrderBy(at => at.Key.Table.Length).ThenBy(at => at.Key.Table, StringComparer.Ordinal).ThenBy(at => at.Key.Key, StringComparer.Ordinal)
-                .Select(at => (at.Key.Table, at.Value.Key)).ToList();
+            var doomed = _rows
+                .Where(at => at.Value.Lease == id)
+                .OrderBy(at => at.Key.Table.Length)
+                .ThenBy(at => at.Key.Table, StringComparer.Ordinal)
+                .ThenBy(at => at.Key.Key, StringComparer.Ordinal)
+                .Select(at => (at.Key.Table, at.Value.Key))
+                .ToList();
             rows += doomed.Count(row => Delete(row.Table, row.Key));
             Delete(SystemTables.Leases, key);
         }
@@ -240,11 +301,16 @@ internal sealed partial class ModelTransaction
     {
         var lease = put.Lease.Id;
         Require(
-            lease == 0 || Find(SystemTables.Leases, Encoding.ASCII.GetBytes($"{lease}")) is not null, FailureKind.LeaseAbsent);
+            lease == 0 || Find(SystemTables.Leases, Encoding.ASCII.GetBytes($"{lease}")) is not null,
+            FailureKind.LeaseAbsent
+        );
         Require(
-            lease == 0 || _rows.Count < LeaseRecord.MaximumRows || Find(put.Table, put.Key)?.Lease == lease
+            lease == 0
+                || _rows.Count < LeaseRecord.MaximumRows
+                || Find(put.Table, put.Key)?.Lease == lease
                 || _rows.Values.Count(row => row.Lease == lease) < LeaseRecord.MaximumRows,
-            FailureKind.LeaseFull);
+            FailureKind.LeaseFull
+        );
         if (put.Lease.TtlMs > 0)
         {
             if (_implicitLease == 0 || FindLease(_implicitLease) is null)
@@ -263,7 +329,8 @@ internal sealed partial class ModelTransaction
             put.KeyIsRevision ? Encoding.ASCII.GetBytes($"{_revision}".PadLeft(19, '0')) : put.Key,
             put.Value,
             put.ContentType,
-            lease);
+            lease
+        );
         return new OperationResult.Written(row.Key, row.Version, lease);
     }
 
@@ -276,7 +343,9 @@ internal sealed partial class ModelTransaction
         }
 
         rows.Sort((left, right) => left.Key.Span.SequenceCompareTo(right.Key.Span) * (range.Descending ? -1 : 1));
-        var shown = rows.Take(range.Limit).Select(row => range.KeysOnly ? row with { Value = default } : row).ToImmutableArray();
+        var shown = rows.Take(range.Limit)
+            .Select(row => range.KeysOnly ? row with { Value = default } : row)
+            .ToImmutableArray();
         return new OperationResult.Ranged(shown, shown.Length, rows.Count > shown.Length);
     }
 
@@ -290,19 +359,32 @@ internal sealed partial class ModelTransaction
         var merged = Merge(ObjectOf(row.Value), ObjectOf(patch.Value), patch.KeepNulls);
         return new OperationResult.Patched(
             Found: true,
-            Put(patch.Table, patch.Key, Encoding.ASCII.GetBytes(merged.ToJsonString()), row.ContentType, row.Lease).Version);
+            Put(
+                patch.Table,
+                patch.Key,
+                Encoding.ASCII.GetBytes(merged.ToJsonString()),
+                row.ContentType,
+                row.Lease
+            ).Version
+        );
     }
 
     private OperationResult.Added Add(Operation.Add add)
     {
         var row = Find(add.Table, add.Key);
         Require(row is not null || !add.MustExist, FailureKind.RowAbsent);
-        var json = add.Column is null ? null : row is null ? [] : ObjectOf(row.Value);
-        var before = json is null
-            ? (row is null ? "0" : Encoding.Latin1.GetString(row.Value.Span))
-            : json.ContainsKey(add.Column!) || row is null || add.Missing.IsEmpty ? json[add.Column!]?.ToJsonString() ?? "0"
+        var json =
+            add.Column is null ? null
+            : row is null ? []
+            : ObjectOf(row.Value);
+        var before =
+            json is null ? (row is null ? "0" : Encoding.Latin1.GetString(row.Value.Span))
+            : json.ContainsKey(add.Column!) || row is null || add.Missing.IsEmpty
+                ? json[add.Column!]?.ToJsonString() ?? "0"
             : Encoding.ASCII.GetString(add.Missing.Span);
-        var sum = (Number(before) + Number(Encoding.ASCII.GetString(add.Amount.Span))).ToString(CultureInfo.InvariantCulture);
+        var sum = (Number(before) + Number(Encoding.ASCII.GetString(add.Amount.Span))).ToString(
+            CultureInfo.InvariantCulture
+        );
         var value = sum;
         if (json is not null)
         {
@@ -319,7 +401,8 @@ internal sealed partial class ModelTransaction
     {
         Require(
             Regex.IsMatch(text, @"^-?(0|[1-9][0-9]*)(\.[0-9]+)?([eE][+-]?[0-9]+)?\z", RegexOptions.CultureInvariant),
-            FailureKind.NotANumber);
+            FailureKind.NotANumber
+        );
         return decimal.Parse(text, NumberStyles.Float, CultureInfo.InvariantCulture);
     }
 

@@ -29,12 +29,13 @@ internal sealed class ModelWalk(ModelChanges[] all, int offset) : IChangeIterato
 
     public int Length => Here.Changes.Length;
 
-    public ChangeOperation Kind => (Change.Before, Change.After) switch
-    {
-        (null, _) => ChangeOperation.Insert,
-        (_, null) => ChangeOperation.Delete,
-        _ => ChangeOperation.Update,
-    };
+    public ChangeOperation Kind =>
+        (Change.Before, Change.After) switch
+        {
+            (null, _) => ChangeOperation.Insert,
+            (_, null) => ChangeOperation.Delete,
+            _ => ChangeOperation.Update,
+        };
 
     public ReadOnlySpan<byte> Table => Encoding.UTF8.GetBytes(Change.Table);
 
@@ -58,7 +59,5 @@ internal sealed class ModelWalk(ModelChanges[] all, int offset) : IChangeIterato
 
     public Row? ReadAfter() => Change.After;
 
-    public void Dispose()
-    {
-    }
+    public void Dispose() { }
 }

@@ -19,7 +19,8 @@ public sealed class RangeConditionsTests
 
             Assert.Equal(
                 conditions.Select(condition => ConditionEvaluation.IsTrue(condition, rows)),
-                conditions.Select(ranges.IsTrue));
+                conditions.Select(ranges.IsTrue)
+            );
         }
     }
 
@@ -28,8 +29,10 @@ public sealed class RangeConditionsTests
     {
         var rows = new Rows([.. Enumerable.Range(1, 200)]);
         var written = Condition.OnNumber("a", Key(1), ConditionSubject.Revision, Comparison.Greater, 0);
-        var conditions = Enumerable.Range(1, 100)
-            .Select(at => written with { Key = Key(at), End = Key(at + 101) }).ToList();
+        var conditions = Enumerable
+            .Range(1, 100)
+            .Select(at => written with { Key = Key(at), End = Key(at + 101) })
+            .ToList();
         var nested = conditions.Skip(50).Select(static Operation (one) => new Operation.Choose([one], [], []));
         var ranges = RangeConditions.Of(new Transaction([], [.. conditions.Take(50)], [.. nested], []), rows)!;
 
@@ -44,9 +47,10 @@ public sealed class RangeConditionsTests
         var table = _tables[random.Next(2)];
         var key = Key(random.Next(1, 14));
         var comparison = (Comparison)random.Next(1, 7);
-        var condition = random.Next(2) == 0
-            ? Condition.OnValue(table, key, comparison, Key(random.Next(14)))
-            : Condition.OnNumber(table, key, ConditionSubject.Revision, comparison, random.Next(14));
+        var condition =
+            random.Next(2) == 0
+                ? Condition.OnValue(table, key, comparison, Key(random.Next(14)))
+                : Condition.OnNumber(table, key, ConditionSubject.Revision, comparison, random.Next(14));
         return condition with { End = random.Next(4) == 0 ? ReadOnlyMemory<byte>.Empty : Key(random.Next(1, 14)) };
     }
 

@@ -89,9 +89,8 @@ public sealed class RemovedRowsTests : IDisposable
         {
             while (walk.NextChange())
             {
-                deletes += walk.Kind == ChangeOperation.Delete && walk.ReadBefore()!.Revision >= walk.Revision - 30
-                    ? 1
-                    : 0;
+                deletes +=
+                    walk.Kind == ChangeOperation.Delete && walk.ReadBefore()!.Revision >= walk.Revision - 30 ? 1 : 0;
             }
         }
 
@@ -114,25 +113,32 @@ public sealed class RemovedRowsTests : IDisposable
         const long Most = 1 << 20;
         var longKey = new byte[2_000];
         Fill("m/", 100);
-        var lease = _store.Do(
-            new Operation.Put(Table, Bytes("m/leased"), default, null, new LeaseChoice(0, TtlMs: 5_000))).Revision;
+        var lease = _store
+            .Do(new Operation.Put(Table, Bytes("m/leased"), default, null, new LeaseChoice(0, TtlMs: 5_000)))
+            .Revision;
         var range = new Operation.DeleteRange(Table, Bytes("m/"), Bytes("m0"));
         var leased = RemovalMemory.OfLeasedRow(8);
         var all = (100 * RemovalMemory.OfRow(7)) + leased;
 
         Assert.Equal(all, MemoryOf(EntryCodec.EncodeTransaction(DeleteRange("m/", "m0"))));
         Assert.Equal(
-            all, MemoryOf(EntryCodec.EncodeTransaction(Transaction.Of(new Operation.Choose([], [], [range])))));
-        Assert.Equal(leased,
-            MemoryOf(EntryCodec.EncodeTransaction(new Clearing(Transaction.Of(), Table, KeyRange.All, default))));
+            all,
+            MemoryOf(EntryCodec.EncodeTransaction(Transaction.Of(new Operation.Choose([], [], [range]))))
+        );
+        Assert.Equal(
+            leased,
+            MemoryOf(EntryCodec.EncodeTransaction(new Clearing(Transaction.Of(), Table, KeyRange.All, default)))
+        );
         Assert.Equal(
             leased + RemovalMemory.OfLeasedRow(longKey.Length),
             MemoryOf(
                 EntryCodec.EncodeTransaction(
-                    Transaction.Of(new Operation.Put(Table, longKey, default, null, new LeaseChoice(lease, 0))))));
+                    Transaction.Of(new Operation.Put(Table, longKey, default, null, new LeaseChoice(lease, 0)))
+                )
+            )
+        );
 
-        long MemoryOf(byte[] transaction) =>
-            Growth.MemoryOfKeys(transaction, _store, new LeaseMemory(), Most).ToRemove;
+        long MemoryOf(byte[] transaction) => Growth.MemoryOfKeys(transaction, _store, new LeaseMemory(), Most).ToRemove;
     }
 
     private void Fill(string prefix, int count) =>
@@ -141,8 +147,8 @@ public sealed class RemovedRowsTests : IDisposable
     private void Clear(string prefix)
     {
         _store.DoEncoded(
-            EntryCodec.EncodeTransaction(
-                new Clearing(Transaction.Of(), Table, KeyRange.Prefix(Bytes(prefix)), default)));
+            EntryCodec.EncodeTransaction(new Clearing(Transaction.Of(), Table, KeyRange.Prefix(Bytes(prefix)), default))
+        );
         _store.Settle(long.MaxValue, long.MaxValue, TestContext.Current.CancellationToken);
     }
 }

@@ -14,53 +14,57 @@ public sealed class RowStoreCompactionTests : IDisposable
     public void Dispose() => _folder.Dispose();
 
     [Fact, Long]
-    public void From_the_floor_on_everything_reads_as_before_and_nothing_else_is_kept() => Gen
-        .Select(Generated.Command.Array[1, 6].Array[5, 40], Gen.Double.Unit, Gen.Bool, Gen.Int[1, 7])
-        .Seeded().Sample((entries, share, crash, slice) =>
-        {
-            using var folder = new TemporaryFolder();
-            var store = RowStore.Open(folder.Sub("store"));
-            try
-            {
-                foreach (var commands in entries)
+    public void From_the_floor_on_everything_reads_as_before_and_nothing_else_is_kept() =>
+        Gen.Select(Generated.Command.Array[1, 6].Array[5, 40], Gen.Double.Unit, Gen.Bool, Gen.Int[1, 7])
+            .Seeded()
+            .Sample(
+                (entries, share, crash, slice) =>
                 {
-                    store.Do(commands);
-                }
+                    using var folder = new TemporaryFolder();
+                    var store = RowStore.Open(folder.Sub("store"));
+                    try
+                    {
+                        foreach (var commands in entries)
+                        {
+                            store.Do(commands);
+                        }
 
-                var before = Everything(store);
-                var floor = (long)(share * store.Applied.Revision);
-                if (floor == 0)
-                {
-                    return;
-                }
+                        var before = Everything(store);
+                        var floor = (long)(share * store.Applied.Revision);
+                        if (floor == 0)
+                        {
+                            return;
+                        }
 
-                var hash = store.Applied.StateHash;
-                Assert.Equal(floor, Compact(store, floor));
-                Assert.Equal(hash, store.Applied.StateHash);
-                if (crash)
-                {
-                    // Some of it is swept and some of that is on the disk; the log then brings the rest again.
-                    store.SweepHistory(slice, TestContext.Current.CancellationToken);
-                    store.Flush();
-                    store.SweepHistory(slice, TestContext.Current.CancellationToken);
-                    store.Abandon();
-                    store = RowStore.Open(folder.Sub("store"));
-                }
+                        var hash = store.Applied.StateHash;
+                        Assert.Equal(floor, Compact(store, floor));
+                        Assert.Equal(hash, store.Applied.StateHash);
+                        if (crash)
+                        {
+                            // Some of it is swept and some of that is on the disk; the log then brings the rest again.
+                            store.SweepHistory(slice, TestContext.Current.CancellationToken);
+                            store.Flush();
+                            store.SweepHistory(slice, TestContext.Current.CancellationToken);
+                            store.Abandon();
+                            store = RowStore.Open(folder.Sub("store"));
+                        }
 
-                while (store.SweepHistory(slice, TestContext.Current.CancellationToken) >= slice)
-                {
-                    Assert.Equal(before.Where(line => line.Revision >= floor), Everything(store));
-                }
+                        while (store.SweepHistory(slice, TestContext.Current.CancellationToken) >= slice)
+                        {
+                            Assert.Equal(before.Where(line => line.Revision >= floor), Everything(store));
+                        }
 
-                Assert.Equal(before.Where(line => line.Revision >= floor), Everything(store));
-            }
-            finally
-            {
-                store.Dispose();
-            }
+                        Assert.Equal(before.Where(line => line.Revision >= floor), Everything(store));
+                    }
+                    finally
+                    {
+                        store.Dispose();
+                    }
 
-            AssertNothingIsLeftOver(folder.Sub("store"));
-        }, iter: 60);
+                    AssertNothingIsLeftOver(folder.Sub("store"));
+                },
+                iter: 60
+            );
 
     [Fact]
     public void Revision_below_the_floor_cannot_be_read()
@@ -118,8 +122,10 @@ public sealed class RowStoreCompactionTests : IDisposable
     {
         using var store = RowStore.Open(Store);
         store.Do(Put("a", "no number"), Put("a", "still none"));
-        var outcome = Do(store, Transaction.Of(
-            new Operation.Compact(2), new Operation.Add(Table, Bytes("a"), null, Bytes("1"))));
+        var outcome = Do(
+            store,
+            Transaction.Of(new Operation.Compact(2), new Operation.Add(Table, Bytes("a"), null, Bytes("1")))
+        );
         Assert.IsType<Outcome.Failed>(outcome);
         using var view = store.Read();
         Assert.Equal(0, view.OldestRevision);
@@ -139,7 +145,11 @@ public sealed class RowStoreCompactionTests : IDisposable
     [Fact]
     public void A_compaction_is_written_and_read_alike()
     {
-        var entry = EntryCodec.ComposeEntry(new RequestId(1, 2), 3, EntryCodec.EncodeTransaction(Transaction.Of(new Operation.Compact(41))));
+        var entry = EntryCodec.ComposeEntry(
+            new RequestId(1, 2),
+            3,
+            EntryCodec.EncodeTransaction(Transaction.Of(new Operation.Compact(41)))
+        );
         var reader = EntryCodec.ReadTransactions(entry);
         Assert.True(reader.Next(out var transaction));
         Assert.Equal(new Operation.Compact(41), Assert.Single(transaction.Transaction!.Then));
@@ -147,7 +157,10 @@ public sealed class RowStoreCompactionTests : IDisposable
         Assert.Contains("142900000000000000", Convert.ToHexString(entry), StringComparison.Ordinal);
         var outcome = new Outcome.Transacted(7, true, [new OperationResult.Compacted(40)]);
         var read = Assert.IsType<Outcome.Transacted>(OutcomeCodec.Decode(OutcomeCodec.Encode(outcome)));
-        Assert.Equal((7, 40), (read.Revision, Assert.IsType<OperationResult.Compacted>(Assert.Single(read.Results)).Floor));
+        Assert.Equal(
+            (7, 40),
+            (read.Revision, Assert.IsType<OperationResult.Compacted>(Assert.Single(read.Results)).Floor)
+        );
     }
 
     [Fact]
@@ -157,7 +170,10 @@ public sealed class RowStoreCompactionTests : IDisposable
         {
             store.Do(Put("a", "1"), Put("a", "2"), Put("b", "3"));
             var raised = Assert.IsType<Outcome.Transacted>(store.Do(new Operation.Compact(1000, Raises: true)));
-            Assert.Equal((1000, 1000), (raised.Revision, Assert.IsType<OperationResult.Compacted>(Assert.Single(raised.Results)).Floor));
+            Assert.Equal(
+                (1000, 1000),
+                (raised.Revision, Assert.IsType<OperationResult.Compacted>(Assert.Single(raised.Results)).Floor)
+            );
             Assert.Equal(1000, store.Applied.Revision);
 
             // The same again, and what has happened already, change nothing.
@@ -167,9 +183,7 @@ public sealed class RowStoreCompactionTests : IDisposable
             Assert.Equal((1000, hash), (store.Applied.Revision, store.Applied.StateHash));
             store.Do(Put("a", "4"));
             store.Do(new Operation.Compact(1001, Raises: true));
-            while (store.SweepHistory(100, TestContext.Current.CancellationToken) > 0)
-            {
-            }
+            while (store.SweepHistory(100, TestContext.Current.CancellationToken) > 0) { }
         }
 
         using var again = RowStore.Open(Store);
@@ -192,8 +206,14 @@ public sealed class RowStoreCompactionTests : IDisposable
         var reader = EntryCodec.ReadTransactions(EntryCodec.ComposeEntry(new RequestId(1, 2), 3, raise));
         Assert.True(reader.Next(out var transaction));
         Assert.Equal(new Operation.Compact(41, Raises: true), Assert.Single(transaction.Transaction!.Then));
-        Assert.Throws<InvariantException>(() => EntryCodec.EncodeTransaction(Transaction.Of(
-            new Operation.Put(Table, Bytes("a"), Bytes("1"), null), new Operation.Compact(41, Raises: true))));
+        Assert.Throws<InvariantException>(() =>
+            EntryCodec.EncodeTransaction(
+                Transaction.Of(
+                    new Operation.Put(Table, Bytes("a"), Bytes("1"), null),
+                    new Operation.Compact(41, Raises: true)
+                )
+            )
+        );
     }
 
     private static long Compact(RowStore store, long revision)
@@ -202,12 +222,22 @@ public sealed class RowStoreCompactionTests : IDisposable
         return Assert.IsType<OperationResult.Compacted>(Assert.Single(outcome.Results)).Floor;
     }
 
-    private static Outcome Do(RowStore store, Transaction transaction) => Assert.Single(store.Apply(
-        store.Applied.Index + 1,
-        Math.Max(1, store.Applied.Term),
-        EntryCodec.ComposeEntry(new RequestId(1, 2), store.Applied.Time, EntryCodec.EncodeTransaction(transaction))));
+    private static Outcome Do(RowStore store, Transaction transaction) =>
+        Assert.Single(
+            store.Apply(
+                store.Applied.Index + 1,
+                Math.Max(1, store.Applied.Term),
+                EntryCodec.ComposeEntry(
+                    new RequestId(1, 2),
+                    store.Applied.Time,
+                    EntryCodec.EncodeTransaction(transaction)
+                )
+            )
+        );
 
-    /// <summary>All rows at all revisions that can be read, and all changes with what was before and after them.</summary>
+    /// <summary>
+    /// All rows at all revisions that can be read, and all changes with what was before and after them.
+    /// </summary>
     private static List<(long Revision, string What)> Everything(RowStore store)
     {
         var lines = new List<(long, string)>();
@@ -216,9 +246,13 @@ public sealed class RowStoreCompactionTests : IDisposable
         {
             foreach (var table in view.Tables().Where(table => view.Count(table, KeyRange.All, revision) > 0))
             {
-                lines.AddRange(view.Range(table, KeyRange.All, revision).Select(row => (revision, $"{table} {Describe(row)}")));
-                lines.AddRange(view.Range(table, KeyRange.All, revision, descending: true)
-                    .Select(row => (revision, $"{table} {Describe(view.Get(table, row.Key.Span, revision))} again")));
+                lines.AddRange(
+                    view.Range(table, KeyRange.All, revision).Select(row => (revision, $"{table} {Describe(row)}"))
+                );
+                lines.AddRange(
+                    view.Range(table, KeyRange.All, revision, descending: true)
+                        .Select(row => (revision, $"{table} {Describe(view.Get(table, row.Key.Span, revision))} again"))
+                );
             }
         }
 
@@ -227,7 +261,9 @@ public sealed class RowStoreCompactionTests : IDisposable
         {
             while (walk.NextChange())
             {
-                lines.Add((walk.Revision, $"{walk.Kind} {Describe(walk.ReadBefore())} -> {Describe(walk.ReadAfter())}"));
+                lines.Add(
+                    (walk.Revision, $"{walk.Kind} {Describe(walk.ReadBefore())} -> {Describe(walk.ReadAfter())}")
+                );
             }
         }
 
@@ -250,15 +286,22 @@ public sealed class RowStoreCompactionTests : IDisposable
                 {
                     var rowKey = new byte[RowKey.UsualLength];
                     var group = new byte[HistoryKey.UsualLength];
-                    var length = HistoryKey.WriteGroup(group, rowKey.AsSpan(0, RowKey.Write(rowKey, record.Table, record.Key)));
-                    foreach (var kept in record.Kind switch
+                    var length = HistoryKey.WriteGroup(
+                        group,
+                        rowKey.AsSpan(0, RowKey.Write(rowKey, record.Table, record.Key))
+                    );
+                    foreach (
+                        var kept in record.Kind switch
+                        {
+                            ChangeOperation.Insert => [],
+                            ChangeOperation.Update => [record.Previous],
+                            _ => new[] { record.Previous, revision },
+                        }
+                    )
                     {
-                        ChangeOperation.Insert => [],
-                        ChangeOperation.Update => [record.Previous],
-                        _ => new[] { record.Previous, revision },
-                    })
-                    {
-                        expected.Add(Convert.ToHexString(group.AsSpan(0, HistoryKey.WriteRevision(group, length, kept))));
+                        expected.Add(
+                            Convert.ToHexString(group.AsSpan(0, HistoryKey.WriteRevision(group, length, kept)))
+                        );
                     }
                 }
             }

@@ -30,22 +30,29 @@ public sealed class RowStoreCopyTests : IDisposable
 
         using var store = Open("store");
         using var done = new CancellationTokenSource();
-        var copying = Enumerable.Range(0, 2).Select(copier => Task.Run(() =>
-        {
-            var copies = new List<(string Folder, AppliedPosition Position)>();
-            do
-            {
-                var folder = _folder.Sub($"copy {copier} {copies.Count}");
-                var applied = store.Applied.Index;
-                var position = store.Checkpoint(folder);
-                Assert.InRange(position.Index, applied, store.Applied.Index);
-                Assert.InRange(store.Persisted.Index, position.Index, entries);
-                copies.Add((folder, position));
-            }
-            while (!done.IsCancellationRequested);
+        var copying = Enumerable
+            .Range(0, 2)
+            .Select(copier =>
+                Task.Run(
+                    () =>
+                    {
+                        var copies = new List<(string Folder, AppliedPosition Position)>();
+                        do
+                        {
+                            var folder = _folder.Sub($"copy {copier} {copies.Count}");
+                            var applied = store.Applied.Index;
+                            var position = store.Checkpoint(folder);
+                            Assert.InRange(position.Index, applied, store.Applied.Index);
+                            Assert.InRange(store.Persisted.Index, position.Index, entries);
+                            copies.Add((folder, position));
+                        } while (!done.IsCancellationRequested);
 
-            return copies;
-        }, TestContext.Current.CancellationToken)).ToArray();
+                        return copies;
+                    },
+                    TestContext.Current.CancellationToken
+                )
+            )
+            .ToArray();
         foreach (var entry in log)
         {
             Feed(store, entry);
@@ -80,7 +87,8 @@ public sealed class RowStoreCopyTests : IDisposable
         Assert.Empty(Directory.GetDirectories(Copy));
         Assert.All(
             Directory.GetFiles(Copy),
-            file => Assert.Matches(@"^(CURRENT|MANIFEST-\d+|OPTIONS-\d+|\d+\.sst)$", Path.GetFileName(file)));
+            file => Assert.Matches(@"^(CURRENT|MANIFEST-\d+|OPTIONS-\d+|\d+\.sst)$", Path.GetFileName(file))
+        );
         Assert.False(Path.Exists(Copy + ".tmp"));
     }
 
@@ -155,7 +163,11 @@ public sealed class RowStoreCopyTests : IDisposable
         Directory.Move(_folder.Sub("store"), _folder.Sub("elsewhere"));
         Assert.Throws<StorageException>(() => store.Checkpoint(Copy));
         Assert.Equal(["elsewhere"], Directory.GetFileSystemEntries(_folder.Path).Select(Path.GetFileName));
-        Assert.Contains("failed before", Assert.Throws<StorageException>(() => store.Do(Put("b"))).Message, StringComparison.Ordinal);
+        Assert.Contains(
+            "failed before",
+            Assert.Throws<StorageException>(() => store.Do(Put("b"))).Message,
+            StringComparison.Ordinal
+        );
         Assert.Throws<StorageException>(() => store.Checkpoint(Copy));
         store.Dispose();
     }
@@ -169,10 +181,20 @@ public sealed class RowStoreCopyTests : IDisposable
     }
 
     private static string[] Listing(string folder) =>
-        [.. Directory.GetFiles(folder).Order().Select(path => $"{path} {new FileInfo(path).Length} {File.GetLastWriteTimeUtc(path):O}")];
+        [
+            .. Directory
+                .GetFiles(folder)
+                .Order()
+                .Select(path => $"{path} {new FileInfo(path).Length} {File.GetLastWriteTimeUtc(path):O}"),
+        ];
 
-    private static byte[] Entry(int index) => Entries.Entry(
-        index, Put($"{index % 50}", $"{index}"), Put($"own {index}", new string('x', 100)), Delete($"own {index - 7}"));
+    private static byte[] Entry(int index) =>
+        Entries.Entry(
+            index,
+            Put($"{index % 50}", $"{index}"),
+            Put($"own {index}", new string('x', 100)),
+            Delete($"own {index - 7}")
+        );
 
     private static void Feed(IStateMachine store, byte[] entry) => store.Apply(store.Applied.Index + 1, 1, entry);
 

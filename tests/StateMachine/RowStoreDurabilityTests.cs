@@ -85,17 +85,19 @@ public sealed class RowStoreDurabilityTests : IDisposable
         const int entries = 2_000;
         using var store = Open();
         using var done = new CancellationTokenSource();
-        var flushing = Task.Run(() =>
-        {
-            do
+        var flushing = Task.Run(
+            () =>
             {
-                var applied = store.Applied.Index;
-                store.Flush();
-                // An entry that is written may not be shown yet.
-                Assert.InRange(store.Persisted.Index, applied, store.Applied.Index + 1);
-            }
-            while (!done.IsCancellationRequested);
-        }, TestContext.Current.CancellationToken);
+                do
+                {
+                    var applied = store.Applied.Index;
+                    store.Flush();
+                    // An entry that is written may not be shown yet.
+                    Assert.InRange(store.Persisted.Index, applied, store.Applied.Index + 1);
+                } while (!done.IsCancellationRequested);
+            },
+            TestContext.Current.CancellationToken
+        );
         Fill(store, 1, entries);
         await done.CancelAsync();
         await flushing;

@@ -11,7 +11,8 @@ public sealed class RowStoreGiveBackTests : IDisposable
     private readonly TemporaryFolder _folder = new();
     private readonly RowStore _store;
 
-    public RowStoreGiveBackTests() => _store = RowStore.Open(_folder.Path, new RowStoreOptions { BlockCacheBytes = 8 << 20 });
+    public RowStoreGiveBackTests() =>
+        _store = RowStore.Open(_folder.Path, new RowStoreOptions { BlockCacheBytes = 8 << 20 });
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
@@ -32,9 +33,7 @@ public sealed class RowStoreGiveBackTests : IDisposable
         var kept = _store.Value("row/0399");
         _store.Do(new Command.DeleteRange("kv", "row/0"u8.ToArray(), "row/0399"u8.ToArray()));
         Compact();
-        while (_store.SweepHistory(10_000, Cancellation) > 0)
-        {
-        }
+        while (_store.SweepHistory(10_000, Cancellation) > 0) { }
 
         Assert.True(_store.ReclaimSpace(() => long.MaxValue, all: true, Cancellation));
         AssertIsBelow(full / 10);
@@ -61,9 +60,7 @@ public sealed class RowStoreGiveBackTests : IDisposable
         var reader = _store.Read();
         _store.Do(new Command.DeleteRange("kv", default, default));
         Compact();
-        while (_store.SweepHistory(10_000, Cancellation) > 0)
-        {
-        }
+        while (_store.SweepHistory(10_000, Cancellation) > 0) { }
 
         Assert.False(_store.ReclaimSpace(() => long.MaxValue, all: true, Cancellation));
         Assert.Equal(50, reader.Count("kv", KeyRange.All, reader.Position.Revision));
@@ -86,9 +83,7 @@ public sealed class RowStoreGiveBackTests : IDisposable
         _store.Do(new Command.DeleteRange("kv", default, "row/0399"u8.ToArray()));
         _store.Do(Put("x"));
         Compact();
-        while (_store.SweepHistory(10_000, Cancellation) > 0)
-        {
-        }
+        while (_store.SweepHistory(10_000, Cancellation) > 0) { }
 
         _store.Dispose();
         using var again = RowStore.Open(_folder.Path);
@@ -109,7 +104,11 @@ public sealed class RowStoreGiveBackTests : IDisposable
 
     /// <summary>RocksDB removes files a moment after it has replaced them.</summary>
     private void AssertIsBelow(long most) =>
-        Assert.True(SpinWait.SpinUntil(() => Bytes() < most, TimeSpan.FromMinutes(2)), $"{Bytes()}, and should be below {most}");
+        Assert.True(
+            SpinWait.SpinUntil(() => Bytes() < most, TimeSpan.FromMinutes(2)),
+            $"{Bytes()}, and should be below {most}"
+        );
 
-    private long Bytes() => new DirectoryInfo(_folder.Path).GetFiles("*.sst").Sum(file => file.Exists ? file.Length : 0);
+    private long Bytes() =>
+        new DirectoryInfo(_folder.Path).GetFiles("*.sst").Sum(file => file.Exists ? file.Length : 0);
 }

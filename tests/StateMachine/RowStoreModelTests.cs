@@ -13,46 +13,104 @@ public sealed class RowStoreModelTests
 
     // Preconditions name revisions of the whole history; most are made to fit the row, or they would all refuse.
     private static readonly Gen<Command> Command = Gen.Frequency(
-        (9, Gen.Select(Generated.Table, Generated.Key, Generated.Value, Generated.ContentType, Condition(),
-            (table, key, value, contentType, when) =>
-                (Command)new Command.Put(table, key, value, contentType, when))),
-        (3, Gen.Select(Generated.Table, Generated.Key, Condition(), (table, key, when) =>
-            (Command)new Command.Delete(table, key, when))),
-        (1, Gen.Select(Generated.Table, Generated.Key, Generated.Bound, (table, start, end) =>
-            (Command)new Command.DeleteRange(table, start, end))));
+        (
+            9,
+            Gen.Select(
+                Generated.Table,
+                Generated.Key,
+                Generated.Value,
+                Generated.ContentType,
+                Condition(),
+                (table, key, value, contentType, when) => (Command)new Command.Put(table, key, value, contentType, when)
+            )
+        ),
+        (
+            3,
+            Gen.Select(
+                Generated.Table,
+                Generated.Key,
+                Condition(),
+                (table, key, when) => (Command)new Command.Delete(table, key, when)
+            )
+        ),
+        (
+            1,
+            Gen.Select(
+                Generated.Table,
+                Generated.Key,
+                Generated.Bound,
+                (table, start, end) => (Command)new Command.DeleteRange(table, start, end)
+            )
+        )
+    );
 
     // One command, several operations, and either under an idempotency key: few keys, soon forgotten.
     private static readonly Gen<byte[]> Transaction = Gen.Select(
         Gen.Frequency(
             (10, Command.Select(EntryCodec.EncodeTransaction)),
             (10, Generated.Transaction.Select(EntryCodec.EncodeTransaction)),
-            (1, Generated.LeaseOperation.Select(operation => EntryCodec.EncodeTransaction(RaftCluster.StateMachine.Transaction.Of(operation))))),
-        Gen.Frequency((3, Gen.Const((IdempotencyOptions?)null)), (2, Gen.Select(
-            Gen.Int[1, 30], Gen.Int[0, 1], Gen.Int[1, 40], Gen.Int[1, 12], (key, hash, keepFor, keepAtMost) =>
-                (IdempotencyOptions?)new IdempotencyOptions($"key {key}", (UInt128)hash, keepFor, keepAtMost)))),
-        (transaction, key) => key is null ? transaction : EntryCodec.EncodeFramed(key, [], transaction));
+            (
+                1,
+                Generated.LeaseOperation.Select(operation =>
+                    EntryCodec.EncodeTransaction(RaftCluster.StateMachine.Transaction.Of(operation))
+                )
+            )
+        ),
+        Gen.Frequency(
+            (3, Gen.Const((IdempotencyOptions?)null)),
+            (
+                2,
+                Gen.Select(
+                    Gen.Int[1, 30],
+                    Gen.Int[0, 1],
+                    Gen.Int[1, 40],
+                    Gen.Int[1, 12],
+                    (key, hash, keepFor, keepAtMost) =>
+                        (IdempotencyOptions?)new IdempotencyOptions($"key {key}", (UInt128)hash, keepFor, keepAtMost)
+                )
+            )
+        ),
+        (transaction, key) => key is null ? transaction : EntryCodec.EncodeFramed(key, [], transaction)
+    );
 
     private static readonly Gen<Step> Steps = Gen.Frequency(
-        (60, Gen.Select(Transaction.Array[1, 7], Gen.Int[-1_000, 1_000], (transactions, clock) =>
-            (Step)new Step.Apply(transactions, clock))),
+        (
+            60,
+            Gen.Select(
+                Transaction.Array[1, 7],
+                Gen.Int[-1_000, 1_000],
+                (transactions, clock) => (Step)new Step.Apply(transactions, clock)
+            )
+        ),
         (3, Gen.Const((Step)new Step.Gap())),
-        (12, Gen.Select(Generated.Table, Generated.Bound, Generated.Bound, Gen.Int[0, 100], (table, start, end, back) =>
-            (Step)new Step.Look(table, new KeyRange(start, end), back))),
+        (
+            12,
+            Gen.Select(
+                Generated.Table,
+                Generated.Bound,
+                Generated.Bound,
+                Gen.Int[0, 100],
+                (table, start, end, back) => (Step)new Step.Look(table, new KeyRange(start, end), back)
+            )
+        ),
         (2, Gen.Const((Step)new Step.Flush())),
         (1, Gen.Const((Step)new Step.Restart(Kill: false))),
         (2, Gen.Const((Step)new Step.Restart(Kill: true))),
-        (1, Gen.Const((Step)new Step.CatchUp())));
+        (1, Gen.Const((Step)new Step.CatchUp()))
+    );
 
     [Fact, Long]
     public void Random_histories_agree_with_the_model() =>
         Steps.Array[Operations / 4, Operations / 3].Seeded().Sample(Run, iter: 4);
 
-    private static Gen<Precondition> Condition() => Gen.Frequency(
-        (6, Gen.Const(Precondition.None)),
-        (1, Gen.Const(Precondition.Exists)),
-        (1, Gen.Const(Precondition.Absent)),
-        (2, Gen.Long[1, 400].Array[1, 40].Select(revisions => Precondition.RevisionIn(revisions))),
-        (1, Gen.Long[1, 400].Array[1, 40].Select(revisions => Precondition.RevisionNotIn(revisions))));
+    private static Gen<Precondition> Condition() =>
+        Gen.Frequency(
+            (6, Gen.Const(Precondition.None)),
+            (1, Gen.Const(Precondition.Exists)),
+            (1, Gen.Const(Precondition.Absent)),
+            (2, Gen.Long[1, 400].Array[1, 40].Select(revisions => Precondition.RevisionIn(revisions))),
+            (1, Gen.Long[1, 400].Array[1, 40].Select(revisions => Precondition.RevisionNotIn(revisions)))
+        );
 
     private static void Run(Step[] steps)
     {
@@ -79,7 +137,13 @@ public sealed class RowStoreModelTests
                     victim.Apply(default);
                     break;
                 case Step.Look look:
-                    Compare(model, victim.Store, look.Table, look.Range, Math.Max(0, model.Applied.Revision - look.Back));
+                    Compare(
+                        model,
+                        victim.Store,
+                        look.Table,
+                        look.Range,
+                        Math.Max(0, model.Applied.Revision - look.Back)
+                    );
                     break;
                 case Step.Flush:
                     victim.Store.Flush();
@@ -122,28 +186,39 @@ public sealed class RowStoreModelTests
             var rows = left.Range(table, range, revision, descending).ToList();
             Assert.Equal(
                 rows.Select(Entries.Describe),
-                right.Range(table, range, revision, descending).Select(Entries.Describe));
+                right.Range(table, range, revision, descending).Select(Entries.Describe)
+            );
         }
 
         Assert.Equal(left.Count(table, range, revision), right.Count(table, range, revision));
-        foreach (var lease in left.Range(table, range, left.Position.Revision).Select(row => row.Lease).Where(lease => lease > 0).Append(2).Distinct())
+        foreach (
+            var lease in left.Range(table, range, left.Position.Revision)
+                .Select(row => row.Lease)
+                .Where(lease => lease > 0)
+                .Append(2)
+                .Distinct()
+        )
         {
             Assert.Equal(
                 left.RowsOfLease(lease).Select(row => $"{row.Table} {Entries.Text(row.Key)}"),
-                right.RowsOfLease(lease).Select(row => $"{row.Table} {Entries.Text(row.Key)}"));
+                right.RowsOfLease(lease).Select(row => $"{row.Table} {Entries.Text(row.Key)}")
+            );
         }
 
         foreach (var row in left.Range(table, range, left.Position.Revision).Take(50))
         {
             var key = row.Key.Span;
             Assert.Equal(
-                Entries.Describe(left.Get(table, key, revision)), Entries.Describe(right.Get(table, key, revision)));
+                Entries.Describe(left.Get(table, key, revision)),
+                Entries.Describe(right.Get(table, key, revision))
+            );
             Assert.Equal(Entries.Describe(row), Entries.Describe(right.Get(table, key, right.Position.Revision)));
         }
 
         Assert.Equal(
             Entries.Describe(left.Get(table, range.Start.Span, revision)),
-            Entries.Describe(right.Get(table, range.Start.Span, revision)));
+            Entries.Describe(right.Get(table, range.Start.Span, revision))
+        );
     }
 
     private abstract record Step

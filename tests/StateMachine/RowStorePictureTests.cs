@@ -39,29 +39,38 @@ public sealed class RowStorePictureTests : IDisposable
         using var store = Open();
         store.Do(Put("first", "1"), Put("last", "1"));
         using var done = new CancellationTokenSource();
-        var readers = Enumerable.Range(0, 2).Select(_ => Task.Run(() =>
-        {
-            var newest = 0L;
-            do
-            {
-                using var reader = store.Read();
-                var position = reader.Position;
-                Assert.InRange(position.Index, newest, store.Applied.Index);
-                newest = position.Index;
-                // The entry at index i writes i to both rows, and nothing else does.
-                var expected = $"{position.Index}";
-                Assert.Equal(expected, Text(reader.Get(Table, Bytes("first"), position.Revision)!.Value));
-                Assert.Equal(expected, Text(reader.Get(Table, Bytes("last"), position.Revision)!.Value));
-                Assert.Equal(
-                    [expected, expected],
-                    reader.Range(Table, KeyRange.All, position.Revision).Select(row => Text(row.Value)));
-                var half = position.Index / 2;
-                Assert.Equal(half == 0 ? null : $"{half}", reader.Get(Table, Bytes("last"), 2 * half) is { } old
-                    ? Text(old.Value)
-                    : null);
-            }
-            while (!done.IsCancellationRequested);
-        }, TestContext.Current.CancellationToken)).ToArray();
+        var readers = Enumerable
+            .Range(0, 2)
+            .Select(_ =>
+                Task.Run(
+                    () =>
+                    {
+                        var newest = 0L;
+                        do
+                        {
+                            using var reader = store.Read();
+                            var position = reader.Position;
+                            Assert.InRange(position.Index, newest, store.Applied.Index);
+                            newest = position.Index;
+                            // The entry at index i writes i to both rows, and nothing else does.
+                            var expected = $"{position.Index}";
+                            Assert.Equal(expected, Text(reader.Get(Table, Bytes("first"), position.Revision)!.Value));
+                            Assert.Equal(expected, Text(reader.Get(Table, Bytes("last"), position.Revision)!.Value));
+                            Assert.Equal(
+                                [expected, expected],
+                                reader.Range(Table, KeyRange.All, position.Revision).Select(row => Text(row.Value))
+                            );
+                            var half = position.Index / 2;
+                            Assert.Equal(
+                                half == 0 ? null : $"{half}",
+                                reader.Get(Table, Bytes("last"), 2 * half) is { } old ? Text(old.Value) : null
+                            );
+                        } while (!done.IsCancellationRequested);
+                    },
+                    TestContext.Current.CancellationToken
+                )
+            )
+            .ToArray();
         for (var index = 2; index <= entries; index++)
         {
             store.Do(Put("first", $"{index}"), Put("last", $"{index}"));

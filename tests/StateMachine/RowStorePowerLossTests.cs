@@ -9,11 +9,11 @@ using static RaftCluster.Tests.StateMachine.Entries;
 namespace RaftCluster.Tests.StateMachine;
 
 /// <summary>
-/// The power fails at each call by which RocksDB changes the disk while a store is made, flushed (which is how a node takes
-/// a snapshot), copied and closed: what was flushed is there, at an entry's end, and the log can be applied from there on.
-/// RocksDB renames its file CURRENT before it syncs the folder, and so builds upon names that reach the disk in order. It
-/// also takes its manifest for damaged when the end of one record reached the disk without its beginning, which a disk does
-/// that writes less than a page at a time: a node then says so, and is rebuilt from the others.
+/// The power fails at each call by which RocksDB changes the disk while a store is made, flushed (which is how a node
+/// takes a snapshot), copied and closed: what was flushed is there, at an entry's end, and the log can be applied from
+/// there on. RocksDB renames its file CURRENT before it syncs the folder, and so builds upon names that reach the disk
+/// in order. It also takes its manifest for damaged when the end of one record reached the disk without its beginning,
+/// which a disk does that writes less than a page at a time: a node then says so, and is rebuilt from the others.
 /// </summary>
 public sealed class RowStorePowerLossTests : IDisposable
 {
@@ -24,8 +24,12 @@ public sealed class RowStorePowerLossTests : IDisposable
 
     private static readonly (Survival Survival, int Seed)[] _survivals =
     [
-        (Survival.Nothing, 0), (Survival.Everything, 0), (Survival.EarlierSectors, 1), (Survival.EarlierSectors, 2),
-        (Survival.EarlierSectors, 3), (Survival.EarlierSectors, 4),
+        (Survival.Nothing, 0),
+        (Survival.Everything, 0),
+        (Survival.EarlierSectors, 1),
+        (Survival.EarlierSectors, 2),
+        (Survival.EarlierSectors, 3),
+        (Survival.EarlierSectors, 4),
     ];
 
     private readonly TemporaryFolder _folder = new();
@@ -52,12 +56,13 @@ public sealed class RowStorePowerLossTests : IDisposable
             var (flushed, isCopied) = (0L, false);
             try
             {
-                calls.Repeat(disk, (what, index) => (flushed, isCopied) = what == Flushed ? (index, isCopied) : (flushed, true));
+                calls.Repeat(
+                    disk,
+                    (what, index) => (flushed, isCopied) = what == Flushed ? (index, isCopied) : (flushed, true)
+                );
                 finished = true;
             }
-            catch (PowerLostException)
-            {
-            }
+            catch (PowerLostException) { }
 
             foreach (var (survival, seed) in _survivals)
             {
@@ -96,15 +101,24 @@ public sealed class RowStorePowerLossTests : IDisposable
     {
         var disk = new SimulatedDisk();
         calls.Repeat(disk, (_, _) => { });
-        var real = Directory.GetFiles(calls.Folder, "*", SearchOption.AllDirectories)
-            .Where(name => !Path.GetFileName(name).StartsWith("LOG", StringComparison.Ordinal) && Path.GetFileName(name) != "LOCK");
+        var real = Directory
+            .GetFiles(calls.Folder, "*", SearchOption.AllDirectories)
+            .Where(name =>
+                !Path.GetFileName(name).StartsWith("LOG", StringComparison.Ordinal) && Path.GetFileName(name) != "LOCK"
+            );
         var repeated = disk.Names().Where(name => Path.GetFileName(name) != "LOCK");
         Assert.Equal(real.Order(StringComparer.Ordinal), repeated);
         Assert.All(disk.Names(), name => Assert.Equal(File.ReadAllBytes(name), disk.BytesOf(name)));
     }
 
     private void Check(
-        SimulatedDisk disk, string folder, long flushed, bool isCopied, AppliedPosition[] positions, string when)
+        SimulatedDisk disk,
+        string folder,
+        long flushed,
+        bool isCopied,
+        AppliedPosition[] positions,
+        string when
+    )
     {
         var root = _folder.Sub("after");
         try

@@ -222,13 +222,20 @@ public sealed class RowStoreSwitchTests : IDisposable
                 Assert.InRange(store.Checkpoint(folder).Index, applied, store.Applied.Index + 1);
                 Directory.Delete(folder, recursive: true);
             },
-        }.Select(act => Task.Run(() =>
-        {
-            for (var round = 0; !done.IsCancellationRequested; round++)
-            {
-                act(round);
-            }
-        }, TestContext.Current.CancellationToken)).ToArray();
+        }
+            .Select(act =>
+                Task.Run(
+                    () =>
+                    {
+                        for (var round = 0; !done.IsCancellationRequested; round++)
+                        {
+                            act(round);
+                        }
+                    },
+                    TestContext.Current.CancellationToken
+                )
+            )
+            .ToArray();
         for (var round = 1; round <= switches; round++)
         {
             // The source is always one ahead, and both make the same row of the same entry.
@@ -310,8 +317,8 @@ public sealed class RowStoreSwitchTests : IDisposable
         return other.Checkpoint(Copy);
     }
 
-    private RowStore Open(string name) => RowStore.Open(
-        _folder.Sub(name), new RowStoreOptions { BlockCacheBytes = 1 << 20, WriteBufferBytes = 1 << 20 });
+    private RowStore Open(string name) =>
+        RowStore.Open(_folder.Sub(name), new RowStoreOptions { BlockCacheBytes = 1 << 20, WriteBufferBytes = 1 << 20 });
 
     public enum Damage
     {

@@ -20,8 +20,12 @@ public sealed class SpanReaderTests
     }
 
     [Fact]
-    public void Wrong_field_is_named_with_its_offset() => Assert.EndsWith(
-        "an entry: table is no UTF-8, at offset 1",
-        Assert.Throws<InvariantException>(() => new SpanReader([0xFF], "an entry").Utf8Slice(1, "table").Length).Message,
-        StringComparison.Ordinal);
+    public void Wrong_field_is_named_with_its_offset() =>
+        Assert.EndsWith(
+            "an entry: table is no UTF-8, at offset 1",
+            Assert
+                .Throws<InvariantException>(() => new SpanReader([0xFF], "an entry").Utf8Slice(1, "table").Length)
+                .Message,
+            StringComparison.Ordinal
+        );
 }

@@ -60,7 +60,8 @@ public abstract class StateMachineConformance : IDisposable
             Delete("a"),
             Put("a", "4"),
             DeleteRange("a", "b"),
-            DeleteRange("a", "b"));
+            DeleteRange("a", "b")
+        );
         Assert.Equal(
             [
                 new Outcome.Written(1, 1),
@@ -72,41 +73,48 @@ public abstract class StateMachineConformance : IDisposable
                 new Outcome.Deleted(5, 1),
                 new Outcome.Deleted(5, 0),
             ],
-            outcomes);
+            outcomes
+        );
         Assert.Equal(["1", "3", null, "4", null], Enumerable.Range(1, 5).Select(at => Store.Value("a", at)));
     }
 
     // row's revision → precondition → accepted
-    public static TheoryData<int, PreconditionKind, long[], bool> Preconditions => new()
-    {
-        { 0, PreconditionKind.None, [], true },
-        { 0, PreconditionKind.Exists, [], false },
-        { 0, PreconditionKind.Absent, [], true },
-        { 0, PreconditionKind.RevisionIn, [2], false },
-        { 0, PreconditionKind.RevisionNotIn, [2], true },
-        { 2, PreconditionKind.None, [], true },
-        { 2, PreconditionKind.Exists, [], true },
-        { 2, PreconditionKind.Absent, [], false },
-        { 2, PreconditionKind.RevisionIn, [2], true },
-        { 2, PreconditionKind.RevisionIn, [1, 3], false },
-        { 2, PreconditionKind.RevisionIn, [1, 2], true },
-        { 2, PreconditionKind.RevisionIn, [], false },
-        { 2, PreconditionKind.RevisionNotIn, [2], false },
-        { 2, PreconditionKind.RevisionNotIn, [1, 3], true },
-        { 2, PreconditionKind.RevisionNotIn, [], true },
-    };
+    public static TheoryData<int, PreconditionKind, long[], bool> Preconditions =>
+        new()
+        {
+            { 0, PreconditionKind.None, [], true },
+            { 0, PreconditionKind.Exists, [], false },
+            { 0, PreconditionKind.Absent, [], true },
+            { 0, PreconditionKind.RevisionIn, [2], false },
+            { 0, PreconditionKind.RevisionNotIn, [2], true },
+            { 2, PreconditionKind.None, [], true },
+            { 2, PreconditionKind.Exists, [], true },
+            { 2, PreconditionKind.Absent, [], false },
+            { 2, PreconditionKind.RevisionIn, [2], true },
+            { 2, PreconditionKind.RevisionIn, [1, 3], false },
+            { 2, PreconditionKind.RevisionIn, [1, 2], true },
+            { 2, PreconditionKind.RevisionIn, [], false },
+            { 2, PreconditionKind.RevisionNotIn, [2], false },
+            { 2, PreconditionKind.RevisionNotIn, [1, 3], true },
+            { 2, PreconditionKind.RevisionNotIn, [], true },
+        };
 
     [Theory]
     [MemberData(nameof(Preconditions))]
     public void A_precondition_is_decided_on_the_rows_revision(
-        int held, PreconditionKind kind, long[] revisions, bool accepted)
+        int held,
+        PreconditionKind kind,
+        long[] revisions,
+        bool accepted
+    )
     {
         var when = new Precondition(kind, [.. revisions]);
         Store.Do(Put("other"), held == 0 ? Put("another") : Put("a"));
         Outcome refused = new Outcome.Refused(2, held);
         Assert.Equal(
             accepted ? new Outcome.Written(3, held == 0 ? 1 : 2) : refused,
-            Assert.Single(Store.Do(Put("a", "x", when))));
+            Assert.Single(Store.Do(Put("a", "x", when)))
+        );
         if (!accepted)
         {
             Assert.Equal(refused, Assert.Single(Store.Do(Delete("a", when))));
@@ -179,9 +187,29 @@ public abstract class StateMachineConformance : IDisposable
     {
         string[] keys =
         [
-            "\0", "\0\0", "\0\u0001", "\0\u00ff", "\u0001", "a", "a\0", "a\0\0", "a\0a", "a\0\u00ff", "a\u0001", "aa",
-            "a\u00ff", "a\u00ff\0", "a\u00ff\u00ff", "b", new string('b', 1023), new string('b', 1024),
-            new string('\0', 1024), "\u00ff", "\u00ff\0", "\u00ff\u00ff", new string('\u00ff', 1024),
+            "\0",
+            "\0\0",
+            "\0\u0001",
+            "\0\u00ff",
+            "\u0001",
+            "a",
+            "a\0",
+            "a\0\0",
+            "a\0a",
+            "a\0\u00ff",
+            "a\u0001",
+            "aa",
+            "a\u00ff",
+            "a\u00ff\0",
+            "a\u00ff\u00ff",
+            "b",
+            new string('b', 1023),
+            new string('b', 1024),
+            new string('\0', 1024),
+            "\u00ff",
+            "\u00ff\0",
+            "\u00ff\u00ff",
+            new string('\u00ff', 1024),
         ];
         Array.Sort(keys, string.CompareOrdinal);
         foreach (var key in keys.Reverse())
@@ -236,7 +264,8 @@ public abstract class StateMachineConformance : IDisposable
         {
             Assert.Equal(
                 reader.Range(Table, Range("b", "d"), revision).Count(),
-                reader.Count(Table, Range("b", "d"), revision));
+                reader.Count(Table, Range("b", "d"), revision)
+            );
         }
 
         Assert.Equal(0, reader.Count(Table, Range("d", "b"), 3));

@@ -6,10 +6,14 @@ namespace RaftCluster.Tests.StateMachine;
 /// <summary>Reaches under a closed store.</summary>
 internal static unsafe class StoreFiles
 {
-    /// <summary>Makes a folder with families of these names, or those that it lacks, and writes something into them.</summary>
+    /// <summary>
+    /// Makes a folder with families of these names, or those that it lacks, and writes something into them.
+    /// </summary>
     /// <param name="folder">The folder.</param>
     /// <param name="names">All families that it is to have.</param>
-    /// <param name="write">Gives a batch what is to be written; the families' handles are in the order of their names.</param>
+    /// <param name="write">
+    /// Gives a batch what is to be written; the families' handles are in the order of their names.
+    /// </param>
     public static void Make(string folder, IReadOnlyList<string> names, Action<WriteBatch, nint[]> write)
     {
         RocksLibrary.Initialize();

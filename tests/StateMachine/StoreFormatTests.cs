@@ -21,7 +21,8 @@ public sealed class StoreFormatTests : IDisposable
             var lease = new LeaseChoice(0, 30_000);
             var operations = EncodeTransaction(
                 new Operation.Put("kv", Bytes("on lease"), Bytes("x"), "text/plain", lease),
-                new Operation.Put("users", Bytes("on lease too"), Bytes("y"), null, lease));
+                new Operation.Put("users", Bytes("on lease too"), Bytes("y"), null, lease)
+            );
             var terms = new IdempotencyOptions("key", 0x0123456789abcdef, 60_000, 100);
             store.Apply(7, 3, EntryOf(1_700_000_000_000_003, EntryCodec.EncodeFramed(terms, [], operations)));
         }
@@ -45,16 +46,21 @@ public sealed class StoreFormatTests : IDisposable
     [Fact]
     public void History_keys_keep_the_order_and_give_the_key_back()
     {
-        CsCheck.Check.Sample(CsCheck.Gen.Select(Generated.Key, Generated.Key).Seeded(), (left, right) =>
-        {
-            var groups = new[] { Group(left), Group(right) };
-            Assert.Equal(
-                Math.Sign(left.AsSpan().SequenceCompareTo(right)),
-                Math.Sign(groups[0].AsSpan().SequenceCompareTo(groups[1])));
-            Assert.True(left.AsSpan().SequenceEqual(right) || !groups[0].AsSpan().StartsWith(groups[1]));
-            var key = new byte[FieldLimits.MaximumKeyLength];
-            Assert.Equal(left, key[..HistoryKey.ReadKey(key, groups[0])]);
-        }, iter: 5_000);
+        CsCheck.Check.Sample(
+            CsCheck.Gen.Select(Generated.Key, Generated.Key).Seeded(),
+            (left, right) =>
+            {
+                var groups = new[] { Group(left), Group(right) };
+                Assert.Equal(
+                    Math.Sign(left.AsSpan().SequenceCompareTo(right)),
+                    Math.Sign(groups[0].AsSpan().SequenceCompareTo(groups[1]))
+                );
+                Assert.True(left.AsSpan().SequenceEqual(right) || !groups[0].AsSpan().StartsWith(groups[1]));
+                var key = new byte[FieldLimits.MaximumKeyLength];
+                Assert.Equal(left, key[..HistoryKey.ReadKey(key, groups[0])]);
+            },
+            iter: 5_000
+        );
     }
 
     [Theory]
@@ -106,7 +112,9 @@ public sealed class StoreFormatTests : IDisposable
         store.Apply(6, 3, Entry(1_700_000_000_000_002, DeleteRange("a", "b"), Put("z", "z2", Precondition.Absent)));
     }
 
-    /// <summary>They are beside the format: an older version passes them over, and a newer one makes them anew.</summary>
+    /// <summary>
+    /// They are beside the format: an older version passes them over, and a newer one makes them anew.
+    /// </summary>
     private void RemoveSizes()
     {
         var database = Database.Open(_folder.Path, new RowStoreOptions());

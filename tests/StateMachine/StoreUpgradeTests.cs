@@ -115,19 +115,23 @@ public sealed class StoreUpgradeTests : IDisposable
 
     private static string MakeFormat1(string folder, byte format = 1)
     {
-        StoreFiles.Make(folder, [.. FamiliesOf1, "default"], (batch, families) =>
-        {
-            for (var at = 0; at < FamiliesOf1.Length; at++)
+        StoreFiles.Make(
+            folder,
+            [.. FamiliesOf1, "default"],
+            (batch, families) =>
             {
-                var dump = Golden.Read($"store-1-{FamiliesOf1[at]}").AsSpan();
-                while (!dump.IsEmpty)
+                for (var at = 0; at < FamiliesOf1.Length; at++)
                 {
-                    var key = Take(ref dump);
-                    var value = Take(ref dump);
-                    batch.Put(families[at], key, key.AsSpan().SequenceEqual("format"u8) ? [format] : value);
+                    var dump = Golden.Read($"store-1-{FamiliesOf1[at]}").AsSpan();
+                    while (!dump.IsEmpty)
+                    {
+                        var key = Take(ref dump);
+                        var value = Take(ref dump);
+                        batch.Put(families[at], key, key.AsSpan().SequenceEqual("format"u8) ? [format] : value);
+                    }
                 }
             }
-        });
+        );
         return folder;
     }
 

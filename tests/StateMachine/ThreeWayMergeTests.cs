@@ -36,11 +36,20 @@ public sealed class ThreeWayMergeTests
     [InlineData("map", "{'a':1}", "{'a':2}", "{'a':3,'x':1}", "conflict c", "{'a':2,'x':1}")]
     [InlineData("map", "{'a':1}", "{}", "{'a':3}", "conflict c", "{}")]
     public void Column_is_merged_by_its_rule(
-        string rule, string seen, string value, string stored, string plain, string wins)
+        string rule,
+        string seen,
+        string value,
+        string stored,
+        string plain,
+        string wins
+    )
     {
         Assert.True(ColumnRules.TryParse(rule, out var parsed));
         var merge = new ThreeWayMerge(
-            [new TableColumn("c", parsed, byte.MaxValue, Bytes("7"), Bytes("7"), false)], RowOf(seen), RowOf(value));
+            [new TableColumn("c", parsed, byte.MaxValue, Bytes("7"), Bytes("7"), false)],
+            RowOf(seen),
+            RowOf(value)
+        );
 
         Assert.Equal((plain, wins), (Show(merge.Into(RowOf(stored), false)), Show(merge.Into(RowOf(stored), true))));
     }
@@ -53,25 +62,34 @@ public sealed class ThreeWayMergeTests
     public void Members_of_a_row_without_columns_are_plain(string seen, string value, string stored, string result) =>
         Assert.Equal(
             result,
-            Show(new ThreeWayMerge(default(ImmutableArray<TableColumn>), Bytes(seen), Bytes(value)).Into(
-                Bytes(stored), false)));
+            Show(
+                new ThreeWayMerge(default(ImmutableArray<TableColumn>), Bytes(seen), Bytes(value)).Into(
+                    Bytes(stored),
+                    false
+                )
+            )
+        );
 
     private static byte[] Bytes(string json) => Encoding.UTF8.GetBytes(json.Replace('\'', '"'));
 
-    private static byte[] RowOf(string column) => column switch
-    {
-        "no row" => [],
-        "lacking" => Bytes("{}"),
-        _ => Bytes($"{{'c':{column}}}"),
-    };
+    private static byte[] RowOf(string column) =>
+        column switch
+        {
+            "no row" => [],
+            "lacking" => Bytes("{}"),
+            _ => Bytes($"{{'c':{column}}}"),
+        };
 
-    private static string Show(MergeResult result) => result switch
-    {
-        MergeResult.Changed { Value.IsEmpty: true } => "deleted",
-        MergeResult.Changed changed => Encoding.UTF8.GetString(changed.Value.Span).Replace('"', '\'') is var row
-            && row.StartsWith("{'c':", StringComparison.Ordinal) ? row[5..^1] : row,
-        MergeResult.Conflict conflict => string.Join(' ', ["conflict", .. conflict.Columns]),
-        MergeResult.Unfit => "unfit",
-        _ => "same",
-    };
+    private static string Show(MergeResult result) =>
+        result switch
+        {
+            MergeResult.Changed { Value.IsEmpty: true } => "deleted",
+            MergeResult.Changed changed => Encoding.UTF8.GetString(changed.Value.Span).Replace('"', '\'') is var row
+            && row.StartsWith("{'c':", StringComparison.Ordinal)
+                ? row[5..^1]
+                : row,
+            MergeResult.Conflict conflict => string.Join(' ', ["conflict", .. conflict.Columns]),
+            MergeResult.Unfit => "unfit",
+            _ => "same",
+        };
 }

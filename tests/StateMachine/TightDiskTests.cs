@@ -20,42 +20,45 @@ public sealed class TightDiskTests : IDisposable
 
         // More files than RocksDB lets gather before it stops all writes.
         await Task.Run(
-            () =>
-            {
-                for (var round = 0; round < 50; round++)
+                () =>
                 {
-                    store.SetAvailableSpace(0);
-                    store.Do(Delete($"k{round - 1}"), Put($"k{round}"));
-                    store.Flush();
-                }
-            },
-            Cancellation).WaitAsync(Cancellation);
+                    for (var round = 0; round < 50; round++)
+                    {
+                        store.SetAvailableSpace(0);
+                        store.Do(Delete($"k{round - 1}"), Put($"k{round}"));
+                        store.Flush();
+                    }
+                },
+                Cancellation
+            )
+            .WaitAsync(Cancellation);
 
         Assert.Equal(["k49"], store.Keys(KeyRange.All));
         Assert.InRange(Directory.GetFiles(_folder.Path, "*.sst").Length, 100, 1000);
     }
 
     [Fact]
-    public void Long_write_on_a_tight_disk_waits_for_the_end_of_a_rewrite() => WithDatabase(database =>
-    {
-        database.Space.Set(-1);
-        var (isRewritten, cameAfter) = (false, false);
-        var writer = new Thread(() =>
+    public void Long_write_on_a_tight_disk_waits_for_the_end_of_a_rewrite() =>
+        WithDatabase(database =>
         {
-            database.Space.BeforeWrite(2 << 20);
-            cameAfter = Volatile.Read(ref isRewritten);
-        });
+            database.Space.Set(-1);
+            var (isRewritten, cameAfter) = (false, false);
+            var writer = new Thread(() =>
+            {
+                database.Space.BeforeWrite(2 << 20);
+                cameAfter = Volatile.Read(ref isRewritten);
+            });
 
-        database.Space.RunUnlimited(() =>
-        {
-            writer.Start();
-            SpinWait.SpinUntil(() => !writer.IsAlive || writer.ThreadState.HasFlag(ThreadState.WaitSleepJoin));
-            return isRewritten = true;
-        });
+            database.Space.RunUnlimited(() =>
+            {
+                writer.Start();
+                SpinWait.SpinUntil(() => !writer.IsAlive || writer.ThreadState.HasFlag(ThreadState.WaitSleepJoin));
+                return isRewritten = true;
+            });
 
-        writer.Join();
-        Assert.True(cameAfter);
-    });
+            writer.Join();
+            Assert.True(cameAfter);
+        });
 
     [Theory]
     [InlineData(-1, 100)]
@@ -66,11 +69,13 @@ public sealed class TightDiskTests : IDisposable
             database.Space.Set(room);
             var writer = new Thread(() => database.Space.BeforeWrite(length));
 
-            Assert.True(database.Space.RunUnlimited(() =>
-            {
-                writer.Start();
-                return writer.Join(TimeSpan.FromMinutes(1));
-            }));
+            Assert.True(
+                database.Space.RunUnlimited(() =>
+                {
+                    writer.Start();
+                    return writer.Join(TimeSpan.FromMinutes(1));
+                })
+            );
         });
 
     [Fact]

@@ -35,13 +35,15 @@ public abstract partial class TransactionConformance : IDisposable
             new Operation.Range(Table, default, default, 10),
             new Operation.DeleteRange(Table, Bytes("b"), Bytes("d")),
             PutOf("c", "new"),
-            new Operation.Range(Table, default, default, 10, Descending: true));
+            new Operation.Range(Table, default, default, 10, Descending: true)
+        );
         Assert.Equal(
             "@4 then: written b v1 l0; written b v1 l0; got 62=32 - @4 c4 v1; "
-            + "Deleted { Existed = True }; Deleted { Existed = False }; got none; "
-            + "ranged 62=32 - @4 c4 v1, 63=6F6C64 - @2 c2 v1, 64=6F6C64 - @3 c3 v1 3 False; "
-            + "RangeDeleted { Count = 2 }; written c v1 l0; ranged 64=6F6C64 - @3 c3 v1, 63=6E6577 - @4 c4 v1 2 False",
-            Describe(outcome));
+                + "Deleted { Existed = True }; Deleted { Existed = False }; got none; "
+                + "ranged 62=32 - @4 c4 v1, 63=6F6C64 - @2 c2 v1, 64=6F6C64 - @3 c3 v1 3 False; "
+                + "RangeDeleted { Count = 2 }; written c v1 l0; ranged 64=6F6C64 - @3 c3 v1, 63=6E6577 - @4 c4 v1 2 False",
+            Describe(outcome)
+        );
         Assert.Equal(["c", "d"], Store.Keys(KeyRange.All));
         Assert.Equal(["a", "c", "d"], Store.Keys(KeyRange.All, 3));
         Assert.Equal("old", Store.Value("c", 3));
@@ -54,8 +56,15 @@ public abstract partial class TransactionConformance : IDisposable
     public void The_conditions_choose_the_branch()
     {
         Store.Do(Put("a", "5"));
-        Outcome Try(params Condition[] conditions) => Store.Do(new Transaction(
-            [], [.. conditions], [new Operation.Get(Table, Bytes("a"))], [new Operation.Get(Table, Bytes("b"))]));
+        Outcome Try(params Condition[] conditions) =>
+            Store.Do(
+                new Transaction(
+                    [],
+                    [.. conditions],
+                    [new Operation.Get(Table, Bytes("a"))],
+                    [new Operation.Get(Table, Bytes("b"))]
+                )
+            );
         var holds = Condition.OnValue(Table, Bytes("a"), Comparison.Equal, Bytes("5"));
         var fails = Condition.OnNumber(Table, Bytes("a"), ConditionSubject.Version, Comparison.Greater, 1);
         Assert.True(Assert.IsType<Outcome.Transacted>(Try()).Succeeded);
@@ -68,14 +77,27 @@ public abstract partial class TransactionConformance : IDisposable
     {
         Store.Do(Put("n", "no number"));
         var before = Store.Applied;
-        var outcome = Store.Do(new Transaction(
-            [],
-            [Condition.OnNumber(Table, Bytes("n"), ConditionSubject.Exists, Comparison.Equal, 0)],
-            [],
-            [PutOf("a", "1"), new Operation.DeleteRange(Table, default, Bytes("z")), PutOf("n", "x"), AddOf("n", "1"), PutOf("b", "2")]));
+        var outcome = Store.Do(
+            new Transaction(
+                [],
+                [Condition.OnNumber(Table, Bytes("n"), ConditionSubject.Exists, Comparison.Equal, 0)],
+                [],
+                [
+                    PutOf("a", "1"),
+                    new Operation.DeleteRange(Table, default, Bytes("z")),
+                    PutOf("n", "x"),
+                    AddOf("n", "1"),
+                    PutOf("b", "2"),
+                ]
+            )
+        );
         Assert.Equal(
             new Outcome.Failed(1, FailureKind.NotANumber, 3, "", InElse: true),
-            Assert.IsType<Outcome.Failed>(outcome) with { Detail = "" });
+            Assert.IsType<Outcome.Failed>(outcome) with
+            {
+                Detail = "",
+            }
+        );
         Assert.Equal(before with { Index = before.Index + 1, Time = before.Time + 1 }, Store.Applied);
         Assert.Equal(["n"], Store.Keys(KeyRange.All));
         Assert.Equal("no number", Store.Value("n"));
@@ -88,11 +110,15 @@ public abstract partial class TransactionConformance : IDisposable
         var before = Store.Applied;
         Assert.Equal(
             "@1 then: written b v1 l0; Deleted { Existed = True }; got none",
-            Describe(Store.Do(PutOf("b", "1"), new Operation.Delete(Table, Bytes("b")), new Operation.Get(Table, Bytes("b")))));
+            Describe(
+                Store.Do(PutOf("b", "1"), new Operation.Delete(Table, Bytes("b")), new Operation.Get(Table, Bytes("b")))
+            )
+        );
         Assert.Equal("@1 then: ", Describe(Store.Do(Transaction.Of())));
         Assert.Equal(
             "@1 then: written b v1 l2; Deleted { Existed = True }",
-            Describe(Store.Do(PutOf("b", "1", new LeaseChoice(0, 1_000)), new Operation.Delete(Table, Bytes("b")))));
+            Describe(Store.Do(PutOf("b", "1", new LeaseChoice(0, 1_000)), new Operation.Delete(Table, Bytes("b"))))
+        );
         Assert.Equal(before with { Index = before.Index + 3, Time = before.Time + 3 }, Store.Applied);
         Assert.Empty(Store.Keys(KeyRange.All, table: SystemTables.Leases));
     }
@@ -124,7 +150,10 @@ public abstract partial class TransactionConformance : IDisposable
         Assert.Equal(new Outcome.Failed(3, FailureKind.TableChanged, -1, "users"), Failure(Try("users", 0), "users"));
         Store.Do(Put("users", "{\"x\":1}", table: SystemTables.Tables));
         Assert.Equal(new Outcome.Failed(4, FailureKind.TableChanged, -1, "users"), Failure(Try("users", 1), "users"));
-        Assert.Equal(new Outcome.Failed(4, FailureKind.TableChanged, -1, "others"), Failure(Try("others", 4), "others"));
+        Assert.Equal(
+            new Outcome.Failed(4, FailureKind.TableChanged, -1, "others"),
+            Failure(Try("others", 4), "others")
+        );
     }
 
     [Fact]
@@ -150,8 +179,13 @@ public abstract partial class TransactionConformance : IDisposable
         Assert.Equal("@3 then: ranged 62=32 - @2 c2 v1 1 True", Describe(Store.Do(range with { Descending = true })));
         Assert.Equal("@3 then: ranged  2 False", Describe(Store.Do(range with { CountOnly = true })));
         Assert.Equal(
-            "@3 then: ranged 61= - @1 c1 v1, 62= - @2 c2 v1 2 False", Describe(Store.Do(range with { KeysOnly = true, Limit = 2 })));
-        Assert.Equal("@3 then: ranged  0 False", Describe(Store.Do(range with { Start = Bytes("c"), End = Bytes("b") })));
+            "@3 then: ranged 61= - @1 c1 v1, 62= - @2 c2 v1 2 False",
+            Describe(Store.Do(range with { KeysOnly = true, Limit = 2 }))
+        );
+        Assert.Equal(
+            "@3 then: ranged  0 False",
+            Describe(Store.Do(range with { Start = Bytes("c"), End = Bytes("b") }))
+        );
     }
 
     [Fact]
@@ -162,7 +196,9 @@ public abstract partial class TransactionConformance : IDisposable
         Operation get = new Operation.Get(Table, Bytes("a"));
         Assert.IsType<Outcome.Transacted>(Store.Do(get, get, get));
         Assert.Equal(
-            new Outcome.Failed(4, FailureKind.ResultTooLarge, 4, ""), Failure(Store.Do(PutOf("e", "1"), get, get, get, get)));
+            new Outcome.Failed(4, FailureKind.ResultTooLarge, 4, ""),
+            Failure(Store.Do(PutOf("e", "1"), get, get, get, get))
+        );
         Operation range = new Operation.Range(Table, default, default, 10);
         Assert.Equal(new Outcome.Failed(4, FailureKind.ResultTooLarge, 0, ""), Failure(Store.Do(range)));
         Assert.IsType<Outcome.Transacted>(Store.Do(new Operation.Range(Table, default, default, 10, KeysOnly: true)));
@@ -170,15 +206,16 @@ public abstract partial class TransactionConformance : IDisposable
     }
 
     // value → patch → merged
-    public static TheoryData<string, string, string> Patches => new()
-    {
-        { "{}", "{}", "{}" },
-        { "{\"a\":1,\"b\":2}", "{\"b\":3,\"c\":4}", "{\"a\":1,\"b\":3,\"c\":4}" },
-        { "{\"a\":1,\"b\":2}", "{\"a\":null,\"c\":null}", "{\"b\":2}" },
-        { "{\"a\":{\"x\":1,\"y\":2}}", "{\"a\":{\"x\":null,\"z\":3}}", "{\"a\":{\"y\":2,\"z\":3}}" },
-        { "{\"a\":[1]}", "{\"a\":{\"x\":{\"y\":null}}}", "{\"a\":{\"x\":{}}}" },
-        { "{\"a\":1.10}", "{\"b\":1e400}", "{\"a\":1.10,\"b\":1e400}" },
-    };
+    public static TheoryData<string, string, string> Patches =>
+        new()
+        {
+            { "{}", "{}", "{}" },
+            { "{\"a\":1,\"b\":2}", "{\"b\":3,\"c\":4}", "{\"a\":1,\"b\":3,\"c\":4}" },
+            { "{\"a\":1,\"b\":2}", "{\"a\":null,\"c\":null}", "{\"b\":2}" },
+            { "{\"a\":{\"x\":1,\"y\":2}}", "{\"a\":{\"x\":null,\"z\":3}}", "{\"a\":{\"y\":2,\"z\":3}}" },
+            { "{\"a\":[1]}", "{\"a\":{\"x\":{\"y\":null}}}", "{\"a\":{\"x\":{}}}" },
+            { "{\"a\":1.10}", "{\"b\":1e400}", "{\"a\":1.10,\"b\":1e400}" },
+        };
 
     [Theory]
     [MemberData(nameof(Patches))]
@@ -187,7 +224,8 @@ public abstract partial class TransactionConformance : IDisposable
         Store.Do(Put("a", value, contentType: "application/json"));
         Assert.Equal(
             "@2 then: Patched { Found = True, Version = 2 }",
-            Describe(Store.Do(new Operation.Patch(Table, Bytes("a"), Bytes(patch), MustExist: false))));
+            Describe(Store.Do(new Operation.Patch(Table, Bytes("a"), Bytes(patch), MustExist: false)))
+        );
         Assert.Equal(merged, Store.Value("a"));
         Assert.Equal("application/json", Store.Row("a")!.ContentType);
     }
@@ -196,25 +234,41 @@ public abstract partial class TransactionConformance : IDisposable
     public void A_patch_may_keep_its_own_nulls_and_needs_an_object_and_a_row()
     {
         Store.Do(Put("a", "{\"x\":1}"), Put("b", "[1]"));
-        Operation.Patch patch = new(Table, Bytes("a"), Bytes("{\"x\":null,\"y\":{\"z\":null}}"), MustExist: true, KeepNulls: true);
+        Operation.Patch patch = new(
+            Table,
+            Bytes("a"),
+            Bytes("{\"x\":null,\"y\":{\"z\":null}}"),
+            MustExist: true,
+            KeepNulls: true
+        );
         Store.Do(patch);
         Assert.Equal("{\"x\":null,\"y\":{}}", Store.Value("a"));
-        Assert.Equal("@3 then: Patched { Found = False, Version = 0 }", Describe(Store.Do(patch with { Key = Bytes("none") })));
-        Assert.Equal(new Outcome.Failed(3, FailureKind.NotAnObject, 0, ""), Failure(Store.Do(patch with { Key = Bytes("b") })));
-        Assert.Equal(new Outcome.Failed(3, FailureKind.NotAnObject, 0, ""), Failure(Store.Do(patch with { Value = Bytes("5") })));
+        Assert.Equal(
+            "@3 then: Patched { Found = False, Version = 0 }",
+            Describe(Store.Do(patch with { Key = Bytes("none") }))
+        );
+        Assert.Equal(
+            new Outcome.Failed(3, FailureKind.NotAnObject, 0, ""),
+            Failure(Store.Do(patch with { Key = Bytes("b") }))
+        );
+        Assert.Equal(
+            new Outcome.Failed(3, FailureKind.NotAnObject, 0, ""),
+            Failure(Store.Do(patch with { Value = Bytes("5") }))
+        );
     }
 
     // value (null: no row) → amount → sum
-    public static TheoryData<string?, string, string> Sums => new()
-    {
-        { null, "5", "5" },
-        { "5", "-7", "-2" },
-        { "0.1", "0.2", "0.3" },
-        { "1.50", "0.5", "2.00" },
-        { "1e3", "1", "1001" },
-        { "99999999999999999999", "1", "100000000000000000000" },
-        { "-0.5", "0.5", "0.0" },
-    };
+    public static TheoryData<string?, string, string> Sums =>
+        new()
+        {
+            { null, "5", "5" },
+            { "5", "-7", "-2" },
+            { "0.1", "0.2", "0.3" },
+            { "1.50", "0.5", "2.00" },
+            { "1e3", "1", "1001" },
+            { "99999999999999999999", "1", "100000000000000000000" },
+            { "-0.5", "0.5", "0.0" },
+        };
 
     [Theory]
     [MemberData(nameof(Sums))]
@@ -230,7 +284,8 @@ public abstract partial class TransactionConformance : IDisposable
         var version = value is null ? 1 : 2;
         Assert.Equal(
             $"@{revision} then: added {sum} v{version}; added {sum} v{version}",
-            Describe(Store.Do(AddOf("n", amount), new Operation.Add(Table, Bytes("o"), "n", Bytes(amount)))));
+            Describe(Store.Do(AddOf("n", amount), new Operation.Add(Table, Bytes("o"), "n", Bytes(amount))))
+        );
         Assert.Equal(sum, Store.Value("n"));
         Assert.Equal(value is null ? "text/plain" : "text/x", Store.Row("n")!.ContentType);
         Assert.Equal(value is null ? $"{{\"n\":{sum}}}" : $"{{\"a\":1,\"n\":{sum}}}", Store.Value("o"));
@@ -254,7 +309,10 @@ public abstract partial class TransactionConformance : IDisposable
         Store.Do(Put("a", "{\"n\":\"5\",\"m\":null}"), Put("b", "5"));
         Operation.Add add = new(Table, Bytes("a"), "n", Bytes("1"));
         Assert.Equal(new Outcome.Failed(2, FailureKind.NotANumber, 0, ""), Failure(Store.Do(add)));
-        Assert.Equal(new Outcome.Failed(2, FailureKind.NotAnObject, 0, ""), Failure(Store.Do(add with { Key = Bytes("b") })));
+        Assert.Equal(
+            new Outcome.Failed(2, FailureKind.NotAnObject, 0, ""),
+            Failure(Store.Do(add with { Key = Bytes("b") }))
+        );
         Store.Do(add with { Column = "m" });
         Store.Do(add with { Column = "new" });
         Assert.Equal("{\"n\":\"5\",\"m\":1,\"new\":1}", Store.Value("a"));
@@ -269,8 +327,13 @@ public abstract partial class TransactionConformance : IDisposable
     {
         Store.Do(Put("a", value));
 
-        Assert.Equal(holds, Holds(Condition.OnColumn(Table, Bytes("a"), "n", Comparison.Equal, Bytes("7"), Bytes(missing))));
-        Assert.False(Holds(Condition.OnColumn(Table, Bytes("none"), "n", Comparison.Equal, Bytes("7"), Bytes(missing))));
+        Assert.Equal(
+            holds,
+            Holds(Condition.OnColumn(Table, Bytes("a"), "n", Comparison.Equal, Bytes("7"), Bytes(missing)))
+        );
+        Assert.False(
+            Holds(Condition.OnColumn(Table, Bytes("none"), "n", Comparison.Equal, Bytes("7"), Bytes(missing)))
+        );
     }
 
     [Theory]
@@ -294,5 +357,8 @@ public abstract partial class TransactionConformance : IDisposable
     private static Operation.Add AddOf(string key, string amount) => new(Table, Bytes(key), null, Bytes(amount));
 
     private static Outcome Failure(Outcome outcome, string detail = "") =>
-        Assert.IsType<Outcome.Failed>(outcome) with { Detail = detail };
+        Assert.IsType<Outcome.Failed>(outcome) with
+        {
+            Detail = detail,
+        };
 }

@@ -39,22 +39,47 @@ public sealed class UserJsonTests
     }
 
     [Fact]
-    public void Arbitrary_bytes_throw_no_exception() => Gen.Select(
-        Gen.OneOf("\\ud800", "\\udc00", "\"", "a", "{", "}", "[", "]", ":", ",", "1", "-", "e", ".", "\\", "\u00ff", "null", "\\u00", "\\n").Array[0, 12],
-        Gen.Enum<Comparison>()).Seeded().Sample(
-            static (parts, comparison) =>
-            {
-                var text = Bytes(string.Concat(parts));
-                var quoted = Bytes($"{{\"a\":\"{string.Concat(parts)}\",\"{string.Concat(parts)}\":1}}");
-                JsonValues.Holds(text, comparison, quoted);
-                JsonValues.Holds(quoted, comparison, quoted);
-                using var json = UserJson.TryParse(quoted);
-                if (json?.RootElement.ValueKind == JsonValueKind.Object)
+    public void Arbitrary_bytes_throw_no_exception() =>
+        Gen.Select(
+                Gen.OneOf(
+                    "\\ud800",
+                    "\\udc00",
+                    "\"",
+                    "a",
+                    "{",
+                    "}",
+                    "[",
+                    "]",
+                    ":",
+                    ",",
+                    "1",
+                    "-",
+                    "e",
+                    ".",
+                    "\\",
+                    "\u00ff",
+                    "null",
+                    "\\u00",
+                    "\\n"
+                ).Array[0, 12],
+                Gen.Enum<Comparison>()
+            )
+            .Seeded()
+            .Sample(
+                static (parts, comparison) =>
                 {
-                    MergePatch.Apply(json.RootElement, json.RootElement, keepNulls: false);
-                }
-            },
-            iter: 50_000);
+                    var text = Bytes(string.Concat(parts));
+                    var quoted = Bytes($"{{\"a\":\"{string.Concat(parts)}\",\"{string.Concat(parts)}\":1}}");
+                    JsonValues.Holds(text, comparison, quoted);
+                    JsonValues.Holds(quoted, comparison, quoted);
+                    using var json = UserJson.TryParse(quoted);
+                    if (json?.RootElement.ValueKind == JsonValueKind.Object)
+                    {
+                        MergePatch.Apply(json.RootElement, json.RootElement, keepNulls: false);
+                    }
+                },
+                iter: 50_000
+            );
 
     [Theory]
     [InlineData("{ \"a\" : 1.0 , \"b\":\"\\u0061\" }", "{\"c\":1E5}", "{\"a\":1.0,\"b\":\"\\u0061\",\"c\":1E5}")]
@@ -83,6 +108,8 @@ public sealed class UserJsonTests
     public void Strings_are_ordered_by_their_utf8()
     {
         // In UTF-16 the second would come first.
-        Assert.True(JsonValues.Holds(Encoding.UTF8.GetBytes("\"\uffee\""), Comparison.Less, Encoding.UTF8.GetBytes("\"😀\"")));
+        Assert.True(
+            JsonValues.Holds(Encoding.UTF8.GetBytes("\"\uffee\""), Comparison.Less, Encoding.UTF8.GetBytes("\"😀\""))
+        );
     }
 }

@@ -5,9 +5,7 @@ namespace RaftCluster.Chaos.Checks.Registers;
 /// <summary>What came of judging a register.</summary>
 internal abstract record Linearity
 {
-    private Linearity()
-    {
-    }
+    private Linearity() { }
 
     /// <summary>The steps can be put in an order.</summary>
     public sealed record Sound : Linearity;
@@ -22,10 +20,10 @@ internal abstract record Linearity
 }
 
 /// <summary>
-/// Looks for an order of the steps of one register in which each happens at one moment between its begin and its end: Wing
-/// and Gong's search, with Lowe's just-in-time rule: a step is put in its place no sooner than somebody's end forces it. So all
-/// that has to be remembered are the values that are possible after what has ended, each with the set of steps under way that
-/// have happened already.
+/// Looks for an order of the steps of one register in which each happens at one moment between its begin and its end:
+/// Wing and Gong's search, with Lowe's just-in-time rule: a step is put in its place no sooner than somebody's end
+/// forces it. So all that has to be remembered are the values that are possible after what has ended, each with the set
+/// of steps under way that have happened already.
 /// </summary>
 internal sealed class Linearizer
 {
@@ -54,7 +52,9 @@ internal sealed class Linearizer
             {
                 if (_taken == ulong.MaxValue)
                 {
-                    return new Linearity.Undecided($"more than {MostUnderWay} operations of one key are under way, or of unknown outcome");
+                    return new Linearity.Undecided(
+                        $"more than {MostUnderWay} operations of one key are under way, or of unknown outcome"
+                    );
                 }
 
                 var free = BitOperations.TrailingZeroCount(~_taken);
@@ -81,15 +81,26 @@ internal sealed class Linearizer
         return new Linearity.Sound();
     }
 
-    /// <summary>Begins and ends in the order of time. At the same time begins come first: such steps may have met.</summary>
-    private IEnumerable<(int Step, bool IsEnd)> Moments() => Enumerable.Range(0, _steps.Count)
-        .Select(at => (Time: _steps[at].Begin, IsEnd: false, At: at))
-        .Concat(Enumerable.Range(0, _steps.Count).Where(at => !_steps[at].IsOpen).Select(at => (Time: _steps[at].End, IsEnd: true, At: at)))
-        .OrderBy(moment => moment.Time)
-        .ThenBy(moment => moment.IsEnd)
-        .Select(moment => (moment.At, moment.IsEnd));
+    /// <summary>
+    /// Begins and ends in the order of time. At the same time begins come first: such steps may have met.
+    /// </summary>
+    private IEnumerable<(int Step, bool IsEnd)> Moments() =>
+        Enumerable
+            .Range(0, _steps.Count)
+            .Select(at => (Time: _steps[at].Begin, IsEnd: false, At: at))
+            .Concat(
+                Enumerable
+                    .Range(0, _steps.Count)
+                    .Where(at => !_steps[at].IsOpen)
+                    .Select(at => (Time: _steps[at].End, IsEnd: true, At: at))
+            )
+            .OrderBy(moment => moment.Time)
+            .ThenBy(moment => moment.IsEnd)
+            .Select(moment => (moment.At, moment.IsEnd));
 
-    /// <summary>All states in which the step of a place has happened, with no more steps before it than it takes.</summary>
+    /// <summary>
+    /// All states in which the step of a place has happened, with no more steps before it than it takes.
+    /// </summary>
     private HashSet<State> After(int place)
     {
         var bit = 1UL << place;
@@ -105,8 +116,7 @@ internal sealed class Linearizer
             for (var left = _taken & ~state.Happened; left != 0; left &= left - 1)
             {
                 var other = BitOperations.TrailingZeroCount(left);
-                if (!IsFirstOfItsKind(other, state)
-                    || !_steps[_underWay[other]].TryApply(state.Value, out var value))
+                if (!IsFirstOfItsKind(other, state) || !_steps[_underWay[other]].TryApply(state.Value, out var value))
                 {
                     continue;
                 }
@@ -128,8 +138,8 @@ internal sealed class Linearizer
     }
 
     /// <summary>
-    /// Open steps that do the same stand for each other, so only the first of them is tried: otherwise a few lost writes of
-    /// one value would make more states than can be kept.
+    /// Open steps that do the same stand for each other, so only the first of them is tried: otherwise a few lost
+    /// writes of one value would make more states than can be kept.
     /// </summary>
     private bool IsFirstOfItsKind(int place, State state)
     {

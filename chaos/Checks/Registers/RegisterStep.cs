@@ -9,14 +9,18 @@ internal enum StepKind
     /// <summary>The register holds <see cref="RegisterStep.After"/> then.</summary>
     Write,
 
-    /// <summary>The register held <see cref="RegisterStep.Before"/> and holds <see cref="RegisterStep.After"/> then.</summary>
+    /// <summary>
+    /// The register held <see cref="RegisterStep.Before"/> and holds <see cref="RegisterStep.After"/> then.
+    /// </summary>
     Swap,
 
     /// <summary>The register does not hold <see cref="RegisterStep.Before"/>.</summary>
     Differ,
 }
 
-/// <summary>One operation on one register, with values as numbers; 0 is no row, which every register holds first.</summary>
+/// <summary>
+/// One operation on one register, with values as numbers; 0 is no row, which every register holds first.
+/// </summary>
 /// <param name="Kind">What it asks.</param>
 /// <param name="Before">What it finds.</param>
 /// <param name="After">What it leaves.</param>

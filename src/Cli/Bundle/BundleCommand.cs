@@ -19,7 +19,8 @@ internal static class BundleCommand
     {
         var output = new Option<string?>("--output", "-o")
         {
-            Description = "The file, a gzipped tar. Default: raftcluster-bundle-<time>.tar.gz in the current folder. It must not exist.",
+            Description =
+                "The file, a gzipped tar. Default: raftcluster-bundle-<time>.tar.gz in the current folder. It must not exist.",
             HelpName = "file",
             Validators = { OutputPath.Check },
         };
@@ -31,48 +32,75 @@ internal static class BundleCommand
         };
         lines.Validators.Add(result =>
         {
-            if (result.Tokens is [{ Value: var text }]
-                && (!int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var count) || count is < 1 or > 2000))
+            if (
+                result.Tokens is [{ Value: var text }]
+                && (
+                    !int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var count)
+                    || count is < 1 or > 2000
+                )
+            )
             {
                 result.AddError("--lines is an integer from 1 to 2000.");
             }
         });
-        var command = new Command("bundle", "Collects status, options, versions, log lines and the doctor's findings of all nodes in one file, without secrets or data.")
+        var command = new Command(
+            "bundle",
+            "Collects status, options, versions, log lines and the doctor's findings of all nodes in one file, without secrets or data."
+        )
         {
             output,
             lines,
         };
-        command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
-        {
-            var (patients, examination) = await DoctorCommand.ExamineAsync(context, client);
-            var bundle = new Dictionary<string, string>(StringComparer.Ordinal);
-            await GatherAsync(bundle, client, patients, context.Parsed.GetValue(lines), context.Cancellation);
-            bundle["doctor.json"] = Text(DoctorCommand.ToLine(examination), CliJson.Readable.DoctorLine);
-            bundle["raftctl.txt"] = $"raftctl {Version}\n{Environment.Version}\n{Environment.OSVersion}\n";
-            var file = context.Parsed.GetValue(output)
-                ?? string.Create(CultureInfo.InvariantCulture, $"raftcluster-bundle-{terminal.Time.GetUtcNow():yyyyMMdd'T'HHmmss'Z'}.tar.gz");
-            await WriteAsync(file, bundle, terminal.Time.GetUtcNow(), context.Cancellation);
-            await ShowAsync(context, file, bundle);
-            return patients.All(patient => patient.View.Status is null)
-                ? context.Fail(
-                    ExitCodes.Unavailable, "unreachable", $"no node could be reached; {file} says no more than that",
-                    "Name the nodes with --endpoints or RAFT_ENDPOINTS.")
-                : ExitCodes.Ok;
-        }));
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
+                {
+                    var (patients, examination) = await DoctorCommand.ExamineAsync(context, client);
+                    var bundle = new Dictionary<string, string>(StringComparer.Ordinal);
+                    await GatherAsync(bundle, client, patients, context.Parsed.GetValue(lines), context.Cancellation);
+                    bundle["doctor.json"] = Text(DoctorCommand.ToLine(examination), CliJson.Readable.DoctorLine);
+                    bundle["raftctl.txt"] = $"raftctl {Version}\n{Environment.Version}\n{Environment.OSVersion}\n";
+                    var file =
+                        context.Parsed.GetValue(output)
+                        ?? string.Create(
+                            CultureInfo.InvariantCulture,
+                            $"raftcluster-bundle-{terminal.Time.GetUtcNow():yyyyMMdd'T'HHmmss'Z'}.tar.gz"
+                        );
+                    await WriteAsync(file, bundle, terminal.Time.GetUtcNow(), context.Cancellation);
+                    await ShowAsync(context, file, bundle);
+                    return patients.All(patient => patient.View.Status is null)
+                        ? context.Fail(
+                            ExitCodes.Unavailable,
+                            "unreachable",
+                            $"no node could be reached; {file} says no more than that",
+                            "Name the nodes with --endpoints or RAFT_ENDPOINTS."
+                        )
+                        : ExitCodes.Ok;
+                }
+            )
+        );
         return command;
     }
 
     private static string Version => typeof(BundleCommand).Assembly.GetName().Version!.ToString(3);
 
     private static async Task GatherAsync(
-        Dictionary<string, string> bundle, RaftClusterClient client, IReadOnlyList<Patient> patients, int lines, CancellationToken cancellation)
+        Dictionary<string, string> bundle,
+        RaftClusterClient client,
+        IReadOnlyList<Patient> patients,
+        int lines,
+        CancellationToken cancellation
+    )
     {
         foreach (var patient in patients)
         {
             var folder = patient.Name.Replace('/', '_').Replace(':', '_');
             if (patient.View.Status is not { } status)
             {
-                bundle[$"{folder}/unreachable.txt"] = $"{patient.View.Url.GetLeftPart(UriPartial.Authority)}: {patient.View.Failure}\n";
+                bundle[$"{folder}/unreachable.txt"] =
+                    $"{patient.View.Url.GetLeftPart(UriPartial.Authority)}: {patient.View.Failure}\n";
                 continue;
             }
 
@@ -81,13 +109,26 @@ internal static class BundleCommand
             {
                 // The node has redacted these already. Redact again, because a node of another version may recognize
                 // fewer secrets.
-                bundle[$"{folder}/node.json"] = Text(report with { Options = Redaction.Of(report.Options) }, CliJson.Readable.NodeReport);
+                bundle[$"{folder}/node.json"] = Text(
+                    report with
+                    {
+                        Options = Redaction.Of(report.Options),
+                    },
+                    CliJson.Readable.NodeReport
+                );
             }
 
-            await AddFileAsync(bundle, $"{folder}/log.txt", async () =>
-                Redaction.Of(await client.GetNodeLogAsync(patient.View.Url, lines, _timeLimit, cancellation)));
-            await AddFileAsync(bundle, $"{folder}/readyz.txt", async () =>
-                (await client.GetHealthAsync(patient.View.Url, _timeLimit, cancellation)).Report);
+            await AddFileAsync(
+                bundle,
+                $"{folder}/log.txt",
+                async () =>
+                    Redaction.Of(await client.GetNodeLogAsync(patient.View.Url, lines, _timeLimit, cancellation))
+            );
+            await AddFileAsync(
+                bundle,
+                $"{folder}/readyz.txt",
+                async () => (await client.GetHealthAsync(patient.View.Url, _timeLimit, cancellation)).Report
+            );
         }
     }
 
@@ -104,7 +145,12 @@ internal static class BundleCommand
         }
     }
 
-    private static async Task WriteAsync(string file, Dictionary<string, string> bundle, DateTimeOffset now, CancellationToken cancellation)
+    private static async Task WriteAsync(
+        string file,
+        Dictionary<string, string> bundle,
+        DateTimeOffset now,
+        CancellationToken cancellation
+    )
     {
         await using var stream = new FileStream(file, FileMode.CreateNew, FileAccess.Write);
         await using var packed = new GZipStream(stream, CompressionLevel.Optimal);
@@ -117,17 +163,22 @@ internal static class BundleCommand
                     DataStream = new MemoryStream(Encoding.UTF8.GetBytes(text)),
                     ModificationTime = now,
                 },
-                cancellation);
+                cancellation
+            );
         }
     }
 
     private static async Task ShowAsync(CommandContext context, string file, Dictionary<string, string> bundle)
     {
-        var names = bundle.OrderBy(entry => entry.Key, StringComparer.Ordinal)
-            .Select(entry => new BundledLine(entry.Key, Encoding.UTF8.GetByteCount(entry.Value))).ToList();
+        var names = bundle
+            .OrderBy(entry => entry.Key, StringComparer.Ordinal)
+            .Select(entry => new BundledLine(entry.Key, Encoding.UTF8.GetByteCount(entry.Value)))
+            .ToList();
         if (context.Json)
         {
-            await context.Terminal.Out.WriteLineAsync(JsonSerializer.Serialize(new BundleLine(file, names), CliJson.Readable.BundleLine));
+            await context.Terminal.Out.WriteLineAsync(
+                JsonSerializer.Serialize(new BundleLine(file, names), CliJson.Readable.BundleLine)
+            );
             return;
         }
 
@@ -137,7 +188,9 @@ internal static class BundleCommand
             await context.Terminal.Out.WriteLineAsync($"  {name}  {Bytes.Format(bytes)}");
         }
 
-        await context.Terminal.Out.WriteLineAsync("No keys, values, tokens or passwords are in it; addresses, folders and names of nodes are.");
+        await context.Terminal.Out.WriteLineAsync(
+            "No keys, values, tokens or passwords are in it; addresses, folders and names of nodes are."
+        );
     }
 
     private static string Text<T>(T value, System.Text.Json.Serialization.Metadata.JsonTypeInfo<T> type) =>

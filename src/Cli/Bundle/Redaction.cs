@@ -11,7 +11,11 @@ internal static partial class Redaction
     /// Hides the values of options whose names suggest a secret, and redacts the other values as text.
     /// </summary>
     internal static IReadOnlyDictionary<string, string> Of(IReadOnlyDictionary<string, string> options) =>
-        options.ToDictionary(option => option.Key, option => Secret().IsMatch(option.Key) ? Hidden : Of(option.Value), StringComparer.Ordinal);
+        options.ToDictionary(
+            option => option.Key,
+            option => Secret().IsMatch(option.Key) ? Hidden : Of(option.Value),
+            StringComparer.Ordinal
+        );
 
     /// <summary>
     /// Hides values assigned to secret-like names, credentials in URLs, bearer tokens and private keys.
@@ -24,20 +28,30 @@ internal static partial class Redaction
         return PrivateKey().Replace(text, Hidden);
     }
 
-    [GeneratedRegex(@"(^|-)(token|password|passphrase|secret|credential|auth|private|key)s?($|-)", RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]
+    [GeneratedRegex(
+        @"(^|-)(token|password|passphrase|secret|credential|auth|private|key)s?($|-)",
+        RegexOptions.IgnoreCase | RegexOptions.CultureInvariant
+    )]
     private static partial Regex Secret();
 
     [GeneratedRegex(
         @"((?:token|password|passphrase|secret|credentials?|authorization|api[-_]?key|private[-_]?key|tls[-_]?key)[""']?\s*[:=]\s*[""']?)(?!\s|bearer\b)[^\s""',;]+",
-        RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]
+        RegexOptions.IgnoreCase | RegexOptions.CultureInvariant
+    )]
     private static partial Regex Assigned();
 
     [GeneratedRegex(@"([a-z][a-z0-9+.-]*://)[^/\s@]+@", RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]
     private static partial Regex UserInfo();
 
-    [GeneratedRegex(@"\b(bearer|basic)\s+[A-Za-z0-9._~+/=-]{6,}", RegexOptions.IgnoreCase | RegexOptions.CultureInvariant)]
+    [GeneratedRegex(
+        @"\b(bearer|basic)\s+[A-Za-z0-9._~+/=-]{6,}",
+        RegexOptions.IgnoreCase | RegexOptions.CultureInvariant
+    )]
     private static partial Regex Bearer();
 
-    [GeneratedRegex(@"-----BEGIN [A-Z ]*PRIVATE KEY-----.*?(-----END [A-Z ]*PRIVATE KEY-----|$)", RegexOptions.Singleline | RegexOptions.CultureInvariant)]
+    [GeneratedRegex(
+        @"-----BEGIN [A-Z ]*PRIVATE KEY-----.*?(-----END [A-Z ]*PRIVATE KEY-----|$)",
+        RegexOptions.Singleline | RegexOptions.CultureInvariant
+    )]
     private static partial Regex PrivateKey();
 }

@@ -14,16 +14,24 @@ internal static class AddCommand
     {
         var key = new Argument<string>("key") { Description = "The row's key." };
         var by = new Argument<decimal>("by") { Description = "The amount, as 1 or -0.5.", CustomParser = Number };
-        var table = new Option<string?>("--table") { Description = "The row's table; with --column.", HelpName = "name" };
+        var table = new Option<string?>("--table")
+        {
+            Description = "The row's table; with --column.",
+            HelpName = "name",
+        };
         var column = new Option<string?>("--column") { Description = "The column to add to.", HelpName = "name" };
         var command = new Command(
             "add",
             "Adds to a number, and prints the sum. A missing number counts as 0. The command never adds twice, however "
-            + "often it has to be sent.\n\n"
-            + "  raftctl add visits 1\n"
-            + "  raftctl add ada -5 --table accounts --column balance")
+                + "often it has to be sent.\n\n"
+                + "  raftctl add visits 1\n"
+                + "  raftctl add ada -5 --table accounts --column balance"
+        )
         {
-            key, by, table, column,
+            key,
+            by,
+            table,
+            column,
         };
         var write = new WriteOptionsOf(command, conditions: false);
         command.Validators.Add(result =>
@@ -33,44 +41,59 @@ internal static class AddCommand
                 result.AddError("--table and --column go together.");
             }
         });
-        command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
-        {
-            var name = context.Parsed.GetRequiredValue(key);
-            var row = context.Parsed.GetValue(table) is { } other ? RowAddress.In(other, name) : RowAddress.Kv(name);
-            var adding = row.Add(context.Parsed.GetRequiredValue(by), context.Parsed.GetValue(column));
-            var options = write.From(context);
-            TransactionResult result;
-            try
-            {
-                result = await client.Transaction().Then(adding).CommitAsync(options, context.Cancellation);
-            }
-            catch (RaftClusterException rejected)
-                when (rejected.Code == "conflict" && context.Parsed.GetValue(table) is null)
-            {
-                return (Failure.Of(rejected)! with { Hint = await HintAsync(context, client, name) }).Report(
-                    terminal, context.Json);
-            }
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
+                {
+                    var name = context.Parsed.GetRequiredValue(key);
+                    var row = context.Parsed.GetValue(table) is { } other
+                        ? RowAddress.In(other, name)
+                        : RowAddress.Kv(name);
+                    var adding = row.Add(context.Parsed.GetRequiredValue(by), context.Parsed.GetValue(column));
+                    var options = write.From(context);
+                    TransactionResult result;
+                    try
+                    {
+                        result = await client.Transaction().Then(adding).CommitAsync(options, context.Cancellation);
+                    }
+                    catch (RaftClusterException rejected)
+                        when (rejected.Code == "conflict" && context.Parsed.GetValue(table) is null)
+                    {
+                        return (Failure.Of(rejected)! with { Hint = await HintAsync(context, client, name) }).Report(
+                            terminal,
+                            context.Json
+                        );
+                    }
 
-            if (result.Accepted)
-            {
-                return await WriteReport.PutAsync(context, name, options, new PutResult.Accepted());
-            }
+                    if (result.Accepted)
+                    {
+                        return await WriteReport.PutAsync(context, name, options, new PutResult.Accepted());
+                    }
 
-            var sum = result.Of(adding);
-            context.Outcome = Outcome.Applied;
-            if (context.Json)
-            {
-                var line = new AddLine(
-                    name, RowText.Parsed(Encoding.UTF8.GetBytes(sum.Text)), sum.Revision, sum.Version, result.Replayed ? true : null);
-                await terminal.Out.WriteLineAsync(JsonSerializer.Serialize(line, CliJson.Readable.AddLine));
-            }
-            else
-            {
-                await terminal.Out.WriteLineAsync(sum.Text);
-            }
+                    var sum = result.Of(adding);
+                    context.Outcome = Outcome.Applied;
+                    if (context.Json)
+                    {
+                        var line = new AddLine(
+                            name,
+                            RowText.Parsed(Encoding.UTF8.GetBytes(sum.Text)),
+                            sum.Revision,
+                            sum.Version,
+                            result.Replayed ? true : null
+                        );
+                        await terminal.Out.WriteLineAsync(JsonSerializer.Serialize(line, CliJson.Readable.AddLine));
+                    }
+                    else
+                    {
+                        await terminal.Out.WriteLineAsync(sum.Text);
+                    }
 
-            return ExitCodes.Ok;
-        }));
+                    return ExitCodes.Ok;
+                }
+            )
+        );
         return command;
     }
 
@@ -98,8 +121,14 @@ internal static class AddCommand
     internal static decimal Number(ArgumentResult result)
     {
         var text = result.Tokens[0].Value;
-        if (!decimal.TryParse(
-            text, NumberStyles.AllowLeadingSign | NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture, out var number))
+        if (
+            !decimal.TryParse(
+                text,
+                NumberStyles.AllowLeadingSign | NumberStyles.AllowDecimalPoint,
+                CultureInfo.InvariantCulture,
+                out var number
+            )
+        )
         {
             result.AddError($"'{text}' is not a number; write 1 or -0.5.");
         }

@@ -11,14 +11,20 @@ internal static class AppendCommand
         var text = InputValue.Argument("text", "The text to add");
         var command = new Command("append", "Adds text to the end of a value, and makes a missing row.") { key, text };
         var write = new WriteOptionsOf(command, conditions: false);
-        command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
-        {
-            var name = context.Parsed.GetRequiredValue(key);
-            var (bytes, type) = await InputValue.ReadAsync(context, text);
-            var options = write.From(context) with { ContentType = type };
-            var result = await client.AppendAsync(name, bytes, options, context.Cancellation);
-            return await WriteReport.PutAsync(context, name, options, result, changed: "appended");
-        }));
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
+                {
+                    var name = context.Parsed.GetRequiredValue(key);
+                    var (bytes, type) = await InputValue.ReadAsync(context, text);
+                    var options = write.From(context) with { ContentType = type };
+                    var result = await client.AppendAsync(name, bytes, options, context.Cancellation);
+                    return await WriteReport.PutAsync(context, name, options, result, changed: "appended");
+                }
+            )
+        );
         return command;
     }
 }

@@ -12,7 +12,8 @@ internal static class CompactCommand
     {
         var keep = new Option<long?>("--keep")
         {
-            Description = "The oldest revision that stays readable: from 1 to the newest. Default: the newest, so that all history goes.",
+            Description =
+                "The oldest revision that stays readable: from 1 to the newest. Default: the newest, so that all history goes.",
             HelpName = "revision",
         };
         var older = new Option<TimeSpan?>("--older")
@@ -25,7 +26,10 @@ internal static class CompactCommand
         {
             Description = "Also drops history that subscriptions have yet to deliver. They are lost until a replay.",
         };
-        var command = new Command("compact", "Drops history on every node, never current rows. The disk space is freed within seconds to minutes.")
+        var command = new Command(
+            "compact",
+            "Drops history on every node, never current rows. The disk space is freed within seconds to minutes."
+        )
         {
             keep,
             older,
@@ -43,48 +47,68 @@ internal static class CompactCommand
                 result.AddError("--keep and --older exclude each other: specify one.");
             }
         });
-        command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
-        {
-            var revision = context.Parsed.GetValue(keep);
-            if (context.Parsed.GetResult(older) is { Tokens: [{ Value: var text }] } && !Durations.HasUnit(text))
-            {
-                // Compaction can't be undone, so warn. Don't fail, because scripts may really mean seconds.
-                await context.Terminal.Error.WriteLineAsync($"raftctl: --older {text} has no unit, so it is {text} seconds; days are written {text}d.");
-            }
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
+                {
+                    var revision = context.Parsed.GetValue(keep);
+                    if (
+                        context.Parsed.GetResult(older) is { Tokens: [{ Value: var text }] }
+                        && !Durations.HasUnit(text)
+                    )
+                    {
+                        // Compaction can't be undone, so warn. Don't fail, because scripts may really mean seconds.
+                        await context.Terminal.Error.WriteLineAsync(
+                            $"raftctl: --older {text} has no unit, so it is {text} seconds; days are written {text}d."
+                        );
+                    }
 
-            var age = context.Parsed.GetValue(older);
-var isForced = context.Parsed.GetValue(force);
-            var result = await CompactAsync(client, revision, age, isForced, context.Cancellation);
-            await context.Terminal.Out.WriteLineAsync(context.Json
-                ? JsonSerializer.Serialize(result, CliJson.Readable.CompactResult)
-                : string.Create(
-                    CultureInfo.InvariantCulture,
-                    $"history is kept from revision {result.OldestRevision} on; the cluster is at revision {result.Revision}"));
-            if (result.HeldBy is { } holders)
-            {
-                await context.Terminal.Error.WriteLineAsync(
-                    $"raftctl: later history stays until these subscriptions deliver it: {string.Join(", ", holders)}; "
-                    + "--force drops it, and they lose those events.");
-            }
+                    var age = context.Parsed.GetValue(older);
+                    var isForced = context.Parsed.GetValue(force);
+                    var result = await CompactAsync(client, revision, age, isForced, context.Cancellation);
+                    await context.Terminal.Out.WriteLineAsync(
+                        context.Json
+                            ? JsonSerializer.Serialize(result, CliJson.Readable.CompactResult)
+                            : string.Create(
+                                CultureInfo.InvariantCulture,
+                                $"history is kept from revision {result.OldestRevision} on; the cluster is at revision {result.Revision}"
+                            )
+                    );
+                    if (result.HeldBy is { } holders)
+                    {
+                        await context.Terminal.Error.WriteLineAsync(
+                            $"raftctl: later history stays until these subscriptions deliver it: {string.Join(", ", holders)}; "
+                                + "--force drops it, and they lose those events."
+                        );
+                    }
 
-            return ExitCodes.Ok;
-        }));
+                    return ExitCodes.Ok;
+                }
+            )
+        );
         return command;
     }
 
     private static async Task<CompactResult> CompactAsync(
-        RaftClusterClient client, long? revision, TimeSpan? age, bool isForced, CancellationToken cancellation)
+        RaftClusterClient client,
+        long? revision,
+        TimeSpan? age,
+        bool isForced,
+        CancellationToken cancellation
+    )
     {
         if (age is { } old)
         {
-            return await (isForced
-                ? client.ForceCompactAsync(old, cancellation)
-                : client.CompactAsync(old, cancellation));
+            return await (
+                isForced ? client.ForceCompactAsync(old, cancellation) : client.CompactAsync(old, cancellation)
+            );
         }
 
         var kept = revision ?? Math.Max(1, (await client.GetStatusAsync(cancellation)).Revision);
-        return await (isForced
-            ? client.ForceCompactAsync(kept, cancellation)
-            : client.CompactAsync(kept, cancellation));
+        return await (
+            isForced ? client.ForceCompactAsync(kept, cancellation) : client.CompactAsync(kept, cancellation)
+        );
     }
 }

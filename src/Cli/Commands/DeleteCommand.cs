@@ -14,7 +14,10 @@ internal static class DeleteCommand
             Description = "Removes every row with this key prefix, in one transaction.",
             HelpName = "prefix",
         };
-        var all = new Option<bool>("--all") { Description = "Removes every row: needed when the prefix is empty or left out." };
+        var all = new Option<bool>("--all")
+        {
+            Description = "Removes every row: needed when the prefix is empty or left out.",
+        };
         var command = new Command("delete", "Removes a row, or all rows with a prefix.") { key, prefix, all };
         var write = new WriteOptionsOf(command);
         command.Validators.Add(result =>
@@ -34,17 +37,43 @@ internal static class DeleteCommand
                 result.AddError("--all removes every row, --prefix only some: choose one.");
             }
         });
-        command.SetAction(CommandContext.ClientAction(terminal, globals, (context, client) => DeleteAsync(
-            context,
-            client,
-            context.Parsed.GetValue(key),
-            context.Parsed.GetValue(prefix) ?? "",
-            write.From(context))));
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                (context, client) =>
+                    DeleteAsync(
+                        context,
+                        client,
+                        context.Parsed.GetValue(key),
+                        context.Parsed.GetValue(prefix) ?? "",
+                        write.From(context)
+                    )
+            )
+        );
         return command;
     }
 
     private static async Task<int> DeleteAsync(
-        CommandContext context, RaftClusterClient client, string? key, string prefix, WriteOptions options) => key is not null
-        ? await WriteReport.DeleteAsync(context, key, null, options, await client.DeleteAsync(key, options, context.Cancellation))
-        : await WriteReport.DeleteAsync(context, null, prefix, options, await client.DeletePrefixAsync(prefix, options, context.Cancellation));
+        CommandContext context,
+        RaftClusterClient client,
+        string? key,
+        string prefix,
+        WriteOptions options
+    ) =>
+        key is not null
+            ? await WriteReport.DeleteAsync(
+                context,
+                key,
+                null,
+                options,
+                await client.DeleteAsync(key, options, context.Cancellation)
+            )
+            : await WriteReport.DeleteAsync(
+                context,
+                null,
+                prefix,
+                options,
+                await client.DeletePrefixAsync(prefix, options, context.Cancellation)
+            );
 }

@@ -19,30 +19,35 @@ internal static class DeviceCommand
     {
         var token = OfToken("Only the devices whose last upload came with this token.");
         var command = new Command("list", "Lists the devices with their last upload; NDJSON with --json.") { token };
-        command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
-        {
-            var list = new ListOutput(context, "devices", "device", "token", "upload", "revision", "refused");
-            await foreach (var device in Find(context, client, context.Parsed.GetValue(token)))
-            {
-                if (context.Json)
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
                 {
-                    await terminal.Out.WriteLineAsync(JsonOf(device));
-                    continue;
+                    var list = new ListOutput(context, "devices", "device", "token", "upload", "revision", "refused");
+                    await foreach (var device in Find(context, client, context.Parsed.GetValue(token)))
+                    {
+                        if (context.Json)
+                        {
+                            await terminal.Out.WriteLineAsync(JsonOf(device));
+                            continue;
+                        }
+
+                        list.Add([
+                            device.Key,
+                            RowText.Escaped(device.Token ?? "-"),
+                            device.Number.ToString(CultureInfo.InvariantCulture),
+                            device.Revision.ToString(CultureInfo.InvariantCulture),
+                            device.Refused.ToString(CultureInfo.InvariantCulture),
+                        ]);
+                    }
+
+                    list.End();
+                    return ExitCodes.Ok;
                 }
-
-                list.Add(
-                [
-                    device.Key,
-                    RowText.Escaped(device.Token ?? "-"),
-                    device.Number.ToString(CultureInfo.InvariantCulture),
-                    device.Revision.ToString(CultureInfo.InvariantCulture),
-                    device.Refused.ToString(CultureInfo.InvariantCulture),
-                ]);
-            }
-
-            list.End();
-            return ExitCodes.Ok;
-        }));
+            )
+        );
         return command;
     }
 
@@ -55,9 +60,12 @@ internal static class DeviceCommand
         };
         var token = OfToken("All devices whose last upload came with this token.");
         var command = new Command(
-            "forget", "Forgets devices. One that is still in use gets a new id, and keeps its writes as rejected.")
+            "forget",
+            "Forgets devices. One that is still in use gets a new id, and keeps its writes as rejected."
+        )
         {
-            keys, token,
+            keys,
+            token,
         };
         command.Validators.Add(result =>
         {
@@ -68,19 +76,26 @@ internal static class DeviceCommand
                 result.AddError("Name either devices or --of-token.");
             }
         });
-        command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
-        {
-            var code = context.Parsed.GetValue(token) is { } name
-                ? await ForgetAllAsync(context, client, name)
-                : await ForgetAsync(context, client, context.Parsed.GetValue(keys) ?? []);
-            if (code == ExitCodes.Ok)
-            {
-                await terminal.Error.WriteLineAsync(
-                    "If a forgotten replica returns without the response to its only upload, that is applied again.");
-            }
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
+                {
+                    var code = context.Parsed.GetValue(token) is { } name
+                        ? await ForgetAllAsync(context, client, name)
+                        : await ForgetAsync(context, client, context.Parsed.GetValue(keys) ?? []);
+                    if (code == ExitCodes.Ok)
+                    {
+                        await terminal.Error.WriteLineAsync(
+                            "If a forgotten replica returns without the response to its only upload, that is applied again."
+                        );
+                    }
 
-            return code;
-        }));
+                    return code;
+                }
+            )
+        );
         return command;
     }
 
@@ -117,14 +132,15 @@ internal static class DeviceCommand
     private static IAsyncEnumerable<DeviceInfo> Find(CommandContext context, RaftClusterClient client, string? token) =>
         client.Devices.ListAsync(context.Cancellation).Where(device => token is null || device.Token == token);
 
-    private static string JsonOf(DeviceInfo device) => new JsonObject
-    {
-        ["key"] = device.Key,
-        ["token"] = device.Token,
-        ["number"] = device.Number,
-        ["revision"] = device.Revision,
-        ["refused"] = device.Refused,
-    }.ToJsonString();
+    private static string JsonOf(DeviceInfo device) =>
+        new JsonObject
+        {
+            ["key"] = device.Key,
+            ["token"] = device.Token,
+            ["number"] = device.Number,
+            ["revision"] = device.Revision,
+            ["refused"] = device.Refused,
+        }.ToJsonString();
 
     private static Option<string?> OfToken(string description) =>
         new("--of-token") { Description = description, HelpName = "name" };

@@ -9,24 +9,35 @@ internal static class ExitCodesCommand
     internal static Command Create(Terminal terminal, GlobalOptions globals)
     {
         var command = new Command("exit-codes", "Lists the exit codes and their meaning.");
-        command.SetAction(CommandContext.Action(terminal, globals, async context =>
-        {
-            if (context.Json)
-            {
-                ExitCodeLine[] all = [.. ExitCodes.All.Select(known => new ExitCodeLine(known.Code, known.Meaning))];
-                await terminal.Out.WriteLineAsync(JsonSerializer.Serialize(all, CliJson.Readable.ExitCodeLineArray));
-                return ExitCodes.Ok;
-            }
+        command.SetAction(
+            CommandContext.Action(
+                terminal,
+                globals,
+                async context =>
+                {
+                    if (context.Json)
+                    {
+                        ExitCodeLine[] all =
+                        [
+                            .. ExitCodes.All.Select(known => new ExitCodeLine(known.Code, known.Meaning)),
+                        ];
+                        await terminal.Out.WriteLineAsync(
+                            JsonSerializer.Serialize(all, CliJson.Readable.ExitCodeLineArray)
+                        );
+                        return ExitCodes.Ok;
+                    }
 
-            var list = new ListOutput(context, "exit codes", ">code", "meaning");
-            foreach (var (code, meaning) in ExitCodes.All)
-            {
-                list.Add([Numbers.Format(code), meaning], $"{code,3}  {meaning}");
-            }
+                    var list = new ListOutput(context, "exit codes", ">code", "meaning");
+                    foreach (var (code, meaning) in ExitCodes.All)
+                    {
+                        list.Add([Numbers.Format(code), meaning], $"{code, 3}  {meaning}");
+                    }
 
-            list.End();
-            return ExitCodes.Ok;
-        }));
+                    list.End();
+                    return ExitCodes.Ok;
+                }
+            )
+        );
         return command;
     }
 }

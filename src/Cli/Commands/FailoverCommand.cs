@@ -20,33 +20,60 @@ internal static class FailoverCommand
             HelpName = "node",
         };
         var command = new Command("failover", "Makes a node the leader if there is none. A live leader stays.") { to };
-        command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
-        {
-            if ((context.Parsed.GetValue(to) ?? await BestCandidateAsync(client, context.Nodes, context.Cancellation)) is not { } node)
-            {
-                return context.Fail(
-                    ExitCodes.Unavailable, "unreachable", "no node could be reached",
-                    "Name the nodes with --endpoints or RAFT_ENDPOINTS.");
-            }
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
+                {
+                    if (
+                        (
+                            context.Parsed.GetValue(to)
+                            ?? await BestCandidateAsync(client, context.Nodes, context.Cancellation)
+                        )
+                        is not { } node
+                    )
+                    {
+                        return context.Fail(
+                            ExitCodes.Unavailable,
+                            "unreachable",
+                            "no node could be reached",
+                            "Name the nodes with --endpoints or RAFT_ENDPOINTS."
+                        );
+                    }
 
-            return await LeaderCommand.ShowAsync(context, await client.FailOverAsync(node, context.Cancellation));
-        }));
+                    return await LeaderCommand.ShowAsync(
+                        context,
+                        await client.FailOverAsync(node, context.Cancellation)
+                    );
+                }
+            )
+        );
         return command;
     }
 
     /// <summary>
     /// Returns the node most likely to win. The voters decide by their own logs, so a wrong guess does no harm.
     /// </summary>
-    private static async Task<string?> BestCandidateAsync(RaftClusterClient client, IEnumerable<Uri> endpoints, CancellationToken cancellation)
+    private static async Task<string?> BestCandidateAsync(
+        RaftClusterClient client,
+        IEnumerable<Uri> endpoints,
+        CancellationToken cancellation
+    )
     {
-        var views = await Task.WhenAll(endpoints.Select(at => NodeView.QueryAsync(client, at, _timeLimit, cancellation)));
-        return views.All(view => view.Status is null) && views.FirstOrDefault(view => view.Denied is not null) is { Denied: { } denied }
+        var views = await Task.WhenAll(
+            endpoints.Select(at => NodeView.QueryAsync(client, at, _timeLimit, cancellation))
+        );
+        return
+            views.All(view => view.Status is null)
+            && views.FirstOrDefault(view => view.Denied is not null) is { Denied: { } denied }
             ? throw denied
             : views
-            .Select(view => view.Status)
-            .Where(status => status is { Drained: false, Rebuilding: null })
-            .OrderByDescending(status => status!.LastIndex)
-            .ThenBy(status => status!.Node, StringComparer.Ordinal)
-            .FirstOrDefault()?.Node;
+                .Select(view => view.Status)
+                .Where(status => status is { Drained: false, Rebuilding: null })
+                .OrderByDescending(status => status!.LastIndex)
+                .ThenBy(status => status!.Node, StringComparer.Ordinal)
+                .FirstOrDefault()
+                ?.Node;
     }
 }

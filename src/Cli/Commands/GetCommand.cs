@@ -10,15 +10,31 @@ internal static class GetCommand
     internal static Command Create(Terminal terminal, GlobalOptions globals)
     {
         var key = new Argument<string>("key") { Description = "The row's key." };
-        var command = new Command("get",
-            "Prints a value, byte for byte; with --json also its revision, version, lease and time left.") { key };
+        var command = new Command(
+            "get",
+            "Prints a value, byte for byte; with --json also its revision, version, lease and time left."
+        )
+        {
+            key,
+        };
         var read = new ReadOptionsOf(command);
-        command.SetAction(CommandContext.ClientAction(terminal, globals, (context, client) =>
-            GetAsync(context, client, context.Parsed.GetRequiredValue(key), read.From(context.Parsed))));
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                (context, client) =>
+                    GetAsync(context, client, context.Parsed.GetRequiredValue(key), read.From(context.Parsed))
+            )
+        );
         return command;
     }
 
-    private static async Task<int> GetAsync(CommandContext context, RaftClusterClient client, string key, ReadOptions options)
+    private static async Task<int> GetAsync(
+        CommandContext context,
+        RaftClusterClient client,
+        string key,
+        ReadOptions options
+    )
     {
         var terminal = context.Terminal;
         var (row, source) = await client.GetAsync(key, options, context.Cancellation);
@@ -33,7 +49,10 @@ internal static class GetCommand
 
         if (row is null)
         {
-            var other = await OtherForm.FindAsync(key, async form => (await client.GetAsync(form, options, context.Cancellation)).Row is not null);
+            var other = await OtherForm.FindAsync(
+                key,
+                async form => (await client.GetAsync(form, options, context.Cancellation)).Row is not null
+            );
             return context.Fail(ExitCodes.NotFound, "not-found", $"there is no row '{key}'", other);
         }
 

@@ -14,28 +14,58 @@ internal static class LeaderCommand
             Description = "The next leader. Default: the node with the longest log.",
             Arity = ArgumentArity.ZeroOrOne,
         };
-        var transfer = new Command("transfer", "Hands the leadership over. Writes wait for some milliseconds, and none is lost.") { to };
-        transfer.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
-            await ShowAsync(context, await client.TransferLeadershipAsync(context.Parsed.GetValue(to), context.Cancellation))));
-        var show = new Command("show", "Shows the leader, as the first node that responds knows it.");
-        show.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
+        var transfer = new Command(
+            "transfer",
+            "Hands the leadership over. Writes wait for some milliseconds, and none is lost."
+        )
         {
-            var status = await client.GetStatusAsync(context.Cancellation);
-            return status.Leader is { } leader
-                ? await ShowAsync(context, leader)
-                : context.Fail(
-                    ExitCodes.Unavailable, "no-leader", $"{status.Node} knows no leader",
-                    "A majority of the members must run and reach each other; with --failover manual, 'raftctl failover' makes one.");
-        }));
+            to,
+        };
+        transfer.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
+                    await ShowAsync(
+                        context,
+                        await client.TransferLeadershipAsync(context.Parsed.GetValue(to), context.Cancellation)
+                    )
+            )
+        );
+        var show = new Command("show", "Shows the leader, as the first node that responds knows it.");
+        show.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
+                {
+                    var status = await client.GetStatusAsync(context.Cancellation);
+                    return status.Leader is { } leader
+                        ? await ShowAsync(context, leader)
+                        : context.Fail(
+                            ExitCodes.Unavailable,
+                            "no-leader",
+                            $"{status.Node} knows no leader",
+                            "A majority of the members must run and reach each other; with --failover manual, 'raftctl failover' makes one."
+                        );
+                }
+            )
+        );
         return new Command("leader", "Shows the leader, or hands the leadership over.") { transfer, show };
     }
 
     /// <summary>Prints who leads.</summary>
     internal static async Task<int> ShowAsync(CommandContext context, LeaderInfo? leader)
     {
-        await context.Terminal.Out.WriteLineAsync(context.Json
-            ? JsonSerializer.Serialize(new LeaderLine(leader?.Id, leader?.Url?.GetLeftPart(UriPartial.Authority)), CliJson.Readable.LeaderLine)
-            : leader is null ? "nobody leads" : $"{leader.Id} leads");
+        await context.Terminal.Out.WriteLineAsync(
+            context.Json
+                ? JsonSerializer.Serialize(
+                    new LeaderLine(leader?.Id, leader?.Url?.GetLeftPart(UriPartial.Authority)),
+                    CliJson.Readable.LeaderLine
+                )
+            : leader is null ? "nobody leads"
+            : $"{leader.Id} leads"
+        );
         return ExitCodes.Ok;
     }
 }

@@ -7,17 +7,31 @@ internal static class ListCommand
 {
     internal static Command Create(Terminal terminal, GlobalOptions globals)
     {
-        var command = new Command("list", "Lists rows: a table on a terminal, tab separated lines in a pipe, NDJSON with --json.");
+        var command = new Command(
+            "list",
+            "Lists rows: a table on a terminal, tab separated lines in a pipe, NDJSON with --json."
+        );
         var range = new RangeOptionsOf(command);
         var read = new ReadOptionsOf(command);
-        command.SetAction(CommandContext.ClientAction(terminal, globals, (context, client) =>
-        {
-            var query = range.From(context.Parsed);
-var options = read.From(context.Parsed);
-            return range.Counts(context.Parsed)
-                ? Listing.CountAsync(context, client.CountAsync(query, options, context.Cancellation))
-                : Listing.ShowAsync(context, query, asked => client.ListAsync(asked, options, context.Cancellation), asJson: false);
-        }));
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                (context, client) =>
+                {
+                    var query = range.From(context.Parsed);
+                    var options = read.From(context.Parsed);
+                    return range.Counts(context.Parsed)
+                        ? Listing.CountAsync(context, client.CountAsync(query, options, context.Cancellation))
+                        : Listing.ShowAsync(
+                            context,
+                            query,
+                            asked => client.ListAsync(asked, options, context.Cancellation),
+                            asJson: false
+                        );
+                }
+            )
+        );
         return command;
     }
 }

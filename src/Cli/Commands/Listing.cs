@@ -20,9 +20,11 @@ internal static class Listing
     internal static async Task<int> CountAsync(CommandContext context, Task<long> counting)
     {
         var rows = await counting;
-        await context.Terminal.Out.WriteLineAsync(context.Json
-            ? JsonSerializer.Serialize(new CountLine(rows), CliJson.Default.CountLine)
-            : rows.ToString(CultureInfo.InvariantCulture));
+        await context.Terminal.Out.WriteLineAsync(
+            context.Json
+                ? JsonSerializer.Serialize(new CountLine(rows), CliJson.Default.CountLine)
+                : rows.ToString(CultureInfo.InvariantCulture)
+        );
         return ExitCodes.Ok;
     }
 
@@ -32,35 +34,62 @@ internal static class Listing
     /// <param name="list">Lists them.</param>
     /// <param name="asJson">Whether their values are JSON, as a table's are, and not bytes.</param>
     internal static Task<int> ShowAsync(
-        CommandContext context, RangeQuery query, Func<RangeQuery, IAsyncEnumerable<Row>> list, bool asJson) 
-{
-if (context.Json)
-{
-return JsonAsync(context, query, list(query), asJson);
-}
+        CommandContext context,
+        RangeQuery query,
+        Func<RangeQuery, IAsyncEnumerable<Row>> list,
+        bool asJson
+    )
+    {
+        if (context.Json)
+        {
+            return JsonAsync(context, query, list(query), asJson);
+        }
 
-if (context.Terminal.IsInteractive)
-{
-return TableAsync(context, query, list, asJson);
-}
+        if (context.Terminal.IsInteractive)
+        {
+            return TableAsync(context, query, list, asJson);
+        }
 
-return LinesAsync(context, query, list(query));
-}
+        return LinesAsync(context, query, list(query));
+    }
 
-    private static Task<int> JsonAsync(CommandContext context, RangeQuery query, IAsyncEnumerable<Row> rows, bool asJson) =>
-        PrintAsync(context, rows, row => asJson
-            ? JsonSerializer.Serialize(RowText.JsonLine(row, withValue: !query.KeysOnly), CliJson.Readable.JsonRowLine)
-            : JsonSerializer.Serialize(RowText.Line(row, withValue: !query.KeysOnly), CliJson.Readable.RowLine));
+    private static Task<int> JsonAsync(
+        CommandContext context,
+        RangeQuery query,
+        IAsyncEnumerable<Row> rows,
+        bool asJson
+    ) =>
+        PrintAsync(
+            context,
+            rows,
+            row =>
+                asJson
+                    ? JsonSerializer.Serialize(
+                        RowText.JsonLine(row, withValue: !query.KeysOnly),
+                        CliJson.Readable.JsonRowLine
+                    )
+                    : JsonSerializer.Serialize(RowText.Line(row, withValue: !query.KeysOnly), CliJson.Readable.RowLine)
+        );
 
     private static Task<int> LinesAsync(CommandContext context, RangeQuery query, IAsyncEnumerable<Row> rows) =>
-        PrintAsync(context, rows, row => query.KeysOnly
-            ? RowText.Escaped(row.Key)
-            : string.Create(
-                CultureInfo.InvariantCulture,
-                $"{RowText.Escaped(row.Key)}\t{row.Revision}\t{row.Version}\t{RowText.Field(row.Value)}"));
+        PrintAsync(
+            context,
+            rows,
+            row =>
+                query.KeysOnly
+                    ? RowText.Escaped(row.Key)
+                    : string.Create(
+                        CultureInfo.InvariantCulture,
+                        $"{RowText.Escaped(row.Key)}\t{row.Revision}\t{row.Version}\t{RowText.Field(row.Value)}"
+                    )
+        );
 
     /// <summary>Prints a line for each row, in batches, until the reader closes the pipe.</summary>
-    private static async Task<int> PrintAsync(CommandContext context, IAsyncEnumerable<Row> rows, Func<Row, string> lineOf)
+    private static async Task<int> PrintAsync(
+        CommandContext context,
+        IAsyncEnumerable<Row> rows,
+        Func<Row, string> lineOf
+    )
     {
         var lines = new StringBuilder();
         await foreach (var row in rows)
@@ -82,7 +111,11 @@ return LinesAsync(context, query, list(query));
     }
 
     private static async Task<int> TableAsync(
-        CommandContext context, RangeQuery query, Func<RangeQuery, IAsyncEnumerable<Row>> list, bool asJson)
+        CommandContext context,
+        RangeQuery query,
+        Func<RangeQuery, IAsyncEnumerable<Row>> list,
+        bool asJson
+    )
     {
         // One row more than shown tells whether there are more.
         var rows = await list(query with { Limit = query.Limit ?? Screenful + 1 })
@@ -92,7 +125,13 @@ return LinesAsync(context, query, list(query));
         var shown = more ? Screenful : rows.Count;
         var expires = rows.Take(shown).Any(static each => RowText.Expiry(each.Row).Length > 0);
         string?[] headings =
-            ["key", ">revision", ">version", expires ? "expires" : null, query.KeysOnly ? null : "value"];
+        [
+            "key",
+            ">revision",
+            ">version",
+            expires ? "expires" : null,
+            query.KeysOnly ? null : "value",
+        ];
         var table = new ListOutput(context, "rows", [.. headings.OfType<string>()]);
         foreach (var (row, preview) in rows.Take(shown))
         {
@@ -110,7 +149,9 @@ return LinesAsync(context, query, list(query));
         table.End();
         if (more)
         {
-            await context.Terminal.Error.WriteLineAsync($"The first {Screenful} rows; --limit shows more, --count counts them.");
+            await context.Terminal.Error.WriteLineAsync(
+                $"The first {Screenful} rows; --limit shows more, --count counts them."
+            );
         }
 
         return ExitCodes.Ok;

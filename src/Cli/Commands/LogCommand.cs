@@ -9,23 +9,30 @@ namespace RaftCluster.Cli;
 /// </summary>
 internal static class LogCommand
 {
-    internal static Command Create(Terminal terminal, GlobalOptions globals) => new(
-        "log",
-        "Reads a node's log from its disk, whether the node runs or not, and changes nothing.\n\n"
-        + "Additional exit codes: 0 sound, 3 there is no log that can be read, 5 the disk fails, 7 damaged.")
-    {
-        Dump(terminal, globals),
-        Verify(terminal, globals),
-    };
+    internal static Command Create(Terminal terminal, GlobalOptions globals) =>
+        new(
+            "log",
+            "Reads a node's log from its disk, whether the node runs or not, and changes nothing.\n\n"
+                + "Additional exit codes: 0 sound, 3 there is no log that can be read, 5 the disk fails, 7 damaged."
+        )
+        {
+            Dump(terminal, globals),
+            Verify(terminal, globals),
+        };
 
     private static Command Dump(Terminal terminal, GlobalOptions globals)
     {
         var data = Data();
         var from = new Option<long?>("--from") { Description = "The first index that is shown.", HelpName = "index" };
         var to = new Option<long?>("--to") { Description = "The last index that is shown.", HelpName = "index" };
-        var command = new Command("dump", "Shows every record in the order of writing: its content, and what it replaces.")
+        var command = new Command(
+            "dump",
+            "Shows every record in the order of writing: its content, and what it replaces."
+        )
         {
-            data, from, to,
+            data,
+            from,
+            to,
         };
         command.Validators.Add(result =>
         {
@@ -37,29 +44,49 @@ internal static class LogCommand
                 }
             }
         });
-        command.SetAction(CommandContext.Action(terminal, globals, context => RunAsync(
-            context,
-            "dump",
-            context.Parsed.GetRequiredValue(data),
-            [.. Bound(from, context.Parsed), .. Bound(to, context.Parsed)])));
+        command.SetAction(
+            CommandContext.Action(
+                terminal,
+                globals,
+                context =>
+                    RunAsync(
+                        context,
+                        "dump",
+                        context.Parsed.GetRequiredValue(data),
+                        [.. Bound(from, context.Parsed), .. Bound(to, context.Parsed)]
+                    )
+            )
+        );
         return command;
     }
 
     private static Command Verify(Terminal terminal, GlobalOptions globals)
     {
         var data = Data();
-        var command = new Command("verify", "Checks all of a log: totals, first and last entry, everything that is damaged.") { data };
-        command.SetAction(CommandContext.Action(
-            terminal, globals, context => RunAsync(context, "verify", context.Parsed.GetRequiredValue(data), [])));
+        var command = new Command(
+            "verify",
+            "Checks all of a log: totals, first and last entry, everything that is damaged."
+        )
+        {
+            data,
+        };
+        command.SetAction(
+            CommandContext.Action(
+                terminal,
+                globals,
+                context => RunAsync(context, "verify", context.Parsed.GetRequiredValue(data), [])
+            )
+        );
         return command;
     }
 
-    private static Option<string> Data() => new("--data")
-    {
-        Description = "One node's data folder, or the log folder in it.",
-        HelpName = "folder",
-        Required = true,
-    };
+    private static Option<string> Data() =>
+        new("--data")
+        {
+            Description = "One node's data folder, or the log folder in it.",
+            HelpName = "folder",
+            Required = true,
+        };
 
     private static string[] Bound(Option<long?> option, ParseResult parsed) =>
         parsed.GetValue(option) is { } index ? [option.Name, index.ToString(CultureInfo.InvariantCulture)] : [];

@@ -10,40 +10,62 @@ internal static class MemberCommand
 {
     private static readonly string[] _promotionModes = ["auto", "manual", "never"];
 
-    internal static Command Create(Terminal terminal, GlobalOptions globals) => new("member", "Shows and changes the members.")
-    {
-        Listing(terminal, globals),
-        Adding(terminal, globals),
-        Role(terminal, globals, "promote", "voter", "Gives a learner that has caught up a vote."),
-        Role(terminal, globals, "demote", "learner", "Turns a voter into a learner. The member keeps its replica."),
-        Moving(terminal, globals),
-        Setting(terminal, globals),
-        Removing(terminal, globals),
-        Replacing(terminal, globals),
-    };
+    internal static Command Create(Terminal terminal, GlobalOptions globals) =>
+        new("member", "Shows and changes the members.")
+        {
+            Listing(terminal, globals),
+            Adding(terminal, globals),
+            Role(terminal, globals, "promote", "voter", "Gives a learner that has caught up a vote."),
+            Role(terminal, globals, "demote", "learner", "Turns a voter into a learner. The member keeps its replica."),
+            Moving(terminal, globals),
+            Setting(terminal, globals),
+            Removing(terminal, globals),
+            Replacing(terminal, globals),
+        };
 
     private static Command Listing(Terminal terminal, GlobalOptions globals)
     {
         var command = new Command("list", "Shows the members as the leader sees them: role, lag, last contact.");
-        command.SetAction(CommandContext.ClientAction(
-            terminal, globals, async (context, client) => await ShowAsync(context, await client.Members.ListAsync(context.Cancellation))));
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
+                    await ShowAsync(context, await client.Members.ListAsync(context.Cancellation))
+            )
+        );
         return command;
     }
 
     private static Command Adding(Terminal terminal, GlobalOptions globals)
     {
         var id = Id("id", "The new member's name.");
-var url = Url();
-var peer = Peer();
-var promote = Promote();
-        var command = new Command("add", "Adds a member as a learner; then start its node with --join.") { id, url, peer, promote };
-        command.SetAction(Change(terminal, globals, (context, client) => client.Members.AddAsync(
-            new NewMember(
-                context.Parsed.GetRequiredValue(id),
-                context.Parsed.GetRequiredValue(url),
-                context.Parsed.GetRequiredValue(peer),
-                context.Parsed.GetRequiredValue(promote)),
-            context.Cancellation)));
+        var url = Url();
+        var peer = Peer();
+        var promote = Promote();
+        var command = new Command("add", "Adds a member as a learner; then start its node with --join.")
+        {
+            id,
+            url,
+            peer,
+            promote,
+        };
+        command.SetAction(
+            Change(
+                terminal,
+                globals,
+                (context, client) =>
+                    client.Members.AddAsync(
+                        new NewMember(
+                            context.Parsed.GetRequiredValue(id),
+                            context.Parsed.GetRequiredValue(url),
+                            context.Parsed.GetRequiredValue(peer),
+                            context.Parsed.GetRequiredValue(promote)
+                        ),
+                        context.Cancellation
+                    )
+            )
+        );
         return command;
     }
 
@@ -51,8 +73,18 @@ var promote = Promote();
     {
         var id = Id("id", "The member's name.");
         var command = new Command(name, description) { id };
-        command.SetAction(Change(terminal, globals, (context, client) => client.Members.AlterAsync(
-            context.Parsed.GetRequiredValue(id), new MemberChange { Role = role }, context.Cancellation)));
+        command.SetAction(
+            Change(
+                terminal,
+                globals,
+                (context, client) =>
+                    client.Members.AlterAsync(
+                        context.Parsed.GetRequiredValue(id),
+                        new MemberChange { Role = role },
+                        context.Cancellation
+                    )
+            )
+        );
         return command;
     }
 
@@ -60,7 +92,11 @@ var promote = Promote();
     {
         var id = Id("id", "The member's name.");
         var url = new Option<string?>("--url") { Description = "The new base URL of its HTTP API.", HelpName = "url" };
-        var peer = new Option<string?>("--peer") { Description = "The new address for the other nodes.", HelpName = "ip:port" };
+        var peer = new Option<string?>("--peer")
+        {
+            Description = "The new address for the other nodes.",
+            HelpName = "ip:port",
+        };
         var command = new Command("move", "Changes a member's addresses.") { id, url, peer };
         command.Validators.Add(result =>
         {
@@ -69,26 +105,40 @@ var promote = Promote();
                 result.AddError("State --url, --peer or both.");
             }
         });
-        command.SetAction(Change(terminal, globals, (context, client) => client.Members.AlterAsync(
-            context.Parsed.GetRequiredValue(id),
-            new MemberChange { Url = context.Parsed.GetValue(url), Peer = context.Parsed.GetValue(peer) },
-            context.Cancellation)));
+        command.SetAction(
+            Change(
+                terminal,
+                globals,
+                (context, client) =>
+                    client.Members.AlterAsync(
+                        context.Parsed.GetRequiredValue(id),
+                        new MemberChange { Url = context.Parsed.GetValue(url), Peer = context.Parsed.GetValue(peer) },
+                        context.Cancellation
+                    )
+            )
+        );
         return command;
     }
 
     private static Command Setting(Terminal terminal, GlobalOptions globals)
     {
         var id = Id("id", "The member's name.");
-        var zone = new Option<string?>(
-            "--zone")
-        { Description = "Members of a zone may fail together.", HelpName = "name" };
+        var zone = new Option<string?>("--zone")
+        {
+            Description = "Members of a zone may fail together.",
+            HelpName = "name",
+        };
         var weight = new Option<int?>("--weight")
         {
             Description = "Its share of the partitions: usually 100, and 0 for none.",
             HelpName = "number",
         };
-        var command = new Command(
-            "set", "Changes a member's zone or weight, by which tables are placed.") { id, zone, weight };
+        var command = new Command("set", "Changes a member's zone or weight, by which tables are placed.")
+        {
+            id,
+            zone,
+            weight,
+        };
         command.Validators.Add(result =>
         {
             if (result.GetResult(zone) is null && result.GetResult(weight) is null)
@@ -96,10 +146,22 @@ var promote = Promote();
                 result.AddError("State --zone, --weight or both.");
             }
         });
-        command.SetAction(Change(terminal, globals, (context, client) => client.Members.AlterAsync(
-            context.Parsed.GetRequiredValue(id),
-            new MemberChange { Zone = context.Parsed.GetValue(zone), Weight = context.Parsed.GetValue(weight) },
-            context.Cancellation)));
+        command.SetAction(
+            Change(
+                terminal,
+                globals,
+                (context, client) =>
+                    client.Members.AlterAsync(
+                        context.Parsed.GetRequiredValue(id),
+                        new MemberChange
+                        {
+                            Zone = context.Parsed.GetValue(zone),
+                            Weight = context.Parsed.GetValue(weight),
+                        },
+                        context.Cancellation
+                    )
+            )
+        );
         return command;
     }
 
@@ -111,11 +173,17 @@ var promote = Promote();
             Description = "Removes the member even if it does not respond. Rows that only it has are lost.",
         };
         var command = new Command("remove", "Removes a member; its node stops itself.") { id, dead };
-        command.SetAction(Change(terminal, globals, (context, client) =>
-            new MemberRemoval(context, client, context.Parsed.GetRequiredValue(id))
-            {
-                IsDead = context.Parsed.GetValue(dead),
-            }.RunAsync()));
+        command.SetAction(
+            Change(
+                terminal,
+                globals,
+                (context, client) =>
+                    new MemberRemoval(context, client, context.Parsed.GetRequiredValue(id))
+                    {
+                        IsDead = context.Parsed.GetValue(dead),
+                    }.RunAsync()
+            )
+        );
         return command;
     }
 
@@ -123,8 +191,8 @@ var promote = Promote();
     {
         var old = Id("old", "The member to remove.");
         var id = Id("new", "The name of the node that replaces it.");
-var url = Url();
-var peer = Peer();
+        var url = Url();
+        var peer = Peer();
         var within = new Option<TimeSpan>("--within")
         {
             Description = "How long the new node may take to catch up, as 10m.",
@@ -133,24 +201,47 @@ var peer = Peer();
             DefaultValueFactory = _ => TimeSpan.FromMinutes(10),
         };
         var command = new Command(
-            "replace", "Adds a member, waits until it has a vote, and removes another one. Start the new node with --join meanwhile.")
-        { old, id, url, peer, within };
-        command.SetAction(Change(terminal, globals, async (context, client) =>
+            "replace",
+            "Adds a member, waits until it has a vote, and removes another one. Start the new node with --join meanwhile."
+        )
         {
-            var parsed = context.Parsed;
-var cancellation = context.Cancellation;
-            var gone = parsed.GetRequiredValue(old);
-var replacement = parsed.GetRequiredValue(id);
-            if (ValidateReplacement((await client.Members.ListAsync(cancellation)).Members, gone, replacement) is { } why)
-            {
-                throw new ArgumentException(why);
-            }
+            old,
+            id,
+            url,
+            peer,
+            within,
+        };
+        command.SetAction(
+            Change(
+                terminal,
+                globals,
+                async (context, client) =>
+                {
+                    var parsed = context.Parsed;
+                    var cancellation = context.Cancellation;
+                    var gone = parsed.GetRequiredValue(old);
+                    var replacement = parsed.GetRequiredValue(id);
+                    if (
+                        ValidateReplacement(
+                            (await client.Members.ListAsync(cancellation)).Members,
+                            gone,
+                            replacement
+                        ) is
+                        { } why
+                    )
+                    {
+                        throw new ArgumentException(why);
+                    }
 
-            await client.Members.AddAsync(
-                new NewMember(replacement, parsed.GetRequiredValue(url), parsed.GetRequiredValue(peer)), cancellation);
-            await AwaitVoteAsync(context, client, replacement, parsed.GetValue(within));
-            return await new MemberRemoval(context, client, gone).RunAsync();
-        }));
+                    await client.Members.AddAsync(
+                        new NewMember(replacement, parsed.GetRequiredValue(url), parsed.GetRequiredValue(peer)),
+                        cancellation
+                    );
+                    await AwaitVoteAsync(context, client, replacement, parsed.GetValue(within));
+                    return await new MemberRemoval(context, client, gone).RunAsync();
+                }
+            )
+        );
         return command;
     }
 
@@ -163,30 +254,39 @@ var replacement = parsed.GetRequiredValue(id);
     {
         var voters = members.Count(member => member.Role == "voter");
         if (members.All(member => member.Id != gone))
-{
-return $"There is no member {gone}.";
-}
+        {
+            return $"There is no member {gone}.";
+        }
 
-if (gone == replacement)
-{
-return $"{gone} can't replace itself: give the new node another name. Where only its disk was lost, 'raftctl member remove {gone}' "
-                    + $"and 'raftctl member add {gone}' make room for it; then start it with an empty folder and --join.";
-}
+        if (gone == replacement)
+        {
+            return $"{gone} can't replace itself: give the new node another name. Where only its disk was lost, 'raftctl member remove {gone}' "
+                + $"and 'raftctl member add {gone}' make room for it; then start it with an empty folder and --join.";
+        }
 
-if (members.Any(member => member.Id == replacement && member.Role == "voter") && (voters - 2) / 2 < (voters - 1) / 2)
-{
-return $"{replacement} is a member with a vote already, and can't be a replacement: name a new node. 'raftctl member remove {gone}' only removes {gone}.";
-}
+        if (
+            members.Any(member => member.Id == replacement && member.Role == "voter")
+            && (voters - 2) / 2 < (voters - 1) / 2
+        )
+        {
+            return $"{replacement} is a member with a vote already, and can't be a replacement: name a new node. 'raftctl member remove {gone}' only removes {gone}.";
+        }
 
-return null;
+        return null;
     }
 
-    private static async Task AwaitVoteAsync(CommandContext context, RaftClusterClient client, string id, TimeSpan within)
+    private static async Task AwaitVoteAsync(
+        CommandContext context,
+        RaftClusterClient client,
+        string id,
+        TimeSpan within
+    )
     {
         var time = context.Terminal.Time;
         var started = time.GetTimestamp();
         await context.Terminal.Error.WriteLineAsync(
-            $"{id} is a member now; waiting until it has caught up and votes, {Durations.Short(within)} at most. If it does not run yet, start it with --join {context.Nodes[0].GetLeftPart(UriPartial.Authority)}.");
+            $"{id} is a member now; waiting until it has caught up and votes, {Durations.Short(within)} at most. If it does not run yet, start it with --join {context.Nodes[0].GetLeftPart(UriPartial.Authority)}."
+        );
         while (true)
         {
             var members = await client.Members.ListAsync(context.Cancellation);
@@ -201,7 +301,8 @@ return null;
                     $"{id} is a learner and did not catch up within {Durations.Short(within)}; nothing was removed, and 'raftctl member list' shows how far it is.",
                     Outcome.NotApplied,
                     endpoint: null,
-                    inner: null);
+                    inner: null
+                );
             }
 
             await Task.Delay(TimeSpan.FromMilliseconds(500), time, context.Cancellation);
@@ -209,20 +310,30 @@ return null;
     }
 
     private static Func<ParseResult, CancellationToken, Task<int>> Change(
-        Terminal terminal, GlobalOptions globals, Func<CommandContext, RaftClusterClient, Task<MembershipInfo>> change) =>
-        CommandContext.ClientAction(terminal, globals, async (context, client) =>
-        {
-            try
+        Terminal terminal,
+        GlobalOptions globals,
+        Func<CommandContext, RaftClusterClient, Task<MembershipInfo>> change
+    ) =>
+        CommandContext.ClientAction(
+            terminal,
+            globals,
+            async (context, client) =>
             {
-                return await ShowAsync(context, await change(context, client));
+                try
+                {
+                    return await ShowAsync(context, await change(context, client));
+                }
+                catch (OutcomeUnknownException unknown)
+                {
+                    return context.Fail(
+                        ExitCodes.OutcomeUnknown,
+                        unknown.Code ?? "outcome-unknown",
+                        unknown.Message,
+                        "'raftctl member list' shows whether the change was made; making it again does no harm."
+                    );
+                }
             }
-            catch (OutcomeUnknownException unknown)
-            {
-                return context.Fail(
-                    ExitCodes.OutcomeUnknown, unknown.Code ?? "outcome-unknown", unknown.Message,
-                    "'raftctl member list' shows whether the change was made; making it again does no harm.");
-            }
-        });
+        );
 
     private static async Task<int> ShowAsync(CommandContext context, MembershipInfo info)
     {
@@ -233,17 +344,28 @@ return null;
 
         if (context.Json)
         {
-            await context.Terminal.Out.WriteLineAsync(JsonSerializer.Serialize(
-                new MembersLine(info.Index, info.Committed, info.Members), CliJson.Readable.MembersLine));
+            await context.Terminal.Out.WriteLineAsync(
+                JsonSerializer.Serialize(
+                    new MembersLine(info.Index, info.Committed, info.Members),
+                    CliJson.Readable.MembersLine
+                )
+            );
             return ExitCodes.Ok;
         }
 
         var canvas = context.Terminal.Canvas;
-        canvas.Write(canvas.Fitting(
-            TableOf(info, isShort: false), TableOf(info, isShort: true), TableOf(info, isShort: true, hasPeer: false)));
+        canvas.Write(
+            canvas.Fitting(
+                TableOf(info, isShort: false),
+                TableOf(info, isShort: true),
+                TableOf(info, isShort: true, hasPeer: false)
+            )
+        );
         if (!info.Committed)
         {
-            await context.Terminal.Error.WriteLineAsync("raftctl: this is not committed yet, and may still change back.");
+            await context.Terminal.Error.WriteLineAsync(
+                "raftctl: this is not committed yet, and may still change back."
+            );
         }
 
         return ExitCodes.Ok;
@@ -251,7 +373,10 @@ return null;
 
     private static Table TableOf(MembershipInfo info, bool isShort, bool hasPeer = true)
     {
-        var table = new Table().Border(TableBorder.Rounded).AddColumns("member", "role").AddColumns(isShort ? [] : ["promotion"])
+        var table = new Table()
+            .Border(TableBorder.Rounded)
+            .AddColumns("member", "role")
+            .AddColumns(isShort ? [] : ["promotion"])
             .AddNumbers(isShort ? ["lag", "heard of"] : ["match", "lag", "last contact"])
             .AddColumns(hasPeer ? ["http", "peer"] : ["http"]);
         var isPlaced = info.Members.Any(member => (member.Zone ?? (object?)member.Weight) is not null);
@@ -272,7 +397,8 @@ return null;
                 member.LastContactMs is { } ms ? Durations.Short(TimeSpan.FromMilliseconds(ms)) : "never",
                 Markup.Escape(member.Url?.GetLeftPart(UriPartial.Authority) ?? "-"),
                 .. peer,
-                .. place]);
+                .. place,
+            ]);
         }
 
         return table;
@@ -280,9 +406,11 @@ return null;
 
     private static Argument<string> Id(string name, string description) => new(name) { Description = description };
 
-    private static Argument<string> Url() => new("url") { Description = "The base URL of its HTTP API, as http://10.0.0.4:8001." };
+    private static Argument<string> Url() =>
+        new("url") { Description = "The base URL of its HTTP API, as http://10.0.0.4:8001." };
 
-    private static Argument<string> Peer() => new("peer") { Description = "The address at which the node listens for other nodes, as 10.0.0.4:7001." };
+    private static Argument<string> Peer() =>
+        new("peer") { Description = "The address at which the node listens for other nodes, as 10.0.0.4:7001." };
 
     private static Option<string> Promote()
     {

@@ -16,7 +16,10 @@ internal static class NodeTool
     /// <param name="progress">Returns the progress text for a terminal; null for quick work.</param>
     /// <returns>The exit code.</returns>
     internal static async Task<int> RunAsync(
-        CommandContext context, IEnumerable<string> words, Func<string>? progress = null)
+        CommandContext context,
+        IEnumerable<string> words,
+        Func<string>? progress = null
+    )
     {
         try
         {
@@ -32,9 +35,12 @@ internal static class NodeTool
                 {
                     var reading = Task.WhenAll(
                         process.StandardError.ReadToEndAsync(context.Cancellation),
-                        process.StandardOutput.ReadToEndAsync(context.Cancellation));
+                        process.StandardOutput.ReadToEndAsync(context.Cancellation)
+                    );
                     var output = await new ProgressLine(terminal).WhileAsync(
-                        reading.WaitAsync(context.Cancellation), progress!);
+                        reading.WaitAsync(context.Cancellation),
+                        progress!
+                    );
                     await terminal.Error.WriteAsync(output[0]);
                     await terminal.Out.WriteAsync(output[1]);
                 }

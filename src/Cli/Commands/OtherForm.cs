@@ -35,7 +35,9 @@ internal static class OtherForm
     /// <returns>The advice; null for none.</returns>
     internal static async Task<string?> FindAsync(string key, Func<string, Task<bool>> exists)
     {
-        foreach (var other in Ascii.IsValid(key) ? [] : (string[])[Spelt(key, together: true), Spelt(key, together: false)])
+        foreach (
+            var other in Ascii.IsValid(key) ? [] : (string[])[Spelt(key, together: true), Spelt(key, together: false)]
+        )
         {
             if (other != key && await exists(other))
             {
@@ -54,8 +56,10 @@ internal static class OtherForm
             for (var at = 0; at < letters.Length; at++)
             {
                 var one = accented[at].ToString();
-var two = $"{letters[at]}{accent}";
-                text = together ? text.Replace(two, one, StringComparison.Ordinal) : text.Replace(one, two, StringComparison.Ordinal);
+                var two = $"{letters[at]}{accent}";
+                text = together
+                    ? text.Replace(two, one, StringComparison.Ordinal)
+                    : text.Replace(one, two, StringComparison.Ordinal);
             }
         }
 

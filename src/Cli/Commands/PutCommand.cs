@@ -20,7 +20,11 @@ internal static class PutCommand
             HelpName = "time",
             CustomParser = result => Durations.Parse(result),
         };
-        var lease = new Option<long?>("--lease") { Description = "The row disappears with this lease.", HelpName = "id" };
+        var lease = new Option<long?>("--lease")
+        {
+            Description = "The row disappears with this lease.",
+            HelpName = "id",
+        };
         var command = new Command("put", "Writes a row.") { key, value, contentType, ttl, lease };
         var write = new WriteOptionsOf(command);
         command.Validators.Add(result =>
@@ -30,18 +34,29 @@ internal static class PutCommand
                 result.AddError("--ttl and --lease exclude each other.");
             }
         });
-        command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
-        {
-            var (bytes, type) = await InputValue.ReadAsync(context, value);
-            var options = write.From(context) with
-            {
-                ContentType = context.Parsed.GetValue(contentType) ?? type,
-                TimeToLive = context.Parsed.GetValue(ttl),
-                Lease = context.Parsed.GetValue(lease),
-            };
-            var name = context.Parsed.GetRequiredValue(key);
-            return await WriteReport.PutAsync(context, name, options, await client.PutAsync(name, bytes, options, context.Cancellation));
-        }));
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
+                {
+                    var (bytes, type) = await InputValue.ReadAsync(context, value);
+                    var options = write.From(context) with
+                    {
+                        ContentType = context.Parsed.GetValue(contentType) ?? type,
+                        TimeToLive = context.Parsed.GetValue(ttl),
+                        Lease = context.Parsed.GetValue(lease),
+                    };
+                    var name = context.Parsed.GetRequiredValue(key);
+                    return await WriteReport.PutAsync(
+                        context,
+                        name,
+                        options,
+                        await client.PutAsync(name, bytes, options, context.Cancellation)
+                    );
+                }
+            )
+        );
         return command;
     }
 }

@@ -33,10 +33,11 @@ internal sealed class ReadOptionsOf
         command.Add(_staleness);
     }
 
-    internal ReadOptions From(ParseResult parsed) => new()
-    {
-        Revision = parsed.GetValue(_revision),
-        Consistency = parsed.GetResult(_consistency) is { Implicit: false } ? parsed.GetValue(_consistency) : null,
-        MaxStaleness = parsed.GetValue(_staleness),
-    };
+    internal ReadOptions From(ParseResult parsed) =>
+        new()
+        {
+            Revision = parsed.GetValue(_revision),
+            Consistency = parsed.GetResult(_consistency) is { Implicit: false } ? parsed.GetValue(_consistency) : null,
+            MaxStaleness = parsed.GetValue(_staleness),
+        };
 }

@@ -8,12 +8,18 @@ namespace RaftCluster.Cli;
 /// </summary>
 internal static class ScopeAdvice
 {
-    private static readonly ReadOptions _brief =
-        new() { Consistency = Consistency.Session, Patience = TimeSpan.FromSeconds(2) };
+    private static readonly ReadOptions _brief = new()
+    {
+        Consistency = Consistency.Session,
+        Patience = TimeSpan.FromSeconds(2),
+    };
 
     /// <summary>Warns about the guards of a lock.</summary>
     internal static async Task OfGuardsAsync(
-        CommandContext context, RaftClusterClient client, IEnumerable<LockGuard> guards)
+        CommandContext context,
+        RaftClusterClient client,
+        IEnumerable<LockGuard> guards
+    )
     {
         foreach (var (table, prefix) in guards.Select(static guard => (guard.Table, guard.Prefix)))
         {
@@ -31,14 +37,18 @@ internal static class ScopeAdvice
             {
                 await WarnAsync(
                     context,
-                    $"{literal}. For rows of the table {first}, write --guard-table {first} --guard '{rest}'.");
+                    $"{literal}. For rows of the table {first}, write --guard-table {first} --guard '{rest}'."
+                );
             }
         }
     }
 
     /// <summary>Warns about the limits of a token.</summary>
     internal static async Task OfLimitsAsync(
-        CommandContext context, RaftClusterClient client, IEnumerable<string> limits)
+        CommandContext context,
+        RaftClusterClient client,
+        IEnumerable<string> limits
+    )
     {
         foreach (var limit in limits)
         {
@@ -48,7 +58,8 @@ internal static class ScopeAdvice
                 await WarnAsync(
                     context,
                     $"--on '{limit}' names the table '{table}', which does not exist yet. "
-                    + $"For keys of kv, write --on 'kv/{limit}'.");
+                        + $"For keys of kv, write --on 'kv/{limit}'."
+                );
             }
         }
     }

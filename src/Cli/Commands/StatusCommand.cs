@@ -18,57 +18,120 @@ internal static class StatusCommand
     private const int NarrowestColumnCount = 6;
 
     private static readonly string[] _diskCategories =
-        ["rows", "copies", "log", "spare", "snapshots", "backups", "aside", "other", "free", "total", "reserve"];
+    [
+        "rows",
+        "copies",
+        "log",
+        "spare",
+        "snapshots",
+        "backups",
+        "aside",
+        "other",
+        "free",
+        "total",
+        "reserve",
+    ];
 
     internal static Command Create(Terminal terminal, GlobalOptions globals)
     {
         var disk = new Option<bool>("--disk") { Description = "Also shows what each node's disk holds, by kind." };
-        var command = new Command("status", "Shows every member: role, term, positions, state hash, lag, space on its disk.") { disk };
-        command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
+        var command = new Command(
+            "status",
+            "Shows every member: role, term, positions, state hash, lag, space on its disk."
+        )
         {
-            var timeLimit = context.Timeout < _timeLimit ? context.Timeout : _timeLimit;
-            var status = StatusReport.Of(await ViewsAsync(client, context.Nodes, timeLimit, context.Cancellation));
-            return await ShowAsync(context, status, disk);
-        }));
+            disk,
+        };
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
+                {
+                    var timeLimit = context.Timeout < _timeLimit ? context.Timeout : _timeLimit;
+                    var status = StatusReport.Of(
+                        await ViewsAsync(client, context.Nodes, timeLimit, context.Cancellation)
+                    );
+                    return await ShowAsync(context, status, disk);
+                }
+            )
+        );
         return command;
     }
 
     /// <summary>Queries the given endpoints, and then the other members that they report.</summary>
     internal static async Task<ImmutableArray<NodeView>> ViewsAsync(
-        RaftClusterClient client, ImmutableArray<Uri> endpoints, TimeSpan timeLimit, CancellationToken cancellation)
+        RaftClusterClient client,
+        ImmutableArray<Uri> endpoints,
+        TimeSpan timeLimit,
+        CancellationToken cancellation
+    )
     {
-        var views = await Task.WhenAll(endpoints.Select(at => NodeView.QueryAsync(client, at, timeLimit, cancellation)));
+        var views = await Task.WhenAll(
+            endpoints.Select(at => NodeView.QueryAsync(client, at, timeLimit, cancellation))
+        );
         var known = views.Where(view => view.Status is not null).Select(view => view.Status!.Node).ToHashSet();
         var members = views.SelectMany(view => view.Status?.Members ?? []).DistinctBy(member => member.Id).ToArray();
-        var others = members.Where(member => member.Url is not null && !known.Contains(member.Id) && !endpoints.Contains(member.Url));
-        var more = await Task.WhenAll(others.Select(member => NodeView.QueryAsync(client, member.Url!, timeLimit, cancellation)));
-        if (views.Concat(more).All(view => view.Status is null) && views.Select(view => view.Denied).FirstOrDefault(denied => denied is not null) is { } rejection)
+        var others = members.Where(member =>
+            member.Url is not null && !known.Contains(member.Id) && !endpoints.Contains(member.Url)
+        );
+        var more = await Task.WhenAll(
+            others.Select(member => NodeView.QueryAsync(client, member.Url!, timeLimit, cancellation))
+        );
+        if (
+            views.Concat(more).All(view => view.Status is null)
+            && views.Select(view => view.Denied).FirstOrDefault(denied => denied is not null) is { } rejection
+        )
         {
             // The nodes are reachable, and the problem is the token.
             throw rejection;
         }
 
         // Two endpoints may lead to the same node; it is shown once.
-        return [.. NodeView.MarkForeignNodes([.. views.Concat(more)
-            .Select(view => view with { Id = view.Status?.Node ?? members.FirstOrDefault(member => member.Url == view.Url)?.Id })])
-            .DistinctBy(view => view.Id ?? view.Url.AbsoluteUri)
-            .OrderBy(view => view.Id, StringComparer.Ordinal)];
+        return
+        [
+            .. NodeView
+                .MarkForeignNodes([
+                    .. views
+                        .Concat(more)
+                        .Select(view =>
+                            view with
+                            {
+                                Id = view.Status?.Node ?? members.FirstOrDefault(member => member.Url == view.Url)?.Id,
+                            }
+                        ),
+                ])
+                .DistinctBy(view => view.Id ?? view.Url.AbsoluteUri)
+                .OrderBy(view => view.Id, StringComparer.Ordinal),
+        ];
     }
 
     private static async Task<int> ShowAsync(CommandContext context, StatusReport report, Option<bool> disk)
     {
         if (context.Json)
         {
-            await context.Terminal.Out.WriteLineAsync(JsonSerializer.Serialize(report.ToLine(), CliJson.Readable.StatusLine));
+            await context.Terminal.Out.WriteLineAsync(
+                JsonSerializer.Serialize(report.ToLine(), CliJson.Readable.StatusLine)
+            );
         }
         else
         {
             var canvas = context.Terminal.Canvas;
-            var table = canvas.Fitting(TableOf(report), ShortOf(report, withAddress: true), ShortOf(report, withAddress: false));
+            var table = canvas.Fitting(
+                TableOf(report),
+                ShortOf(report, withAddress: true),
+                ShortOf(report, withAddress: false)
+            );
             canvas.Write(table);
             if (table.Columns.Count == NarrowestColumnCount)
             {
-                report.Views.ToList().ForEach(view => context.Terminal.Out.WriteLine($"{view.Id ?? "?"}: {view.Url.GetLeftPart(UriPartial.Authority)}"));
+                report
+                    .Views.ToList()
+                    .ForEach(view =>
+                        context.Terminal.Out.WriteLine(
+                            $"{view.Id ?? "?"}: {view.Url.GetLeftPart(UriPartial.Authority)}"
+                        )
+                    );
             }
 
             if (report.Formats is { } formats)
@@ -83,7 +146,9 @@ internal static class StatusCommand
 
             foreach (var view in report.Views.Where(view => view.Status is null))
             {
-                await context.Terminal.Error.WriteLineAsync($"raftctl: {view.Id ?? view.Url.Authority} {(view.IsForeign ? "is none of these" : view.Denied is not null ? "refuses to say" : "is unreachable")}: {view.Failure}");
+                await context.Terminal.Error.WriteLineAsync(
+                    $"raftctl: {view.Id ?? view.Url.Authority} {(view.IsForeign ? "is none of these" : view.Denied is not null ? "refuses to say" : "is unreachable")}: {view.Failure}"
+                );
             }
         }
 
@@ -99,8 +164,9 @@ internal static class StatusCommand
         {
             await context.Terminal.Error.WriteLineAsync(
                 $"raftctl: the others have yet to fill {status!.Node}'s replica of {status.IncompleteCopies} of the "
-                + $"tables "
-                + "without a leader; replace no other disk before that");
+                    + $"tables "
+                    + "without a leader; replace no other disk before that"
+            );
         }
 
         if (!context.Json && report.VersionSkew is { } skew)
@@ -111,31 +177,56 @@ internal static class StatusCommand
         if (report.ReplicasDiffer)
         {
             return context.Fail(
-                ExitCodes.ReplicasDiffer, "replicas-differ", "nodes at the same revision have different state hashes",
-                "Stop writing, keep all data folders, and rebuild the node that differs from the others.");
+                ExitCodes.ReplicasDiffer,
+                "replicas-differ",
+                "nodes at the same revision have different state hashes",
+                "Stop writing, keep all data folders, and rebuild the node that differs from the others."
+            );
         }
 
         if (report.Views.All(view => view.Status is null))
         {
             return context.Fail(
-                ExitCodes.Unavailable, "unreachable", "no node could be reached",
-                "Start a cluster with 'raftctl up', or name its nodes with --endpoints or RAFT_ENDPOINTS.");
+                ExitCodes.Unavailable,
+                "unreachable",
+                "no node could be reached",
+                "Start a cluster with 'raftctl up', or name its nodes with --endpoints or RAFT_ENDPOINTS."
+            );
         }
 
         return report.Leader is not null
             ? ExitCodes.Ok
-            : context.Fail(ExitCodes.Unavailable, "no-leader", "no reachable node leads", "A majority of the members must run and reach each other.");
+            : context.Fail(
+                ExitCodes.Unavailable,
+                "no-leader",
+                "no reachable node leads",
+                "A majority of the members must run and reach each other."
+            );
     }
 
     private static Table TableOf(StatusReport report)
     {
-        var table = new Table().Border(TableBorder.Rounded).AddColumns("node", "role")
-            .AddNumbers("term", "commit", "applied", "revision", "lag").AddColumns("state hash", "disk", "http");
+        var table = new Table()
+            .Border(TableBorder.Rounded)
+            .AddColumns("node", "role")
+            .AddNumbers("term", "commit", "applied", "revision", "lag")
+            .AddColumns("state hash", "disk", "http");
         foreach (var view in report.Views)
         {
             _ = table.AddRow([
-                .. Names(report, view), .. Figures(view, status => status.Term, status => status.CommitIndex, status => status.AppliedIndex, status => status.Revision),
-                LagOf(report, view), Markup.Escape(view.Status?.StateHash ?? "-"), DiskOf(view.Status?.Disk), AddressOf(view)]);
+                .. Names(report, view),
+                .. Figures(
+                    view,
+                    status => status.Term,
+                    status => status.CommitIndex,
+                    status => status.AppliedIndex,
+                    status => status.Revision
+                ),
+                LagOf(report, view),
+                Markup.Escape(view.Status?.StateHash ?? "-"),
+                DiskOf(view.Status?.Disk),
+                AddressOf(view),
+            ]);
         }
 
         return table;
@@ -146,47 +237,61 @@ internal static class StatusCommand
     /// </summary>
     private static Table ShortOf(StatusReport report, bool withAddress)
     {
-        var table = new Table().Border(TableBorder.Rounded).AddColumns("node", "role").AddNumbers("term", "revision", "lag", "free")
+        var table = new Table()
+            .Border(TableBorder.Rounded)
+            .AddColumns("node", "role")
+            .AddNumbers("term", "revision", "lag", "free")
             .AddColumns(withAddress ? ["http"] : []);
         foreach (var view in report.Views)
         {
-            var free = view.Status?.Disk is not { } disk ? "-" : disk.Low ? $"[red]{Bytes.Format(disk.Free)}[/]" : Bytes.Format(disk.Free);
+            var free =
+                view.Status?.Disk is not { } disk ? "-"
+                : disk.Low ? $"[red]{Bytes.Format(disk.Free)}[/]"
+                : Bytes.Format(disk.Free);
             string[] address = withAddress ? [AddressOf(view)] : [];
             _ = table.AddRow([
-                .. Names(report, view), .. Figures(view, status => status.Term, status => status.Revision), LagOf(report, view), free, .. address]);
+                .. Names(report, view),
+                .. Figures(view, status => status.Term, status => status.Revision),
+                LagOf(report, view),
+                free,
+                .. address,
+            ]);
         }
 
         return table;
     }
 
     private static string[] Names(StatusReport report, NodeView view) =>
-    [
-        Markup.Escape(view.Id ?? "?"),
-        view.Status switch
-        {
-            null => view.Denied is not null ? "[red]refuses[/]" : "[red]unreachable[/]",
-            var status when status.Node == report.Leader => "[green]leader[/]",
-            { Rebuilding: not null } => "[yellow]rebuilding[/]",
-            { IncompleteCopies: > 0 } => "[yellow]filling[/]",
-            { Drained: true } => "[yellow]drained[/]",
-            var status => Markup.Escape(status.Role),
-        },
-    ];
+        [
+            Markup.Escape(view.Id ?? "?"),
+            view.Status switch
+            {
+                null => view.Denied is not null ? "[red]refuses[/]" : "[red]unreachable[/]",
+                var status when status.Node == report.Leader => "[green]leader[/]",
+                { Rebuilding: not null } => "[yellow]rebuilding[/]",
+                { IncompleteCopies: > 0 } => "[yellow]filling[/]",
+                { Drained: true } => "[yellow]drained[/]",
+                var status => Markup.Escape(status.Role),
+            },
+        ];
 
     private static IEnumerable<string> Figures(NodeView view, params IEnumerable<Func<ClusterStatus, long>> figures) =>
         figures.Select(figure => Numbers.Format(view.Status is { } status ? figure(status) : null));
 
     private static string LagOf(StatusReport report, NodeView view) =>
-        view.Status is not null && report.SnapshotPercentOf(view) is { } percent ? $"snapshot {percent} %" : Numbers.Format(report.LagOf(view));
+        view.Status is not null && report.SnapshotPercentOf(view) is { } percent
+            ? $"snapshot {percent} %"
+            : Numbers.Format(report.LagOf(view));
 
     private static string AddressOf(NodeView view) => Markup.Escape(view.Url.GetLeftPart(UriPartial.Authority));
 
-    private static string DiskOf(DiskInfo? disk) => disk switch
-    {
-        null => "-",
-        { Low: true } => $"[red]low: {Bytes.Format(disk.Free)} free[/]",
-        _ => $"{Bytes.Format(disk.Free)} free",
-    };
+    private static string DiskOf(DiskInfo? disk) =>
+        disk switch
+        {
+            null => "-",
+            { Low: true } => $"[red]low: {Bytes.Format(disk.Free)} free[/]",
+            _ => $"{Bytes.Format(disk.Free)} free",
+        };
 
     private static Table DisksOf(StatusReport report)
     {
@@ -203,7 +308,9 @@ internal static class StatusCommand
     private static Table DisksDownwards(StatusReport report)
     {
         var nodes = SizesOf(report).ToList();
-        var table = new Table().Border(TableBorder.Rounded).AddColumn("disk")
+        var table = new Table()
+            .Border(TableBorder.Rounded)
+            .AddColumn("disk")
             .AddNumbers([.. nodes.Select(static each => each.Node)]);
         foreach (var (at, part) in _diskCategories.Index())
         {
@@ -222,9 +329,19 @@ internal static class StatusCommand
                 yield return (
                     Markup.Escape(status.Node),
                     [
-                        disk.Rows, disk.Copies, disk.Log, disk.Spare, disk.Snapshots, disk.Backups, disk.Aside,
-                        disk.Other, disk.Free, disk.Total, disk.Reserve,
-                    ]);
+                        disk.Rows,
+                        disk.Copies,
+                        disk.Log,
+                        disk.Spare,
+                        disk.Snapshots,
+                        disk.Backups,
+                        disk.Aside,
+                        disk.Other,
+                        disk.Free,
+                        disk.Total,
+                        disk.Reserve,
+                    ]
+                );
             }
         }
     }

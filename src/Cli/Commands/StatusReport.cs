@@ -23,18 +23,30 @@ internal sealed record NodeView(string? Id, Uri Url, ClusterStatus? Status, stri
     /// </summary>
     internal static IEnumerable<NodeView> MarkForeignNodes(IReadOnlyCollection<NodeView> views)
     {
-        var own = views.Select(view => view.Status).OfType<ClusterStatus>().GroupBy(status => status.Id)
-            .MaxBy(cluster => (cluster.Count(), cluster.Max(status => status.Members.Count)))?.Key;
-        return views.Select(view => view.Status is null || view.Status.Id == own ? view : view with
-        {
-            Status = null,
-            Failure = $"it belongs to another cluster, {view.Status.Id}",
-            IsForeign = true,
-        });
+        var own = views
+            .Select(view => view.Status)
+            .OfType<ClusterStatus>()
+            .GroupBy(status => status.Id)
+            .MaxBy(cluster => (cluster.Count(), cluster.Max(status => status.Members.Count)))
+            ?.Key;
+        return views.Select(view =>
+            view.Status is null || view.Status.Id == own
+                ? view
+                : view with
+                {
+                    Status = null,
+                    Failure = $"it belongs to another cluster, {view.Status.Id}",
+                    IsForeign = true,
+                }
+        );
     }
 
     internal static async Task<NodeView> QueryAsync(
-        RaftClusterClient client, Uri endpoint, TimeSpan timeLimit, CancellationToken cancellation)
+        RaftClusterClient client,
+        Uri endpoint,
+        TimeSpan timeLimit,
+        CancellationToken cancellation
+    )
     {
         try
         {
@@ -79,13 +91,22 @@ internal sealed record StatusReport(ImmutableArray<NodeView> Views, string? Lead
     {
         get
         {
-            var known = Views.Select(view => view.Status).OfType<ClusterStatus>().Where(status => status.Version is not null).ToArray();
+            var known = Views
+                .Select(view => view.Status)
+                .OfType<ClusterStatus>()
+                .Where(status => status.Version is not null)
+                .ToArray();
             if (known.Select(status => (status.Version, status.OwnStateVersion)).Distinct().Count() < 2)
             {
                 return null;
             }
 
-            var nodes = string.Join(", ", known.Select(status => $"{status.Node} {status.Version} (applies state version {status.OwnStateVersion})"));
+            var nodes = string.Join(
+                ", ",
+                known.Select(status =>
+                    $"{status.Node} {status.Version} (applies state version {status.OwnStateVersion})"
+                )
+            );
             return $"the nodes run different versions: {nodes}; the cluster's state version is {known.Max(status => status.StateVersion)}";
         }
     }
@@ -126,29 +147,42 @@ internal sealed record StatusReport(ImmutableArray<NodeView> Views, string? Lead
     /// <summary>
     /// The percentage of a snapshot that a node has received, as it or its leader reports; null if none is being sent.
     /// </summary>
-    internal int? SnapshotPercentOf(NodeView view) => Views
-        .SelectMany(other => other.Status?.Members ?? [])
-        .Where(member => member.Id == view.Id)
-        .Max(member => member.Snapshot is { TotalBytes: > 0 } snapshot ? (int?)(snapshot.Bytes * 100 / snapshot.TotalBytes) : null);
+    internal int? SnapshotPercentOf(NodeView view) =>
+        Views
+            .SelectMany(other => other.Status?.Members ?? [])
+            .Where(member => member.Id == view.Id)
+            .Max(member =>
+                member.Snapshot is { TotalBytes: > 0 } snapshot
+                    ? (int?)(snapshot.Bytes * 100 / snapshot.TotalBytes)
+                    : null
+            );
 
-    internal StatusLine ToLine() => new(Leader, ReplicasDiffer, [.. Views.Select(view => new NodeLine(
-        view.Id,
-        view.Url.GetLeftPart(UriPartial.Authority),
-        view.Status is not null,
-        view.Failure,
-        view.Status?.Role,
-        view.Status?.Term,
-        view.Status?.CommitIndex,
-        view.Status?.AppliedIndex,
-        view.Status?.Revision,
-        view.Status?.StateHash,
-        LagOf(view),
-        view.Status?.Rebuilding,
-        SnapshotPercentOf(view),
-        view.Status is { Drained: true } ? true : null,
-        view.Status?.Disk,
-        view.Status?.Version,
-        view.Status?.StateVersion,
-        view.Status?.OwnStateVersion,
-        view.Status is { IncompleteCopies: > 0 and var incomplete } ? incomplete : null))]);
+    internal StatusLine ToLine() =>
+        new(
+            Leader,
+            ReplicasDiffer,
+            [
+                .. Views.Select(view => new NodeLine(
+                    view.Id,
+                    view.Url.GetLeftPart(UriPartial.Authority),
+                    view.Status is not null,
+                    view.Failure,
+                    view.Status?.Role,
+                    view.Status?.Term,
+                    view.Status?.CommitIndex,
+                    view.Status?.AppliedIndex,
+                    view.Status?.Revision,
+                    view.Status?.StateHash,
+                    LagOf(view),
+                    view.Status?.Rebuilding,
+                    SnapshotPercentOf(view),
+                    view.Status is { Drained: true } ? true : null,
+                    view.Status?.Disk,
+                    view.Status?.Version,
+                    view.Status?.StateVersion,
+                    view.Status?.OwnStateVersion,
+                    view.Status is { IncompleteCopies: > 0 and var incomplete } ? incomplete : null
+                )),
+            ]
+        );
 }

@@ -9,30 +9,45 @@ internal static class TxnCommand
 {
     internal static Command Create(Terminal terminal, GlobalOptions globals)
     {
-        var file = new Argument<string>("file") { Description = "The file with the transaction, a JSON object; '-' for standard input." };
+        var file = new Argument<string>("file")
+        {
+            Description = "The file with the transaction, a JSON object; '-' for standard input.",
+        };
         var command = new Command(
             "txn",
             "Does several operations in one revision, or none: those of 'then' if all conditions hold, otherwise those of 'else'.\n"
-            + "Prints the response, a JSON object. Exit code 3 when the conditions did not hold.\n\n"
-            + "  {\"if\":   [{\"table\":\"accounts\",\"key\":\"ada\",\"column\":\"balance\",\"op\":\"ge\",\"value\":5}],\n"
-            + "   \"then\": [{\"op\":\"add\",\"table\":\"accounts\",\"key\":\"ada\",\"column\":\"balance\",\"by\":-5},\n"
-            + "            {\"op\":\"add\",\"table\":\"accounts\",\"key\":\"ben\",\"column\":\"balance\",\"by\":5}],\n"
-            + "   \"else\": [{\"op\":\"get\",\"table\":\"accounts\",\"key\":\"ada\"}]}\n\n"
-            + "Operations: put, delete, deleteRange, get, range, patch, add, append. Conditions: revision, version, created, exists, value,\n"
-            + "or a column's value; op is one of eq, ne, lt, le, gt, ge. The default table is kv.")
+                + "Prints the response, a JSON object. Exit code 3 when the conditions did not hold.\n\n"
+                + "  {\"if\":   [{\"table\":\"accounts\",\"key\":\"ada\",\"column\":\"balance\",\"op\":\"ge\",\"value\":5}],\n"
+                + "   \"then\": [{\"op\":\"add\",\"table\":\"accounts\",\"key\":\"ada\",\"column\":\"balance\",\"by\":-5},\n"
+                + "            {\"op\":\"add\",\"table\":\"accounts\",\"key\":\"ben\",\"column\":\"balance\",\"by\":5}],\n"
+                + "   \"else\": [{\"op\":\"get\",\"table\":\"accounts\",\"key\":\"ada\"}]}\n\n"
+                + "Operations: put, delete, deleteRange, get, range, patch, add, append. Conditions: revision, version, created, exists, value,\n"
+                + "or a column's value; op is one of eq, ne, lt, le, gt, ge. The default table is kv."
+        )
         {
             file,
         };
         var write = new WriteOptionsOf(command, conditions: false);
-        command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
-        {
-            var name = context.Parsed.GetRequiredValue(file);
-            var json = await InputValue.ReadObjectFileAsync(terminal, name, "the transaction", context.Cancellation);
-            var result = await client.CommitAsync(json, write.From(context), context.Cancellation);
-            context.Outcome = Outcome.Applied;
-            await terminal.Out.WriteLineAsync(Encoding.UTF8.GetString(result.Json.Span));
-            return result.Succeeded || result.Accepted ? ExitCodes.Ok : ExitCodes.PreconditionFailed;
-        }));
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
+                {
+                    var name = context.Parsed.GetRequiredValue(file);
+                    var json = await InputValue.ReadObjectFileAsync(
+                        terminal,
+                        name,
+                        "the transaction",
+                        context.Cancellation
+                    );
+                    var result = await client.CommitAsync(json, write.From(context), context.Cancellation);
+                    context.Outcome = Outcome.Applied;
+                    await terminal.Out.WriteLineAsync(Encoding.UTF8.GetString(result.Json.Span));
+                    return result.Succeeded || result.Accepted ? ExitCodes.Ok : ExitCodes.PreconditionFailed;
+                }
+            )
+        );
         return command;
     }
 }

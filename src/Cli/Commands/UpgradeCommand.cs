@@ -10,7 +10,9 @@ internal static class UpgradeCommand
     internal static Command Create(Terminal terminal, GlobalOptions globals)
     {
         var finish = new Command(
-            "finish", "Lets the cluster use the newest formats. Older releases can't run in it afterwards.");
+            "finish",
+            "Lets the cluster use the newest formats. Older releases can't run in it afterwards."
+        );
         finish.SetAction(CommandContext.ClientAction(terminal, globals, FinishAsync));
         return new Command("upgrade", "Finishes an upgrade.") { finish };
     }
@@ -30,12 +32,15 @@ internal static class UpgradeCommand
                 old.Problem is { Status: not 404, Detail: { } why }
                     ? why
                     : "a node runs an older release; nothing was done",
-                "Start every member with the new release, and without --state-version. 'raftctl status' shows which.");
+                "Start every member with the new release, and without --state-version. 'raftctl status' shows which."
+            );
         }
 
-        await context.Terminal.Out.WriteLineAsync(context.Json
-            ? JsonSerializer.Serialize(new UpgradeLine(members.StateVersion), CliJson.Readable.UpgradeLine)
-            : $"the cluster uses the newest formats: state version {members.StateVersion}");
+        await context.Terminal.Out.WriteLineAsync(
+            context.Json
+                ? JsonSerializer.Serialize(new UpgradeLine(members.StateVersion), CliJson.Readable.UpgradeLine)
+                : $"the cluster uses the newest formats: state version {members.StateVersion}"
+        );
         return ExitCodes.Ok;
     }
 }

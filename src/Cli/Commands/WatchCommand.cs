@@ -18,20 +18,33 @@ internal static class WatchCommand
             HelpName = "revision",
         };
         var table = new Option<string?>("--table") { Description = "Only rows of this table.", HelpName = "name" };
-        var prefix = new Option<string?>("--prefix") { Description = "Only keys with this prefix.", HelpName = "prefix" };
+        var prefix = new Option<string?>("--prefix")
+        {
+            Description = "Only keys with this prefix.",
+            HelpName = "prefix",
+        };
         var op = new Option<string?>("--op")
         {
             Description = "Only these changes: insert, update, delete, comma separated.",
             HelpName = "list",
         };
-        var limit = new Option<long?>("--limit") { Description = "Ends after this number of transactions.", HelpName = "number" };
+        var limit = new Option<long?>("--limit")
+        {
+            Description = "Ends after this number of transactions.",
+            HelpName = "number",
+        };
         var command = new Command(
             "watch",
             "Follows changes until interrupted. Prints revision, operation, table, key and value, tab separated; with --json the\n"
-            + "whole transaction a line. When its node is lost, it continues at another one. After --timeout without a node,\n"
-            + "it ends, and standard error says where to continue.")
+                + "whole transaction a line. When its node is lost, it continues at another one. After --timeout without a node,\n"
+                + "it ends, and standard error says where to continue."
+        )
         {
-            from, table, prefix, op, limit,
+            from,
+            table,
+            prefix,
+            op,
+            limit,
         };
         command.Validators.Add(result =>
         {
@@ -50,17 +63,27 @@ internal static class WatchCommand
                 result.AddError($"--op is a list of insert, update, delete, not '{text}'.");
             }
         });
-        command.SetAction(CommandContext.ClientAction(terminal, globals, (context, client) => FollowAsync(
-            context,
-            client.Follow(new FeedQuery
-            {
-                From = context.Parsed.GetValue(from),
-                Table = context.Parsed.GetValue(table),
-                Prefix = context.Parsed.GetValue(prefix),
-                Kinds = context.Parsed.GetValue(op) is { } text ? [.. Kinds(text)!] : [],
-                Patience = context.Timeout,
-            }),
-            context.Parsed.GetValue(limit) ?? long.MaxValue)));
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                (context, client) =>
+                    FollowAsync(
+                        context,
+                        client.Follow(
+                            new FeedQuery
+                            {
+                                From = context.Parsed.GetValue(from),
+                                Table = context.Parsed.GetValue(table),
+                                Prefix = context.Parsed.GetValue(prefix),
+                                Kinds = context.Parsed.GetValue(op) is { } text ? [.. Kinds(text)!] : [],
+                                Patience = context.Timeout,
+                            }
+                        ),
+                        context.Parsed.GetValue(limit) ?? long.MaxValue
+                    )
+            )
+        );
         return command;
     }
 
@@ -103,9 +126,12 @@ internal static class WatchCommand
             foreach (var row in change.Changes)
             {
                 var value = (row.After ?? row.Before)?.Value ?? default;
-                lines.AppendLine(string.Create(
-                    CultureInfo.InvariantCulture,
-                    $"{change.Revision}\t{NameOf(row.Kind)}\t{row.Table}\t{RowText.Escaped(row.Key)}\t{RowText.Field(value)}"));
+                lines.AppendLine(
+                    string.Create(
+                        CultureInfo.InvariantCulture,
+                        $"{change.Revision}\t{NameOf(row.Kind)}\t{row.Table}\t{RowText.Escaped(row.Key)}\t{RowText.Field(value)}"
+                    )
+                );
             }
         }
 
@@ -118,7 +144,9 @@ internal static class WatchCommand
     {
         if (feed.Next is { } next)
         {
-            await context.Terminal.Error.WriteLineAsync(string.Create(CultureInfo.InvariantCulture, $"--from {next} continues here."));
+            await context.Terminal.Error.WriteLineAsync(
+                string.Create(CultureInfo.InvariantCulture, $"--from {next} continues here.")
+            );
         }
     }
 
@@ -146,11 +174,12 @@ internal static class WatchCommand
         return kinds;
     }
 
-    private static string NameOf(ChangeKind kind) => kind switch
-    {
-        ChangeKind.Insert => "insert",
-        ChangeKind.Update => "update",
-        ChangeKind.Delete => "delete",
-        _ => "snapshot",
-    };
+    private static string NameOf(ChangeKind kind) =>
+        kind switch
+        {
+            ChangeKind.Insert => "insert",
+            ChangeKind.Update => "update",
+            ChangeKind.Delete => "delete",
+            _ => "snapshot",
+        };
 }

@@ -25,14 +25,16 @@ internal sealed class WriteOptionsOf
 
     private readonly Option<Durability> _durability = new("--durability")
     {
-        Description = "When the write counts as done: on the disks of a quorum, of all voters, or of the leader only (then it may be lost).",
+        Description =
+            "When the write counts as done: on the disks of a quorum, of all voters, or of the leader only (then it may be lost).",
         DefaultValueFactory = _ => Durability.Quorum,
         HelpName = "level",
     };
 
     private readonly Option<Fence[]> _fences = new("--fence")
     {
-        Description = "Writes only while this lock is held with this fence, as 'name;N'; may be repeated. Default: RAFT_FENCE, as 'raftctl lock' sets it.",
+        Description =
+            "Writes only while this lock is held with this fence, as 'name;N'; may be repeated. Default: RAFT_FENCE, as 'raftctl lock' sets it.",
         HelpName = "fence",
         CustomParser = result => [.. result.Tokens.Select(token => FenceOf(result, token.Value))],
         Arity = ArgumentArity.OneOrMore,
@@ -40,7 +42,8 @@ internal sealed class WriteOptionsOf
 
     private readonly Option<string?> _key = new("--idempotency-key")
     {
-        Description = "The write's own key. The write happens once, however often it is sent with this key, also by another process. Default: a new key.",
+        Description =
+            "The write's own key. The write happens once, however often it is sent with this key, also by another process. Default: a new key.",
         HelpName = "key",
     };
 
@@ -91,13 +94,14 @@ internal sealed class WriteOptionsOf
     internal bool IsForNew(ParseResult parsed) => parsed.GetResult(_ifNoneMatch) is not null;
 
     /// <summary>Returns the fence of the lock under which this process runs, if any.</summary>
-    private static ImmutableArray<Fence> AmbientFences(CommandContext context) => context.Terminal.Environment("RAFT_FENCE")?.Trim() switch
-    {
-        null or "" => [],
-        var text => Fence.TryParse(text, out var fence)
-            ? [fence]
-            : throw new ArgumentException($"RAFT_FENCE: '{text}' is not a fence; it is written name;N."),
-    };
+    private static ImmutableArray<Fence> AmbientFences(CommandContext context) =>
+        context.Terminal.Environment("RAFT_FENCE")?.Trim() switch
+        {
+            null or "" => [],
+            var text => Fence.TryParse(text, out var fence)
+                ? [fence]
+                : throw new ArgumentException($"RAFT_FENCE: '{text}' is not a fence; it is written name;N."),
+        };
 
     private static Fence FenceOf(ArgumentResult result, string text)
     {

@@ -7,17 +7,35 @@ namespace RaftCluster.Cli;
 /// <summary>Prints the result of a write as text or JSON, and marks a replayed response as such.</summary>
 internal static class WriteReport
 {
-    internal static async Task<int> PutAsync(CommandContext context, string key, WriteOptions options, PutResult result, string changed = "replaced")
+    internal static async Task<int> PutAsync(
+        CommandContext context,
+        string key,
+        WriteOptions options,
+        PutResult result,
+        string changed = "replaced"
+    )
     {
         bool? replayed = result.Replayed ? true : null;
         context.Outcome = result is PutResult.Written or PutResult.Accepted ? Outcome.Applied : Outcome.NotApplied;
         changed = result.Conflicts > 0 && changed == "replaced" ? "added" : changed;
         var line = result switch
         {
-            PutResult.Written { Created: var created } written =>
-                new PutLine(key, created ? "created" : changed, written.Revision, written.Version, Replayed: replayed, Copies: written.Copies?.ToString(), Context: written.Context),
+            PutResult.Written { Created: var created } written => new PutLine(
+                key,
+                created ? "created" : changed,
+                written.Revision,
+                written.Version,
+                Replayed: replayed,
+                Copies: written.Copies?.ToString(),
+                Context: written.Context
+            ),
             PutResult.Accepted => new PutLine(key, "accepted", Replayed: replayed),
-            PutResult.Refused { CurrentRevision: var current } => new PutLine(key, "refused", CurrentRevision: current, Replayed: replayed),
+            PutResult.Refused { CurrentRevision: var current } => new PutLine(
+                key,
+                "refused",
+                CurrentRevision: current,
+                Replayed: replayed
+            ),
             PutResult.NotFound => new PutLine(key, "not-found", Replayed: replayed),
             _ => throw new InvalidOperationException($"no such result: {result}"),
         };
@@ -39,10 +57,15 @@ internal static class WriteReport
             case PutResult.NotFound:
                 return context.Fail(ExitCodes.NotFound, "not-found", $"there is no row '{key}'");
             case PutResult.Written done:
-                await PrintAsync(context, string.Create(
-                    CultureInfo.InvariantCulture,
-                    $"{line.Result}, revision {done.Revision}, version "
-                    + $"{done.Version}{On(done.Copies)}{Beside(done.Conflicts)}"), result.Replayed);
+                await PrintAsync(
+                    context,
+                    string.Create(
+                        CultureInfo.InvariantCulture,
+                        $"{line.Result}, revision {done.Revision}, version "
+                            + $"{done.Version}{On(done.Copies)}{Beside(done.Conflicts)}"
+                    ),
+                    result.Replayed
+                );
                 return ExitCodes.Ok;
             default:
                 await PrintAsync(context, "accepted by the leader, not replicated yet", result.Replayed);
@@ -51,19 +74,39 @@ internal static class WriteReport
     }
 
     internal static async Task<int> DeleteAsync(
-        CommandContext context, string? key, string? prefix, WriteOptions options, DeleteResult result)
+        CommandContext context,
+        string? key,
+        string? prefix,
+        WriteOptions options,
+        DeleteResult result
+    )
     {
         bool? replayed = result.Replayed ? true : null;
-        context.Outcome = result is DeleteResult.Deleted or DeleteResult.Accepted ? Outcome.Applied : Outcome.NotApplied;
+        context.Outcome = result is DeleteResult.Deleted or DeleteResult.Accepted
+            ? Outcome.Applied
+            : Outcome.NotApplied;
         if (context.Json)
         {
             var line = result switch
             {
-                DeleteResult.Deleted done => new DeleteLine(key, prefix, "deleted", done.Revision, done.Count, Replayed: replayed, Copies: done.Copies?.ToString()),
+                DeleteResult.Deleted done => new DeleteLine(
+                    key,
+                    prefix,
+                    "deleted",
+                    done.Revision,
+                    done.Count,
+                    Replayed: replayed,
+                    Copies: done.Copies?.ToString()
+                ),
                 DeleteResult.Accepted => new DeleteLine(key, prefix, "accepted", Replayed: replayed),
                 DeleteResult.NotFound => new DeleteLine(key, prefix, "not-found", Replayed: replayed),
-                DeleteResult.Refused rejected =>
-                    new DeleteLine(key, prefix, "refused", CurrentRevision: rejected.CurrentRevision, Replayed: replayed),
+                DeleteResult.Refused rejected => new DeleteLine(
+                    key,
+                    prefix,
+                    "refused",
+                    CurrentRevision: rejected.CurrentRevision,
+                    Replayed: replayed
+                ),
                 _ => throw new InvalidOperationException($"no such result: {result}"),
             };
             await context.Terminal.Out.WriteLineAsync(JsonSerializer.Serialize(line, CliJson.Readable.DeleteLine));
@@ -83,12 +126,20 @@ internal static class WriteReport
                 return context.Fail(ExitCodes.NotFound, "not-found", $"there is no row '{key}'");
             case DeleteResult.Deleted { Count: 0, Copies: not null }:
                 await PrintAsync(
-                    context, "the row stays: it has a write that the context does not show", result.Replayed);
+                    context,
+                    "the row stays: it has a write that the context does not show",
+                    result.Replayed
+                );
                 return ExitCodes.Ok;
             case DeleteResult.Deleted deleted:
-                await PrintAsync(context, string.Create(
-                    CultureInfo.InvariantCulture,
-                    $"deleted {deleted.Count} {(deleted.Count == 1 ? "row" : "rows")}, revision {deleted.Revision}{On(deleted.Copies)}"), result.Replayed);
+                await PrintAsync(
+                    context,
+                    string.Create(
+                        CultureInfo.InvariantCulture,
+                        $"deleted {deleted.Count} {(deleted.Count == 1 ? "row" : "rows")}, revision {deleted.Revision}{On(deleted.Copies)}"
+                    ),
+                    result.Replayed
+                );
                 return ExitCodes.Ok;
             default:
                 await PrintAsync(context, "accepted by the leader, not replicated yet", result.Replayed);
@@ -96,10 +147,18 @@ internal static class WriteReport
         }
     }
 
-    private static string Beside(int others) => others == 0 ? "" : string.Create(
-        CultureInfo.InvariantCulture, $"; the row has {others + 1} versions now, which 'raftctl conflict list' shows");
+    private static string Beside(int others) =>
+        others == 0
+            ? ""
+            : string.Create(
+                CultureInfo.InvariantCulture,
+                $"; the row has {others + 1} versions now, which 'raftctl conflict list' shows"
+            );
 
-    private static string On(CopyCount? copies) => copies is { } count ? string.Create(CultureInfo.InvariantCulture, $", on {count.Having} of {count.Total} disks") : "";
+    private static string On(CopyCount? copies) =>
+        copies is { } count
+            ? string.Create(CultureInfo.InvariantCulture, $", on {count.Having} of {count.Total} disks")
+            : "";
 
     /// <summary>Prints a line about a write.</summary>
     internal static Task PrintAsync(CommandContext context, string line, bool replayed) =>

@@ -14,29 +14,43 @@ internal static class DoctorCommand
     internal static Command Create(Terminal terminal, GlobalOptions globals)
     {
         var all = new Option<bool>("--all") { Description = "Also shows what is in order. --json always does." };
-        var command = new Command("doctor", "Checks every node, and says what is wrong and what to do. Exit code: 0 all is well, 1 warnings, 2 critical.")
+        var command = new Command(
+            "doctor",
+            "Checks every node, and says what is wrong and what to do. Exit code: 0 all is well, 1 warnings, 2 critical."
+        )
         {
             all,
         };
-        command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
-        {
-            var (patients, examination) = await ExamineAsync(context, client);
-            if (context.Json)
-            {
-                await context.Terminal.Out.WriteLineAsync(JsonSerializer.Serialize(ToLine(examination), CliJson.Readable.DoctorLine));
-            }
-            else
-            {
-                Show(context.Terminal, patients, examination, context.Parsed.GetValue(all));
-            }
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
+                {
+                    var (patients, examination) = await ExamineAsync(context, client);
+                    if (context.Json)
+                    {
+                        await context.Terminal.Out.WriteLineAsync(
+                            JsonSerializer.Serialize(ToLine(examination), CliJson.Readable.DoctorLine)
+                        );
+                    }
+                    else
+                    {
+                        Show(context.Terminal, patients, examination, context.Parsed.GetValue(all));
+                    }
 
-            return examination.ExitCode;
-        }));
+                    return examination.ExitCode;
+                }
+            )
+        );
         return command;
     }
 
     /// <summary>Queries all nodes, and runs the checks.</summary>
-    internal static async Task<(IReadOnlyList<Patient>, Examination)> ExamineAsync(CommandContext context, RaftClusterClient client)
+    internal static async Task<(IReadOnlyList<Patient>, Examination)> ExamineAsync(
+        CommandContext context,
+        RaftClusterClient client
+    )
     {
         var timeLimit = context.Timeout < _timeLimit ? context.Timeout : _timeLimit;
         var views = await StatusCommand.ViewsAsync(client, context.Nodes, timeLimit, context.Cancellation);
@@ -44,10 +58,14 @@ internal static class DoctorCommand
         // Query one at a time, because concurrent queries would slow each other down.
         foreach (var view in views)
         {
-            patients.Add(await Patient.QueryAsync(client, view, timeLimit, context.Terminal.Time, context.Cancellation));
+            patients.Add(
+                await Patient.QueryAsync(client, view, timeLimit, context.Terminal.Time, context.Cancellation)
+            );
         }
 
-        var sites = views.Any(static view => view.Status?.Role == "leader") ? await SiteChecks.RunAsync(client, timeLimit, context.Cancellation) : [];
+        var sites = views.Any(static view => view.Status?.Role == "leader")
+            ? await SiteChecks.RunAsync(client, timeLimit, context.Cancellation)
+            : [];
         var subscriptions = views.Any(static view => view.Status?.Role == "leader")
             ? await SubscriptionChecks.RunAsync(client, timeLimit, context.Cancellation)
             : [];
@@ -58,24 +76,44 @@ internal static class DoctorCommand
     internal static Examination Examine(IReadOnlyList<Patient> patients)
     {
         var report = StatusReport.Of([.. patients.Select(patient => patient.View)]);
-        return new Examination(
-            [.. ClusterChecks.Of(patients), .. patients.SelectMany(patient => NodeChecks.Of(patient, report.LagOf(patient.View)))]);
+        return new Examination([
+            .. ClusterChecks.Of(patients),
+            .. patients.SelectMany(patient => NodeChecks.Of(patient, report.LagOf(patient.View))),
+        ]);
     }
 
-    internal static DoctorLine ToLine(Examination examination) => new(
-        Text(examination.Worst),
-        examination.ExitCode,
-        [.. examination.Findings.Select(finding => new FindingLine(Text(finding.Severity), finding.Check, finding.Node, finding.What, finding.Do))]);
+    internal static DoctorLine ToLine(Examination examination) =>
+        new(
+            Text(examination.Worst),
+            examination.ExitCode,
+            [
+                .. examination.Findings.Select(finding => new FindingLine(
+                    Text(finding.Severity),
+                    finding.Check,
+                    finding.Node,
+                    finding.What,
+                    finding.Do
+                )),
+            ]
+        );
 
     private static void Show(Terminal terminal, IReadOnlyList<Patient> patients, Examination examination, bool all)
     {
         var table = new Table().Border(TableBorder.Rounded).AddColumns("", "check", "node", "finding");
-        foreach (var finding in examination.Findings
-            .Where(finding => all || finding.Severity > Severity.Good)
-            .OrderByDescending(finding => finding.Severity))
+        foreach (
+            var finding in examination
+                .Findings.Where(finding => all || finding.Severity > Severity.Good)
+                .OrderByDescending(finding => finding.Severity)
+        )
         {
-            var what = Markup.Escape(finding.What) + (finding.Do is null ? "" : $"\n[italic]→ {Markup.Escape(finding.Do)}[/]");
-            _ = table.AddRow(Mark(finding.Severity), Markup.Escape(finding.Check), Markup.Escape(finding.Node ?? "all"), what);
+            var what =
+                Markup.Escape(finding.What) + (finding.Do is null ? "" : $"\n[italic]→ {Markup.Escape(finding.Do)}[/]");
+            _ = table.AddRow(
+                Mark(finding.Severity),
+                Markup.Escape(finding.Check),
+                Markup.Escape(finding.Node ?? "all"),
+                what
+            );
         }
 
         if (table.Rows.Count > 0)
@@ -94,7 +132,8 @@ internal static class DoctorCommand
         var counts = examination.Findings.CountBy(finding => finding.Severity).ToDictionary();
         terminal.Canvas.MarkupLine(
             $"{Mark(examination.Worst)} {examination.Findings.Count} things were looked at: {counts.GetValueOrDefault(Severity.Critical)} critical, "
-            + $"{counts.GetValueOrDefault(Severity.Warning)} warnings, {counts.GetValueOrDefault(Severity.Note)} notes; the others are as they should be");
+                + $"{counts.GetValueOrDefault(Severity.Warning)} warnings, {counts.GetValueOrDefault(Severity.Note)} notes; the others are as they should be"
+        );
     }
 
     /// <summary>Draws a node's disk usage as a bar.</summary>
@@ -102,36 +141,44 @@ internal static class DoctorCommand
     {
         var disk = patient.View.Status!.Disk!;
         var other = Math.Max(
-            0, disk.Total - disk.Free - disk.Rows - disk.Copies - disk.Log - disk.Spare - disk.Snapshots);
+            0,
+            disk.Total - disk.Free - disk.Rows - disk.Copies - disk.Log - disk.Spare - disk.Snapshots
+        );
         return new Rows(
             new Markup($"[bold]{Markup.Escape(patient.Name)}[/] {Markup.Escape(disk.Folder ?? "")}"),
-            new BreakdownChart().UseValueFormatter(value => Bytes.Format((long)value))
+            new BreakdownChart()
+                .UseValueFormatter(value => Bytes.Format((long)value))
                 .AddItem("rows", disk.Rows, Color.Blue)
-                .AddItems(disk.Copies > 0
-                    ? [new BreakdownChartItem("copies", disk.Copies, Color.Teal)]
-                    : Array.Empty<BreakdownChartItem>())
+                .AddItems(
+                    disk.Copies > 0
+                        ? [new BreakdownChartItem("copies", disk.Copies, Color.Teal)]
+                        : Array.Empty<BreakdownChartItem>()
+                )
                 .AddItem("log", disk.Log + disk.Spare, Color.Aqua)
                 .AddItem("snapshots", disk.Snapshots, Color.Purple)
                 .AddItem("others'", other, Color.Grey)
                 .AddItem("free", Math.Max(0, disk.Free - disk.Reserve), Color.Green)
-                .AddItem("reserve", Math.Min(disk.Free, disk.Reserve), Color.Yellow));
+                .AddItem("reserve", Math.Min(disk.Free, disk.Reserve), Color.Yellow)
+        );
     }
 
-    private static string Mark(Severity severity) => severity switch
-    {
-        Severity.Good => "[green]✓[/]",
-        Severity.Note => "[blue]i[/]",
-        Severity.Warning => "[yellow]![/]",
-        _ => "[red]✗[/]",
-    };
+    private static string Mark(Severity severity) =>
+        severity switch
+        {
+            Severity.Good => "[green]✓[/]",
+            Severity.Note => "[blue]i[/]",
+            Severity.Warning => "[yellow]![/]",
+            _ => "[red]✗[/]",
+        };
 
-    private static string Text(Severity severity) => severity switch
-    {
-        Severity.Good => "ok",
-        Severity.Note => "note",
-        Severity.Warning => "warning",
-        _ => "critical",
-    };
+    private static string Text(Severity severity) =>
+        severity switch
+        {
+            Severity.Good => "ok",
+            Severity.Note => "note",
+            Severity.Warning => "warning",
+            _ => "critical",
+        };
 }
 
 internal sealed record DoctorLine(string Worst, int ExitCode, IReadOnlyList<FindingLine> Findings);

@@ -1,6 +1,9 @@
 namespace RaftCluster.Cli;
 
-/// <summary>How bad a finding is; the worst one is the exit code of <c>raftctl doctor</c>, see <see cref="Examination.ExitCode"/>.</summary>
+/// <summary>
+/// How bad a finding is; the worst one is the exit code of <c>raftctl doctor</c>, see
+/// <see cref="Examination.ExitCode"/>.
+/// </summary>
 internal enum Severity
 {
     /// <summary>As it should be.</summary>
@@ -30,10 +33,11 @@ internal sealed record Examination(IReadOnlyList<Finding> Findings)
     internal Severity Worst => Findings.Count == 0 ? Severity.Good : Findings.Max(finding => finding.Severity);
 
     /// <summary>0 when nothing is to be done, 1 for a warning, 2 for something critical.</summary>
-    internal int ExitCode => Worst switch
-    {
-        Severity.Critical => 2,
-        Severity.Warning => 1,
-        _ => 0,
-    };
+    internal int ExitCode =>
+        Worst switch
+        {
+            Severity.Critical => 2,
+            Severity.Warning => 1,
+            _ => 0,
+        };
 }

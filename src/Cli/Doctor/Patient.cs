@@ -13,7 +13,12 @@ internal sealed record Patient(NodeView View, NodeReport? Report, double ClockOf
 
     /// <summary>Queries a node.</summary>
     internal static async Task<Patient> QueryAsync(
-        RaftClusterClient client, NodeView view, TimeSpan timeLimit, TimeProvider time, CancellationToken cancellation)
+        RaftClusterClient client,
+        NodeView view,
+        TimeSpan timeLimit,
+        TimeProvider time,
+        CancellationToken cancellation
+    )
     {
         if (view.Status is null)
         {

@@ -24,10 +24,13 @@ internal static class ReplicaChecks
         if (replicas.LostFiles is [_, ..] files)
         {
             yield return new Finding(
-                Severity.Warning, Check, patient.Name,
+                Severity.Warning,
+                Check,
+                patient.Name,
                 $"it has set aside rows that no table shows, in its data folder: {string.Join(", ", files)}",
                 "Its log says why. Write the rows that you need with 'raftctl import FILE --table TABLE', and remove "
-                + "the files.");
+                    + "the files."
+            );
         }
 
         foreach (var finding in (replicas.Placed ?? []).SelectMany(table => Of(patient, table)))
@@ -41,9 +44,17 @@ internal static class ReplicaChecks
             if (isOverdue || peer.Hints > 0)
             {
                 yield return new Finding(
-                    isOverdue ? Severity.Warning : Severity.Note, Check, patient.Name,
-                    string.Create(CultureInfo.InvariantCulture, $"{peer.Hints} rows wait for {peer.Node}, with which it has not compared for {peer.ComparedAgoMs / 1000:0} s"),
-                    isOverdue ? $"Bring {peer.Node} back or remove it: no deleted row is forgotten while a member is away." : null);
+                    isOverdue ? Severity.Warning : Severity.Note,
+                    Check,
+                    patient.Name,
+                    string.Create(
+                        CultureInfo.InvariantCulture,
+                        $"{peer.Hints} rows wait for {peer.Node}, with which it has not compared for {peer.ComparedAgoMs / 1000:0} s"
+                    ),
+                    isOverdue
+                        ? $"Bring {peer.Node} back or remove it: no deleted row is forgotten while a member is away."
+                        : null
+                );
             }
         }
     }
@@ -52,15 +63,24 @@ internal static class ReplicaChecks
     {
         var message = string.Create(
             CultureInfo.InvariantCulture,
-            $"its replica of {tables} of the tables without a leader is incomplete, and counts for no read");
+            $"its replica of {tables} of the tables without a leader is incomplete, and counts for no read"
+        );
         return patient.View.Status?.Disk is { Low: true }
             ? new Finding(
-                Severity.Warning, Check, patient.Name, $"{message}: its disk is low, so it accepts no rows",
-                "Give the disk more space: the others then fill the replica.")
+                Severity.Warning,
+                Check,
+                patient.Name,
+                $"{message}: its disk is low, so it accepts no rows",
+                "Give the disk more space: the others then fill the replica."
+            )
             : new Finding(
-                Severity.Warning, Check, patient.Name, message,
+                Severity.Warning,
+                Check,
+                patient.Name,
+                message,
                 "Start all voters: they fill it. If a majority of the disks is lost, run "
-                + "'raftctl table compare TABLE --accept-loss'.");
+                    + "'raftctl table compare TABLE --accept-loss'."
+            );
     }
 
     private static IEnumerable<Finding> Of(Patient leader, PlacedInfo table)
@@ -69,11 +89,15 @@ internal static class ReplicaChecks
         if (table.Unavailable > 0)
         {
             yield return new Finding(
-                Severity.Critical, Check, leader.Name,
+                Severity.Critical,
+                Check,
+                leader.Name,
                 string.Create(
                     CultureInfo.InvariantCulture,
-                    $"{table.Unavailable} partitions of {table.Table} have no majority of their owners"),
-                "Start the members that are away: until then, requests for those rows that need a majority fail.");
+                    $"{table.Unavailable} partitions of {table.Table} have no majority of their owners"
+                ),
+                "Start the members that are away: until then, requests for those rows that need a majority fail."
+            );
         }
 
         foreach (var warning in table.Warnings)
@@ -88,8 +112,11 @@ internal static class ReplicaChecks
                 Check,
                 leader.Name,
                 string.Create(
-                    CultureInfo.InvariantCulture, $"{table.Unsettled} partitions of {table.Table} have yet to move"),
-                table.Paused ? "Moves are paused: run 'raftctl placement resume'." : look);
+                    CultureInfo.InvariantCulture,
+                    $"{table.Unsettled} partitions of {table.Table} have yet to move"
+                ),
+                table.Paused ? "Moves are paused: run 'raftctl placement resume'." : look
+            );
         }
     }
 }

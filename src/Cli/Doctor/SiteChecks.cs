@@ -10,7 +10,11 @@ internal static class SiteChecks
     private const long MaxClockOffsetMs = 1_000;
 
     /// <summary>Queries the leader. Without one, or on a version without sites, there are no findings.</summary>
-    internal static async Task<IEnumerable<Finding>> RunAsync(RaftClusterClient client, TimeSpan timeLimit, CancellationToken cancellation)
+    internal static async Task<IEnumerable<Finding>> RunAsync(
+        RaftClusterClient client,
+        TimeSpan timeLimit,
+        CancellationToken cancellation
+    )
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         limit.CancelAfter(timeLimit);
@@ -18,7 +22,8 @@ internal static class SiteChecks
         {
             return Of(await client.Sites.ListAsync(limit.Token));
         }
-        catch (Exception failed) when (failed is RaftClusterException or OperationCanceledException && !cancellation.IsCancellationRequested)
+        catch (Exception failed)
+            when (failed is RaftClusterException or OperationCanceledException && !cancellation.IsCancellationRequested)
         {
             return [];
         }
@@ -26,15 +31,34 @@ internal static class SiteChecks
 
     internal static IEnumerable<Finding> Of(SiteList sites)
     {
-        var findings = sites.Items.SelectMany(site => Of(site, sites).DefaultIfEmpty(new Finding(Severity.Good, Check, null, $"the link to {site.Name} works"))).ToList();
-        findings.AddRange(sites.Unlinked.Select(static name => Warning(
-            $"tables are shared with {name}, which is not linked, so their tombstones are kept",
-            $"Link it with 'raftctl site add {name} URL'. If it is lost for good: raftctl site remove {name} --lost")));
-        findings.AddRange(sites.Warnings.Select(
-            static warning => Warning(warning, "See 'Shared tables' in docs/known-issues.md")));
+        var findings = sites
+            .Items.SelectMany(site =>
+                Of(site, sites)
+                    .DefaultIfEmpty(new Finding(Severity.Good, Check, null, $"the link to {site.Name} works"))
+            )
+            .ToList();
+        findings.AddRange(
+            sites.Unlinked.Select(static name =>
+                Warning(
+                    $"tables are shared with {name}, which is not linked, so their tombstones are kept",
+                    $"Link it with 'raftctl site add {name} URL'. If it is lost for good: raftctl site remove {name} --lost"
+                )
+            )
+        );
+        findings.AddRange(
+            sites.Warnings.Select(static warning => Warning(warning, "See 'Shared tables' in docs/known-issues.md"))
+        );
         if (sites.Conflicts > 0)
         {
-            findings.Add(new Finding(Severity.Note, "conflicts", null, $"rows with several versions: {sites.Conflicts}", "raftctl conflict list TABLE --open"));
+            findings.Add(
+                new Finding(
+                    Severity.Note,
+                    "conflicts",
+                    null,
+                    $"rows with several versions: {sites.Conflicts}",
+                    "raftctl conflict list TABLE --open"
+                )
+            );
         }
 
         return findings;
@@ -51,11 +75,17 @@ internal static class SiteChecks
         {
             yield return site.Reason == "starting"
                 ? new Finding(Severity.Note, Check, null, $"the link to {site.Name} starts")
-                : Warning($"the link to {site.Name} waits: {why}", "Both sites continue independently. See docs/runbooks/RaftClusterSiteLinkWaits.md");
+                : Warning(
+                    $"the link to {site.Name} waits: {why}",
+                    "Both sites continue independently. See docs/runbooks/RaftClusterSiteLinkWaits.md"
+                );
         }
         else if (site.LagMs > MaxLagMs)
         {
-            yield return Warning($"writes of {site.Name} arrive {Time(site.LagMs)} late", "See with 'raftctl site list' whether the link catches up.");
+            yield return Warning(
+                $"writes of {site.Name} arrive {Time(site.LagMs)} late",
+                "See with 'raftctl site list' whether the link catches up."
+            );
         }
 
         if (site.Comparison is { Differing: > 0 and var differing })
@@ -63,30 +93,42 @@ internal static class SiteChecks
             yield return Warning(
                 $"{differing} rows differ between {site.Name} and this site",
                 $"Run 'raftctl site compare {site.Name}'. Rows that it can't repair are the same once they are written "
-                + $"again.");
+                    + $"again."
+            );
         }
 
         if (site.Refused.Count > 0)
         {
             yield return Warning(
-                $"{site.Name} does not share {string.Join(", ", site.Refused)} with this site", RemedyForRejection(site));
+                $"{site.Name} does not share {string.Join(", ", site.Refused)} with this site",
+                RemedyForRejection(site)
+            );
         }
 
         if (site.BacklogMs > sites.BacklogLimitMs / 2)
         {
             yield return Warning(
                 $"{site.Name} has not confirmed the last {Time(site.BacklogMs)}, and history is retained for it for {Time(sites.BacklogLimitMs)}",
-                $"Run 'raftctl site list' at {site.Name}. Past the limit it has to compare all shared tables.");
+                $"Run 'raftctl site list' at {site.Name}. Past the limit it has to compare all shared tables."
+            );
         }
 
         if (site.ClockOffsetMs is { } offset && Math.Abs(offset) > MaxClockOffsetMs)
         {
-            yield return Warning($"the clock of {site.Name} is {Time(Math.Abs(offset))} {(offset > 0 ? "ahead" : "behind")}", "Set the clocks: they decide conflicts.");
+            yield return Warning(
+                $"the clock of {site.Name} is {Time(Math.Abs(offset))} {(offset > 0 ? "ahead" : "behind")}",
+                "Set the clocks: they decide conflicts."
+            );
         }
 
         if (site.Version is { } version && version != sites.Version)
         {
-            yield return new Finding(Severity.Note, Check, null, $"{site.Name} runs version {version}, and this site {sites.Version}");
+            yield return new Finding(
+                Severity.Note,
+                Check,
+                null,
+                $"{site.Name} runs version {version}, and this site {sites.Version}"
+            );
         }
     }
 

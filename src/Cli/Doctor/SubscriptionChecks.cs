@@ -12,7 +12,10 @@ internal static class SubscriptionChecks
 
     /// <summary>Asks the leader. An older version, or a token that may not see them, adds no finding.</summary>
     internal static async Task<IEnumerable<Finding>> RunAsync(
-        RaftClusterClient client, TimeSpan timeLimit, CancellationToken cancellation)
+        RaftClusterClient client,
+        TimeSpan timeLimit,
+        CancellationToken cancellation
+    )
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         limit.CancelAfter(timeLimit);
@@ -43,26 +46,32 @@ internal static class SubscriptionChecks
             yield return Found(
                 Severity.Critical,
                 $"{name} has lost history and delivers nothing: {status.Reason}",
-                $"Run 'raftctl subscription replay {name}' with --from 0 for all rows, or with --from now.");
+                $"Run 'raftctl subscription replay {name}' with --from 0 for all rows, or with --from now."
+            );
         }
         else if (status.State == SubscriptionState.Paused)
         {
             yield return Found(
-                Severity.Warning, $"{name} is paused: {status.Reason}", $"raftctl subscription resume {name}");
+                Severity.Warning,
+                $"{name} is paused: {status.Reason}",
+                $"raftctl subscription resume {name}"
+            );
         }
         else if (status.FailingSeconds is { } failing && failing > MaxFailingSeconds)
         {
             yield return Found(
                 Severity.Warning,
                 $"{name} has had no success for {SubscriptionText.Time(failing)}: {status.LastFailure}",
-                $"Mend the receiver or the workers. 'raftctl subscription resume {name}' then retries at once.");
+                $"Mend the receiver or the workers. 'raftctl subscription resume {name}' then retries at once."
+            );
         }
         else if (status.Lag.Seconds > MaxLagSeconds)
         {
             yield return Found(
                 Severity.Warning,
                 $"{name} is {SubscriptionText.Time(status.Lag.Seconds)} behind",
-                "See docs/runbooks/RaftClusterSubscriptionLagging.md");
+                "See docs/runbooks/RaftClusterSubscriptionLagging.md"
+            );
         }
 
         if (status.Held is { } held && held.Seconds > held.LimitSeconds * MaxHoldFraction)
@@ -70,7 +79,8 @@ internal static class SubscriptionChecks
             yield return Found(
                 Severity.Critical,
                 $"{name} loses history in {SubscriptionText.Time(Math.Max(0, held.LimitSeconds - held.Seconds))}",
-                "Let it catch up, or raise its hold. See docs/runbooks/RaftClusterSubscriptionHoldEnding.md");
+                "Let it catch up, or raise its hold. See docs/runbooks/RaftClusterSubscriptionHoldEnding.md"
+            );
         }
 
         if (status.Dead > 0)
@@ -78,7 +88,8 @@ internal static class SubscriptionChecks
             yield return Found(
                 Severity.Warning,
                 $"{name} has dead letters: {status.Dead}",
-                $"'raftctl subscription dead {name}' shows them, and 'replay {name} --dead' delivers them again.");
+                $"'raftctl subscription dead {name}' shows them, and 'replay {name} --dead' delivers them again."
+            );
         }
     }
 

@@ -2,7 +2,9 @@ using System.CommandLine;
 
 namespace RaftCluster.Cli;
 
-/// <summary><c>raftctl completion</c>: the script by which a shell completes this program's commands and options.</summary>
+/// <summary>
+/// <c>raftctl completion</c>: the script by which a shell completes this program's commands and options.
+/// </summary>
 internal static class CompletionCommand
 {
     private const string Bash = """
@@ -52,16 +54,24 @@ internal static class CompletionCommand
     {
         var shell = new Argument<string>("shell") { Description = "bash, zsh, fish or powershell." };
         shell.AcceptOnlyFromAmong("bash", "zsh", "fish", "powershell");
-        var command = new Command("completion", "Prints the script by which a shell completes raftctl's commands and options.") { shell };
+        var command = new Command(
+            "completion",
+            "Prints the script by which a shell completes raftctl's commands and options."
+        )
+        {
+            shell,
+        };
         command.SetAction(parsed =>
         {
-            terminal.Out.WriteLine(parsed.GetRequiredValue(shell) switch
-            {
-                "bash" => Bash,
-                "zsh" => Zsh,
-                "fish" => Fish,
-                _ => PowerShell,
-            });
+            terminal.Out.WriteLine(
+                parsed.GetRequiredValue(shell) switch
+                {
+                    "bash" => Bash,
+                    "zsh" => Zsh,
+                    "fish" => Fish,
+                    _ => PowerShell,
+                }
+            );
             return ExitCodes.Ok;
         });
         return command;

@@ -74,19 +74,30 @@ internal sealed partial class ExampleHelp(HelpAction standardHelp, TextWriter ou
         parsed.InvocationConfiguration.Output = text;
         var code = standardHelp.Invoke(parsed);
         parsed.InvocationConfiguration.Output = output;
-        output.Write(RuntimeTime().Replace(
-            text.ToString(), time => Durations.Typed(TimeSpan.Parse(time.Value, CultureInfo.InvariantCulture))));
+        output.Write(
+            RuntimeTime()
+                .Replace(
+                    text.ToString(),
+                    time => Durations.Typed(TimeSpan.Parse(time.Value, CultureInfo.InvariantCulture))
+                )
+        );
         return code;
     }
 
     [GeneratedRegex(@"\b\d\d:\d\d:\d\d(?=\])")]
     private static partial Regex RuntimeTime();
 
-    /// <summary>The names of a command and those above it: <c>leader transfer</c>; empty for the program itself.</summary>
+    /// <summary>
+    /// The names of a command and those above it: <c>leader transfer</c>; empty for the program itself.
+    /// </summary>
     internal static string PathOf(System.CommandLine.Parsing.CommandResult command)
     {
         var names = new Stack<string>();
-        for (System.CommandLine.Parsing.SymbolResult? at = command; at is System.CommandLine.Parsing.CommandResult found; at = at.Parent)
+        for (
+            System.CommandLine.Parsing.SymbolResult? at = command;
+            at is System.CommandLine.Parsing.CommandResult found;
+            at = at.Parent
+        )
         {
             if (found.Command is not RootCommand)
             {
@@ -97,15 +108,16 @@ internal sealed partial class ExampleHelp(HelpAction standardHelp, TextWriter ou
         return string.Join(' ', names);
     }
 
-    private static string[] ExitCodesOf(string path) => path == "doctor"
-        ? ["0  nothing is to be done", "1  warnings", "2  something critical, or a wrong command line"]
-        :
-        [
-            "0  done                                4  no node reached, or no leader",
-            "1  no such row, table, lease or lock   5  outcome unknown",
-            "2  wrong command line                  6  rejected",
-            "3  precondition failed                 7  trouble on this machine",
-            "                                       9  applied, but not on every disk yet",
-            "'raftctl exit-codes' lists all of them.",
-        ];
+    private static string[] ExitCodesOf(string path) =>
+        path == "doctor"
+            ? ["0  nothing is to be done", "1  warnings", "2  something critical, or a wrong command line"]
+            :
+            [
+                "0  done                                4  no node reached, or no leader",
+                "1  no such row, table, lease or lock   5  outcome unknown",
+                "2  wrong command line                  6  rejected",
+                "3  precondition failed                 7  trouble on this machine",
+                "                                       9  applied, but not on every disk yet",
+                "'raftctl exit-codes' lists all of them.",
+            ];
 }

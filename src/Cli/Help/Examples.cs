@@ -7,8 +7,18 @@ internal static class Examples
     {
         [""] = ["raftctl up", "raftctl status", "raftctl put greeting hello", "raftctl get greeting"],
         ["up"] = ["raftctl up", "raftctl up --nodes 5 --data ./data --http-port 9001"],
-        ["status"] = ["raftctl status", "raftctl status --disk", "raftctl status --json --endpoints http://10.0.0.1:8001"],
-        ["get"] = ["raftctl get config/web", "raftctl get config/web --rev 41 --json", "raftctl get config/web --consistency local"],
+        ["status"] =
+        [
+            "raftctl status",
+            "raftctl status --disk",
+            "raftctl status --json --endpoints http://10.0.0.1:8001",
+        ],
+        ["get"] =
+        [
+            "raftctl get config/web",
+            "raftctl get config/web --rev 41 --json",
+            "raftctl get config/web --consistency local",
+        ],
         ["put"] =
         [
             "raftctl put config/web '{\"port\":80}' --content-type application/json",
@@ -17,16 +27,31 @@ internal static class Examples
         ],
         ["delete"] = ["raftctl delete config/web", "raftctl delete --prefix config/"],
         ["list"] = ["raftctl list --prefix config/", "raftctl list --start a --end b --limit 100 --json"],
-        ["import"] = ["raftctl import rows.json", "raftctl import - --prefix /registry/ --to registry/", "raftctl import users.json --table users --keep-existing", "raftctl import --from-etcd http://10.0.0.1:2379"],
+        ["import"] =
+        [
+            "raftctl import rows.json",
+            "raftctl import - --prefix /registry/ --to registry/",
+            "raftctl import users.json --table users --keep-existing",
+            "raftctl import --from-etcd http://10.0.0.1:2379",
+        ],
         ["watch"] = ["raftctl watch --from 0 --prefix config/", "raftctl watch --json"],
         ["add"] = ["raftctl add visits 1", "raftctl add ada -3 --table users --column credit"],
         ["append"] = ["raftctl append journal started"],
         ["txn"] = ["raftctl txn transfer.json"],
         ["table"] = ["raftctl table list"],
-        ["table create"] = ["raftctl table create users -c name:string -c logins:number=0", "raftctl table create kv --max-bytes 1073741824 --or-change", "raftctl table create carts --leaderless"],
+        ["table create"] =
+        [
+            "raftctl table create users -c name:string -c logins:number=0",
+            "raftctl table create kv --max-bytes 1073741824 --or-change",
+            "raftctl table create carts --leaderless",
+        ],
         ["table get"] = ["raftctl table get users"],
         ["table list"] = ["raftctl table list"],
-        ["table share"] = ["raftctl table share orders --with us --conflicts newest", "raftctl table share accounts --with us --home us/=us"],
+        ["table share"] =
+        [
+            "raftctl table share orders --with us --conflicts newest",
+            "raftctl table share accounts --with us --home us/=us",
+        ],
         ["table join"] = ["raftctl table join orders"],
         ["table unshare"] = ["raftctl table unshare orders"],
         ["table home"] = ["raftctl table home accounts eu/=us"],
@@ -39,7 +64,11 @@ internal static class Examples
         ["conflict"] = ["raftctl conflict list orders"],
         ["conflict list"] = ["raftctl conflict list orders", "raftctl conflict list orders --open --json"],
         ["conflict show"] = ["raftctl conflict show orders/42"],
-        ["conflict resolve"] = ["raftctl conflict resolve orders/42 --take us", "raftctl conflict resolve orders/42 --value order.json"],
+        ["conflict resolve"] =
+        [
+            "raftctl conflict resolve orders/42 --take us",
+            "raftctl conflict resolve orders/42 --value order.json",
+        ],
         ["conflict watch"] = ["raftctl conflict watch orders --exec ./decide"],
         ["table drop"] = ["raftctl table drop users"],
         ["table copies"] = ["raftctl table copies carts"],
@@ -58,7 +87,11 @@ internal static class Examples
         ["row delete"] = ["raftctl row delete users ada"],
         ["row list"] = ["raftctl row list users --where logins:ge:1"],
         ["lease"] = ["raftctl lease grant 30s"],
-        ["lease grant"] = ["raftctl lease grant 30s", "raftctl put services/web/1 10.0.0.7:80 --lease $(raftctl lease grant 30s)"],
+        ["lease grant"] =
+        [
+            "raftctl lease grant 30s",
+            "raftctl put services/web/1 10.0.0.7:80 --lease $(raftctl lease grant 30s)",
+        ],
         ["lease list"] = ["raftctl lease list"],
         ["lease get"] = ["raftctl lease get 17"],
         ["lease keep-alive"] = ["raftctl lease keep-alive 17"],
@@ -93,7 +126,10 @@ internal static class Examples
         ["subscription pause"] = ["raftctl subscription pause jobs"],
         ["subscription resume"] = ["raftctl subscription resume jobs"],
         ["subscription replay"] =
-            ["raftctl subscription replay jobs --from 800", "raftctl subscription replay jobs --dead"],
+        [
+            "raftctl subscription replay jobs --from 800",
+            "raftctl subscription replay jobs --dead",
+        ],
         ["subscription dead"] = ["raftctl subscription dead jobs", "raftctl subscription dead jobs --discard"],
         ["subscription secret"] = ["raftctl subscription secret paid"],
         ["subscription delete"] = ["raftctl subscription delete jobs"],
@@ -101,7 +137,11 @@ internal static class Examples
         ["device list"] = ["raftctl device list --of-token ada"],
         ["device forget"] = ["raftctl device forget --of-token ada"],
         ["token"] = ["raftctl token list"],
-        ["token create"] = ["raftctl token create web --role write --on kv/web/ --on orders", "raftctl token create prometheus --role monitor"],
+        ["token create"] =
+        [
+            "raftctl token create web --role write --on kv/web/ --on orders",
+            "raftctl token create prometheus --role monitor",
+        ],
         ["token list"] = ["raftctl token list"],
         ["token revoke"] = ["raftctl token revoke web"],
         ["cert"] = ["raftctl cert ca"],
@@ -109,11 +149,24 @@ internal static class Examples
         ["cert node"] = ["raftctl cert node n1 10.0.0.1 raft1.example.com"],
         ["cert client"] = ["raftctl cert client kube-apiserver"],
         ["backup"] = ["raftctl backup save monday.backup"],
-        ["backup save"] = ["raftctl backup save monday.backup", "raftctl backup save tuesday.backup --since monday.backup", "raftctl backup save - --node n2"],
-        ["backup verify"] = ["raftctl backup verify monday.backup", "raftctl backup verify monday.backup tuesday.backup"],
+        ["backup save"] =
+        [
+            "raftctl backup save monday.backup",
+            "raftctl backup save tuesday.backup --since monday.backup",
+            "raftctl backup save - --node n2",
+        ],
+        ["backup verify"] =
+        [
+            "raftctl backup verify monday.backup",
+            "raftctl backup verify monday.backup tuesday.backup",
+        ],
         ["backup load"] = ["raftctl backup load monday.backup"],
         ["backup restore"] = ["raftctl backup restore monday.backup tuesday.backup --data ./new/n1 --node n1"],
-        ["recover"] = ["raftctl recover --data ./data/n1,./data/n3", "raftctl recover --data ./data/n1,./data/n3 --i-accept-data-loss"],
+        ["recover"] =
+        [
+            "raftctl recover --data ./data/n1,./data/n3",
+            "raftctl recover --data ./data/n1,./data/n3 --i-accept-data-loss",
+        ],
         ["rolling-restart"] =
         [
             "raftctl rolling-restart",
@@ -126,7 +179,11 @@ internal static class Examples
         ["compact"] = ["raftctl compact", "raftctl compact --keep 1000", "raftctl compact --older 1h"],
         ["doctor"] = ["raftctl doctor", "raftctl doctor --all", "raftctl doctor --json"],
         ["bundle"] = ["raftctl bundle", "raftctl bundle -o report.tar.gz --lines 500"],
-        ["completion"] = ["source <(raftctl completion bash)", "raftctl completion fish > ~/.config/fish/completions/raftctl.fish"],
+        ["completion"] =
+        [
+            "source <(raftctl completion bash)",
+            "raftctl completion fish > ~/.config/fish/completions/raftctl.fish",
+        ],
         ["leader"] = ["raftctl leader show"],
         ["leader transfer"] = ["raftctl leader transfer n2", "raftctl leader transfer"],
         ["leader show"] = ["raftctl leader show"],

@@ -8,58 +8,68 @@ internal static class Overview
     /// <summary>A command that no group names is listed in the last one, with its first sentence.</summary>
     private static readonly (string Title, (string Name, string Summary)[] Commands)[] _groups =
     [
-        ("Keys and values",
-        [
-            ("get", "Print a value"),
-            ("put", "Write a value"),
-            ("delete", "Remove a key, or all keys with a prefix"),
-            ("list", "List keys and their values"),
-            ("add", "Add to a number"),
-            ("append", "Add text to the end of a value"),
-            ("txn", "Run several operations as one transaction"),
-            ("import", "Load rows from a file, or copy a running etcd"),
-        ]),
-        ("Tables and changes",
-        [
-            ("table", "Make, list, share and drop tables"),
-            ("row", "Read and write the JSON rows of a table"),
-            ("conflict", "Show and resolve conflicting versions of rows"),
-            ("watch", "Follow changes as they happen"),
-            ("subscription", "Deliver changes to consumers and webhooks"),
-        ]),
-        ("Coordination",
-        [
-            ("lease", "Grant, list, renew and revoke leases"),
-            ("lock", "Run a command under a lock; list and release locks"),
-            ("elect", "Run a command while it is the elected leader"),
-        ]),
-        ("The cluster",
-        [
-            ("up", "Run a cluster on this machine until Ctrl-C"),
-            ("status", "Show each member's role, lag and disk"),
-            ("member", "List, add, promote and remove members"),
-            ("placement", "Pause and resume the moves of partitions"),
-            ("leader", "Show the leader, or hand the leadership over"),
-            ("failover", "Make a node the leader when there is none"),
-            ("node", "Drain a node for maintenance"),
-            ("site", "Link clusters that share tables"),
-            ("token", "Make, list and revoke tokens"),
-            ("device", "List and forget devices that work offline"),
-            ("cert", "Make certificates for nodes and clients"),
-        ]),
-        ("Upkeep",
-        [
-            ("backup", "Save, verify and restore backups"),
-            ("compact", "Drop old history"),
-            ("rolling-restart", "Restart the nodes one after the other"),
-            ("upgrade", "Show or finish an upgrade"),
-            ("doctor", "Check every node, and say what to do"),
-            ("bundle", "Collect what a bug report needs in one file"),
-            ("log", "Read a node's Raft log from its disk"),
-            ("recover", "Rebuild a cluster that has lost its majority for good"),
-            ("completion", "Print the completion script for a shell"),
-            ("exit-codes", "List all exit codes"),
-        ]),
+        (
+            "Keys and values",
+            [
+                ("get", "Print a value"),
+                ("put", "Write a value"),
+                ("delete", "Remove a key, or all keys with a prefix"),
+                ("list", "List keys and their values"),
+                ("add", "Add to a number"),
+                ("append", "Add text to the end of a value"),
+                ("txn", "Run several operations as one transaction"),
+                ("import", "Load rows from a file, or copy a running etcd"),
+            ]
+        ),
+        (
+            "Tables and changes",
+            [
+                ("table", "Make, list, share and drop tables"),
+                ("row", "Read and write the JSON rows of a table"),
+                ("conflict", "Show and resolve conflicting versions of rows"),
+                ("watch", "Follow changes as they happen"),
+                ("subscription", "Deliver changes to consumers and webhooks"),
+            ]
+        ),
+        (
+            "Coordination",
+            [
+                ("lease", "Grant, list, renew and revoke leases"),
+                ("lock", "Run a command under a lock; list and release locks"),
+                ("elect", "Run a command while it is the elected leader"),
+            ]
+        ),
+        (
+            "The cluster",
+            [
+                ("up", "Run a cluster on this machine until Ctrl-C"),
+                ("status", "Show each member's role, lag and disk"),
+                ("member", "List, add, promote and remove members"),
+                ("placement", "Pause and resume the moves of partitions"),
+                ("leader", "Show the leader, or hand the leadership over"),
+                ("failover", "Make a node the leader when there is none"),
+                ("node", "Drain a node for maintenance"),
+                ("site", "Link clusters that share tables"),
+                ("token", "Make, list and revoke tokens"),
+                ("device", "List and forget devices that work offline"),
+                ("cert", "Make certificates for nodes and clients"),
+            ]
+        ),
+        (
+            "Upkeep",
+            [
+                ("backup", "Save, verify and restore backups"),
+                ("compact", "Drop old history"),
+                ("rolling-restart", "Restart the nodes one after the other"),
+                ("upgrade", "Show or finish an upgrade"),
+                ("doctor", "Check every node, and say what to do"),
+                ("bundle", "Collect what a bug report needs in one file"),
+                ("log", "Read a node's Raft log from its disk"),
+                ("recover", "Rebuild a cluster that has lost its majority for good"),
+                ("completion", "Print the completion script for a shell"),
+                ("exit-codes", "List all exit codes"),
+            ]
+        ),
     ];
 
     private const string Ending = """
@@ -102,13 +112,13 @@ internal static class Overview
             output.WriteLine($" {title}");
             foreach (var (name, summary) in lines.Where(line => commands.Exists(command => command.Name == line.Name)))
             {
-                output.WriteLine($"  {name,-15}  {summary}");
+                output.WriteLine($"  {name, -15}  {summary}");
             }
         }
 
         foreach (var command in commands.Where(command => !named.Contains(command.Name)))
         {
-            output.WriteLine($"  {command.Name,-15}  {FirstSentence(command.Description)}");
+            output.WriteLine($"  {command.Name, -15}  {FirstSentence(command.Description)}");
         }
 
         output.WriteLine(Ending);

@@ -48,7 +48,9 @@ internal static class ParseErrors
         var isReported = false;
         foreach (var error in parsed.Errors)
         {
-            var unknown = parsed.UnmatchedTokens.FirstOrDefault(word => error.Message.Contains($"'{word}'", StringComparison.Ordinal));
+            var unknown = parsed.UnmatchedTokens.FirstOrDefault(word =>
+                error.Message.Contains($"'{word}'", StringComparison.Ordinal)
+            );
             if (unknown is null || error.SymbolResult is not CommandResult)
             {
                 yield return Reworded(error);
@@ -57,23 +59,29 @@ internal static class ParseErrors
             {
                 // Report only the first unknown word, because those after it are often its arguments.
                 isReported = true;
-                yield return Unknown(IsBefore(parsed, unknown) ? (CommandResult)parsed.CommandResult.Parent! : parsed.CommandResult, unknown);
+                yield return Unknown(
+                    IsBefore(parsed, unknown) ? (CommandResult)parsed.CommandResult.Parent! : parsed.CommandResult,
+                    unknown
+                );
             }
         }
     }
 
     /// <summary>Returns the command whose help is relevant to the error.</summary>
     internal static CommandResult HelpOf(ParseResult parsed) =>
-        parsed.UnmatchedTokens.Any(word => IsBefore(parsed, word)) ? (CommandResult)parsed.CommandResult.Parent! : parsed.CommandResult;
+        parsed.UnmatchedTokens.Any(word => IsBefore(parsed, word))
+            ? (CommandResult)parsed.CommandResult.Parent!
+            : parsed.CommandResult;
 
     /// <summary>
-    /// The warning for a word that looks like an option and was taken for a key or a value; null when there is none. Scripts store such
-    /// values on purpose, so the word keeps its meaning.
+    /// The warning for a word that looks like an option and was taken for a key or a value; null when there is none.
+    /// Scripts store such values on purpose, so the word keeps its meaning.
     /// </summary>
-    internal static string? WarningOf(ParseResult parsed) => (
-        from found in LikeOptions(parsed)
-        select $"'{found.Word}' is not an option here, so it counts as the {found.Place}. If you mean that, write it after '--'.")
-        .FirstOrDefault();
+    internal static string? WarningOf(ParseResult parsed) =>
+        (
+            from found in LikeOptions(parsed)
+            select $"'{found.Word}' is not an option here, so it counts as the {found.Place}. If you mean that, write it after '--'."
+        ).FirstOrDefault();
 
     /// <summary>Returns an error if the command line would lose its value; otherwise null.</summary>
     /// <param name="parsed">The command line.</param>
@@ -94,8 +102,9 @@ internal static class ParseErrors
         }
 
         // As in: put key "$value", where the value is -h.
-        return parsed.Tokens
-            is [.., { Type: TokenType.Argument }, { Type: TokenType.Option, Value: "-h" or "-?" or "--help" } help]
+        return
+            parsed.Tokens
+                is [.., { Type: TokenType.Argument }, { Type: TokenType.Option, Value: "-h" or "-?" or "--help" } help]
             ? $"'{help.Value}' asks for help, so nothing was written. If it is the {value.Name}, write it after '--'."
             : null;
     }
@@ -114,7 +123,9 @@ internal static class ParseErrors
     /// </summary>
     private static bool IsBefore(ParseResult parsed, string word) =>
         parsed.CommandResult.Parent is CommandResult
-        && parsed.Tokens.TakeWhile(token => token != parsed.CommandResult.IdentifierToken).Any(token => token.Value == word);
+        && parsed
+            .Tokens.TakeWhile(token => token != parsed.CommandResult.IdentifierToken)
+            .Any(token => token.Value == word);
 
     private static string Unknown(CommandResult at, string word)
     {
@@ -128,12 +139,16 @@ internal static class ParseErrors
                 : $"'{path}' does not accept '{word}'; text with spaces goes into quotes";
         }
 
-        var names = isOption ? Options(at) : [.. command.Subcommands.Where(each => !each.Hidden).Select(each => each.Name)];
+        var names = isOption
+            ? Options(at)
+            : [.. command.Subcommands.Where(each => !each.Hidden).Select(each => each.Name)];
         var meant = names.Select(name => (Name: name, Distance: Distance(name, word))).MinBy(each => each.Distance);
-        var proposal = _otherNames.TryGetValue(word, out var other) && names.Contains(other.Split(' ')[0]) ? other
+        var proposal =
+            _otherNames.TryGetValue(word, out var other) && names.Contains(other.Split(' ')[0]) ? other
             : meant.Name is not null && meant.Distance <= Math.Max(1, word.Length / 3) ? meant.Name
             : null;
-        return $"'{path}' has no {(isOption ? "option" : "command")} '{word}'" + (proposal is null ? "" : $"; did you mean '{proposal}'?");
+        return $"'{path}' has no {(isOption ? "option" : "command")} '{word}'"
+            + (proposal is null ? "" : $"; did you mean '{proposal}'?");
     }
 
     private static HashSet<string> Options(CommandResult command)
@@ -150,8 +165,10 @@ internal static class ParseErrors
     /// <summary>Rewords the parser's messages, which name .NET types when a value does not fit.</summary>
     private static string Reworded(ParseError error)
     {
-        if (error.SymbolResult is CommandResult { Parent: not null, Command: var group }
-            && error.Message.StartsWith("Required command", StringComparison.Ordinal))
+        if (
+            error.SymbolResult is CommandResult { Parent: not null, Command: var group }
+            && error.Message.StartsWith("Required command", StringComparison.Ordinal)
+        )
         {
             var names = group.Subcommands.Where(static each => !each.Hidden).Select(static each => each.Name);
             return $"'{group.Name}' needs a command: {string.Join(", ", names)}";
@@ -165,12 +182,17 @@ internal static class ParseErrors
         var (name, type, words) = error.SymbolResult switch
         {
             OptionResult option => (option.Option.Name, option.Option.ValueType, option.Tokens),
-            ArgumentResult { Parent: OptionResult option } argument => (option.Option.Name, option.Option.ValueType, argument.Tokens),
+            ArgumentResult { Parent: OptionResult option } argument => (
+                option.Option.Name,
+                option.Option.ValueType,
+                argument.Tokens
+            ),
             ArgumentResult argument => (argument.Argument.Name, argument.Argument.ValueType, argument.Tokens),
             _ => ("the value", typeof(object), []),
         };
         type = Nullable.GetUnderlyingType(type) ?? type;
-        var wanted = type.IsEnum ? "one of " + string.Join(", ", Enum.GetNames(type)).ToLowerInvariant()
+        var wanted =
+            type.IsEnum ? "one of " + string.Join(", ", Enum.GetNames(type)).ToLowerInvariant()
             : type == typeof(bool) ? "true or false"
             : "an integer, as 1000";
         return $"{name} is {wanted}, not '{(words is [.., var last] ? last.Value : "")}'";
@@ -180,17 +202,22 @@ internal static class ParseErrors
     private static int Distance(string a, string b)
     {
         var before = new int[b.Length + 1];
-var last = Enumerable.Range(0, b.Length + 1).ToArray();
-var next = new int[b.Length + 1];
+        var last = Enumerable.Range(0, b.Length + 1).ToArray();
+        var next = new int[b.Length + 1];
         for (var i = 1; i <= a.Length; i++)
         {
             next[0] = i;
             for (var j = 1; j <= b.Length; j++)
             {
                 var one = char.ToLowerInvariant(a[i - 1]);
-var other = char.ToLowerInvariant(b[j - 1]);
+                var other = char.ToLowerInvariant(b[j - 1]);
                 next[j] = Math.Min(Math.Min(last[j] + 1, next[j - 1] + 1), last[j - 1] + (one == other ? 0 : 1));
-                if (i > 1 && j > 1 && one == char.ToLowerInvariant(b[j - 2]) && char.ToLowerInvariant(a[i - 2]) == other)
+                if (
+                    i > 1
+                    && j > 1
+                    && one == char.ToLowerInvariant(b[j - 2])
+                    && char.ToLowerInvariant(a[i - 2]) == other
+                )
                 {
                     next[j] = Math.Min(next[j], before[j - 2] + 1);
                 }

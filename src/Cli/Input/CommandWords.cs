@@ -32,7 +32,7 @@ internal static class CommandWords
         }
 
         var parts = new List<byte[]>();
-        for (var begin = 0; begin < all.Length;)
+        for (var begin = 0; begin < all.Length; )
         {
             var end = Array.IndexOf(all, (byte)0, begin) is var found and >= 0 ? found : all.Length;
             parts.Add(all[begin..end]);

@@ -9,7 +9,23 @@ internal static class EndpointPath
     private const string Rows = "/v1/kv";
 
     private static readonly string[] _resources =
-        ["kv", "tables", "txn", "batch", "changes", "cluster", "members", "node", "locks", "leases", "tokens", "snapshot", "compact", "sites", "conflicts"];
+    [
+        "kv",
+        "tables",
+        "txn",
+        "batch",
+        "changes",
+        "cluster",
+        "members",
+        "node",
+        "locks",
+        "leases",
+        "tokens",
+        "snapshot",
+        "compact",
+        "sites",
+        "conflicts",
+    ];
 
     /// <summary>
     /// Returns an error that also says where rows written through this endpoint went; null if the path is valid.
@@ -24,7 +40,10 @@ internal static class EndpointPath
             return $"the endpoint {endpoint} is the address of a web page: write {right}.";
         }
 
-        if (parts is not ["v1" or "V1", ..] || (parts.Length > 1 && !_resources.Contains(parts[1], StringComparer.OrdinalIgnoreCase)))
+        if (
+            parts is not ["v1" or "V1", ..]
+            || (parts.Length > 1 && !_resources.Contains(parts[1], StringComparer.OrdinalIgnoreCase))
+        )
         {
             return null;
         }
@@ -36,7 +55,8 @@ internal static class EndpointPath
         }
 
         var begins = Uri.UnescapeDataString((path[Rows.Length..] + Rows + "/").TrimStart('/'));
-        return fault + $"\nRows that were written with it have keys that begin with {begins}. This copies them to where they belong:\n"
+        return fault
+            + $"\nRows that were written with it have keys that begin with {begins}. This copies them to where they belong:\n"
             + $"  raftctl list --prefix '{begins}' --json -e {right} | raftctl import - --prefix '{begins}' --to '' -e {right}";
     }
 }

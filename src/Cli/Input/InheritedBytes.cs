@@ -25,8 +25,12 @@ internal static class InheritedBytes
             var variable = given[range];
             var at = variable.IndexOf((byte)'=');
             var name = at > 0 ? Encoding.UTF8.GetString(variable[..at]) : "";
-            if (IsName(name) && !Utf8.IsValid(variable)
-                && start.Environment.TryGetValue(name, out var read) && IsReplaced(read))
+            if (
+                IsName(name)
+                && !Utf8.IsValid(variable)
+                && start.Environment.TryGetValue(name, out var read)
+                && IsReplaced(read)
+            )
             {
                 start.Environment[name] = string.Concat(variable[(at + 1)..].ToArray().Select(Escaped));
                 // The dot keeps line ends at the value's end.
@@ -53,6 +57,7 @@ internal static class InheritedBytes
     private static bool IsReplaced(string? value) => value?.Contains('\uFFFD', StringComparison.Ordinal) is true;
 
     private static bool IsName(string name) =>
-        name.Length > 0 && !char.IsAsciiDigit(name[0])
+        name.Length > 0
+        && !char.IsAsciiDigit(name[0])
         && name.All(letter => char.IsAsciiLetterOrDigit(letter) || letter == '_');
 }

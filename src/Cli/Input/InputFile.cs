@@ -4,7 +4,8 @@ namespace RaftCluster.Cli;
 internal static class InputFile
 {
     /// <summary>Resolves a file name. <c>@file</c> also means the file, unless one has exactly that name.</summary>
-    internal static string Named(string name) => name.StartsWith('@') && !File.Exists(name) && File.Exists(name[1..]) ? name[1..] : name;
+    internal static string Named(string name) =>
+        name.StartsWith('@') && !File.Exists(name) && File.Exists(name[1..]) ? name[1..] : name;
 
     /// <summary>
     /// Opens a file. A named pipe blocks here and on each read until its writer is ready, and both waits can be
@@ -20,9 +21,10 @@ internal static class InputFile
 
         try
         {
-            var file = await Task
-                .Run(() => new FileStream(name, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete),
-                    CancellationToken.None)
+            var file = await Task.Run(
+                    () => new FileStream(name, FileMode.Open, FileAccess.Read, FileShare.ReadWrite | FileShare.Delete),
+                    CancellationToken.None
+                )
                 .WaitAsync(cancellation);
             return file.CanSeek ? file : new StandardInput(file);
         }

@@ -18,7 +18,9 @@ internal static class InputText
         var count = await file.ReadAtLeastAsync(first, first.Length, throwOnEndOfStream: false, cancellation);
         if (first is [0x1F, 0x8B, ..])
         {
-            throw new InvalidDataException("the file is compressed: unpack it first, as 'gunzip -c FILE | raftctl …' does");
+            throw new InvalidDataException(
+                "the file is compressed: unpack it first, as 'gunzip -c FILE | raftctl …' does"
+            );
         }
 
         var (encoding, mark) = TextFile.EncodingOf(first.AsSpan(0, count));

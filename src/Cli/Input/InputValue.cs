@@ -11,17 +11,22 @@ internal static class InputValue
     /// <summary>The maximum size that any node accepts, whatever its --max-value is.</summary>
     private const int MaxLength = 4 << 20;
 
-    private static readonly JsonDocumentOptions _lenient =
-        new() { AllowTrailingCommas = true, CommentHandling = JsonCommentHandling.Skip };
+    private static readonly JsonDocumentOptions _lenient = new()
+    {
+        AllowTrailingCommas = true,
+        CommentHandling = JsonCommentHandling.Skip,
+    };
 
     /// <summary>Creates the argument that gives a value or its source.</summary>
     /// <param name="name">The argument's name.</param>
     /// <param name="what">Its description, for the start of the help text.</param>
-    internal static ValueArgument Argument(string name, string what) => new(name)
-    {
-        Description = $"{what}: text, '-' for standard input (also when left out), '@file' for a file's bytes, '@@…' for text that begins with '@'.",
-        Arity = ArgumentArity.ZeroOrOne,
-    };
+    internal static ValueArgument Argument(string name, string what) =>
+        new(name)
+        {
+            Description =
+                $"{what}: text, '-' for standard input (also when left out), '@file' for a file's bytes, '@@…' for text that begins with '@'.",
+            Arity = ArgumentArity.ZeroOrOne,
+        };
 
     /// <summary>Reads the value of a command line: standard input when it is left out.</summary>
     /// <inheritdoc cref="ReadAsync(Terminal, string, CancellationToken)"/>
@@ -34,7 +39,8 @@ internal static class InputValue
             // Warn even with --json, which may itself be the value that was mistaken for an option.
             await context.Terminal.Error.WriteLineAsync(
                 $"raftctl: the {argument.Name} is empty, as standard input was; '' or '-' says that you mean it. "
-                + $"A {argument.Name} that begins with a dash goes after '--'.");
+                    + $"A {argument.Name} that begins with a dash goes after '--'."
+            );
         }
 
         return read;
@@ -44,7 +50,11 @@ internal static class InputValue
     /// Reads a value. Text from the command line has a content type, and bytes from elsewhere have none.
     /// </summary>
     /// <exception cref="TooLargeException">The value is larger than any node accepts.</exception>
-    internal static async Task<(byte[] Bytes, string? Type)> ReadAsync(Terminal terminal, string value, CancellationToken cancellation)
+    internal static async Task<(byte[] Bytes, string? Type)> ReadAsync(
+        Terminal terminal,
+        string value,
+        CancellationToken cancellation
+    )
     {
         if (value == "-")
         {
@@ -67,7 +77,12 @@ internal static class InputValue
 
     /// <summary>Reads a JSON object, and reports a syntax error with its position before anything is sent.</summary>
     /// <exception cref="ArgumentException">The value is not a JSON object.</exception>
-    internal static async Task<byte[]> ReadObjectAsync(Terminal terminal, string value, string what, CancellationToken cancellation)
+    internal static async Task<byte[]> ReadObjectAsync(
+        Terminal terminal,
+        string value,
+        string what,
+        CancellationToken cancellation
+    )
     {
         var (bytes, type) = await ReadAsync(terminal, value, cancellation);
         var hint = type is not null && File.Exists(value) ? $"; '@{value}' reads the file" : "";
@@ -78,7 +93,12 @@ internal static class InputValue
     /// Like <see cref="ReadObjectAsync"/>, for an argument that names a file. <c>-</c> is standard input, and inline
     /// JSON is also accepted.
     /// </summary>
-    internal static async Task<byte[]> ReadObjectFileAsync(Terminal terminal, string file, string what, CancellationToken cancellation)
+    internal static async Task<byte[]> ReadObjectFileAsync(
+        Terminal terminal,
+        string file,
+        string what,
+        CancellationToken cancellation
+    )
     {
         file = InputFile.Named(file);
         if (file == "-" || (file.TrimStart().StartsWith('{') && !File.Exists(file)))
@@ -148,21 +168,24 @@ internal static class InputValue
             all.Write(chunk, 0, count);
             if (all.Length > MaxLength)
             {
-                throw new TooLargeException($"{name} has more than {MaxLength} bytes, the maximum that any node accepts");
+                throw new TooLargeException(
+                    $"{name} has more than {MaxLength} bytes, the maximum that any node accepts"
+                );
             }
         }
 
         return all.ToArray();
     }
 
-    private static string Named(JsonValueKind kind) => kind switch
-    {
-        JsonValueKind.Array => "an array",
-        JsonValueKind.String => "a string",
-        JsonValueKind.Number => "a number",
-        JsonValueKind.Null => "null",
-        _ => "a truth value",
-    };
+    private static string Named(JsonValueKind kind) =>
+        kind switch
+        {
+            JsonValueKind.Array => "an array",
+            JsonValueKind.String => "a string",
+            JsonValueKind.Number => "a number",
+            JsonValueKind.Null => "null",
+            _ => "a truth value",
+        };
 }
 
 /// <summary>The command was interrupted while it waited for input. Nothing was sent.</summary>

@@ -12,7 +12,10 @@ internal static class JsonErrorText
     internal static string Of(JsonException malformed)
     {
         var what = malformed.Message;
-        foreach (var end in (ReadOnlySpan<string>)[" LineNumber:", " Path:", " Change the reader options", " which is not supported in this mode"])
+        foreach (
+            var end in (ReadOnlySpan<string>)
+                [" LineNumber:", " Path:", " Change the reader options", " which is not supported in this mode"]
+        )
         {
             what = what.IndexOf(end, StringComparison.Ordinal) is var at and >= 0 ? what[..at] : what;
         }

@@ -28,25 +28,28 @@ internal sealed class StandardInput(Stream? input) : Stream
 
     /// <inheritdoc/>
     /// <exception cref="IOException">Standard input is closed.</exception>
-    public override int Read(Span<byte> buffer) => input is not null
-        ? input.Read(buffer)
-        : throw new IOException("standard input is closed: name a value, '@file', or '</dev/null' for an empty one.");
+    public override int Read(Span<byte> buffer) =>
+        input is not null
+            ? input.Read(buffer)
+            : throw new IOException(
+                "standard input is closed: name a value, '@file', or '</dev/null' for an empty one."
+            );
 
     /// <inheritdoc/>
     public override int Read(byte[] buffer, int offset, int count) => Read(buffer.AsSpan(offset, count));
 
     /// <inheritdoc/>
-    public override async ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default) =>
-        await Task.Run(() => Read(buffer.Span), CancellationToken.None).WaitAsync(cancellationToken);
+    public override async ValueTask<int> ReadAsync(
+        Memory<byte> buffer,
+        CancellationToken cancellationToken = default
+    ) => await Task.Run(() => Read(buffer.Span), CancellationToken.None).WaitAsync(cancellationToken);
 
     /// <inheritdoc/>
     public override Task<int> ReadAsync(byte[] buffer, int offset, int count, CancellationToken cancellationToken) =>
         ReadAsync(buffer.AsMemory(offset, count), cancellationToken).AsTask();
 
     /// <inheritdoc/>
-    public override void Flush()
-    {
-    }
+    public override void Flush() { }
 
     /// <inheritdoc/>
     public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();

@@ -12,7 +12,10 @@ internal static class TextErrors
     internal static string NotUtf8(ReadOnlySpan<byte> bytes, long line = 1)
     {
         var at = 0;
-        while (at < bytes.Length && Rune.DecodeFromUtf8(bytes[at..], out _, out var length) == System.Buffers.OperationStatus.Done)
+        while (
+            at < bytes.Length
+            && Rune.DecodeFromUtf8(bytes[at..], out _, out var length) == System.Buffers.OperationStatus.Done
+        )
         {
             at += length;
         }
@@ -20,6 +23,7 @@ internal static class TextErrors
         line += bytes[..at].Count((byte)'\n');
         return string.Create(
             CultureInfo.InvariantCulture,
-            $"line {line} is not UTF-8 (byte 0x{bytes[at]:X2}): save the file as UTF-8, or convert it with 'iconv -f windows-1252 -t utf-8', if that is what it is");
+            $"line {line} is not UTF-8 (byte 0x{bytes[at]:X2}): save the file as UTF-8, or convert it with 'iconv -f windows-1252 -t utf-8', if that is what it is"
+        );
     }
 }

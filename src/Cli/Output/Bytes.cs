@@ -11,7 +11,7 @@ internal static class Bytes
     internal static string Format(long bytes)
     {
         var size = (double)bytes;
-var unit = 0;
+        var unit = 0;
         for (; size >= 1024 && unit < _units.Length - 1; unit++)
         {
             size /= 1024;

@@ -5,33 +5,86 @@ using RaftCluster.Client;
 namespace RaftCluster.Cli;
 
 internal sealed record FailureLine(
-    string Error, string Message, string? Hint, string? Outcome, int ExitCode, string? IdempotencyKey = null);
+    string Error,
+    string Message,
+    string? Hint,
+    string? Outcome,
+    int ExitCode,
+    string? IdempotencyKey = null
+);
 
 internal sealed record RowLine(
-    string? Key, bool Found, string? Value, string? Value64, string? ContentType, long? Revision, long? Created, long? Version,
-    SourceLine? Source = null, long? Lease = null, byte[]? Key64 = null, long? TtlMs = null);
+    string? Key,
+    bool Found,
+    string? Value,
+    string? Value64,
+    string? ContentType,
+    long? Revision,
+    long? Created,
+    long? Version,
+    SourceLine? Source = null,
+    long? Lease = null,
+    byte[]? Key64 = null,
+    long? TtlMs = null
+);
 
 internal sealed record SourceLine(string? Node, string? Leader, long? Revision, double? StalenessMs);
 
 internal sealed record JsonRowLine(
-    string Key, bool Found, JsonElement? Value = null, long? Revision = null, long? Created = null, long? Version = null,
-    long? Lease = null, SourceLine? Source = null, string? Context = null, int? Conflicts = null, long? TtlMs = null);
+    string Key,
+    bool Found,
+    JsonElement? Value = null,
+    long? Revision = null,
+    long? Created = null,
+    long? Version = null,
+    long? Lease = null,
+    SourceLine? Source = null,
+    string? Context = null,
+    int? Conflicts = null,
+    long? TtlMs = null
+);
 
 internal sealed record PutLine(
-    string Key, string Result, long? Revision = null, long? Version = null, long? CurrentRevision = null, bool? Replayed = null,
-    string? Copies = null, string? Context = null);
+    string Key,
+    string Result,
+    long? Revision = null,
+    long? Version = null,
+    long? CurrentRevision = null,
+    bool? Replayed = null,
+    string? Copies = null,
+    string? Context = null
+);
 
 internal sealed record DeleteLine(
-    string? Key, string? Prefix, string Result, long? Revision = null, long? Deleted = null, long? CurrentRevision = null,
-    bool? Replayed = null, string? Copies = null);
+    string? Key,
+    string? Prefix,
+    string Result,
+    long? Revision = null,
+    long? Deleted = null,
+    long? CurrentRevision = null,
+    bool? Replayed = null,
+    string? Copies = null
+);
 
 internal sealed record AddLine(string Key, JsonElement Value, long Revision, long Version, bool? Replayed = null);
 
-internal sealed record TableLine(string Table, string Result, long? Revision = null, long? CurrentRevision = null, bool? Replayed = null);
+internal sealed record TableLine(
+    string Table,
+    string Result,
+    long? Revision = null,
+    long? CurrentRevision = null,
+    bool? Replayed = null
+);
 
 internal sealed record LeaseLine(
-    long Id, bool Found, double? TtlMs = null, double? RemainingMs = null, string? Owner = null, IReadOnlyList<LeaseRowLine>? Rows = null,
-    bool? Replayed = null);
+    long Id,
+    bool Found,
+    double? TtlMs = null,
+    double? RemainingMs = null,
+    string? Owner = null,
+    IReadOnlyList<LeaseRowLine>? Rows = null,
+    bool? Replayed = null
+);
 
 internal sealed record LeaseRowLine(string Table, string? Key, byte[]? Key64)
 {
@@ -43,7 +96,14 @@ internal sealed record LockLine(string Name, bool Held, LockStatus? Status = nul
 
 internal sealed record ReleaseLine(string Name, bool Released);
 
-internal sealed record HoldLine(string Event, string Lock, string Fence, string? Owner = null, long? Lease = null, int? Pid = null);
+internal sealed record HoldLine(
+    string Event,
+    string Lock,
+    string Fence,
+    string? Owner = null,
+    long? Lease = null,
+    int? Pid = null
+);
 
 internal sealed record ResolvedLine(string Table, string Key, string Result);
 
@@ -52,27 +112,63 @@ internal sealed record ElectedLine(string Election, string? Value, long? Revisio
 internal sealed record CountLine(long Count);
 
 internal sealed record ImportLine(
-    long Written, long Kept, long Leased, long? Refused = null, IReadOnlyList<string>? Formats = null,
+    long Written,
+    long Kept,
+    long Leased,
+    long? Refused = null,
+    IReadOnlyList<string>? Formats = null,
     bool? More = null,
-    long? Expiring = null, long? Expired = null);
+    long? Expiring = null,
+    long? Expired = null
+);
 
 internal sealed record EtcdLine(
-    string State, long? Revision, long? Rows, long Leases, long? Total = null, long? Refused = null, bool? Ended = null);
+    string State,
+    long? Revision,
+    long? Rows,
+    long Leases,
+    long? Total = null,
+    long? Refused = null,
+    bool? Ended = null
+);
 
 internal sealed record TokenLine(string Name, string Token);
 
-internal sealed record StatusLine(
-    string? Leader, bool ReplicasDiffer, IReadOnlyList<NodeLine> Nodes);
+internal sealed record StatusLine(string? Leader, bool ReplicasDiffer, IReadOnlyList<NodeLine> Nodes);
 
 internal sealed record NodeLine(
-    string? Id, string Url, bool Reachable, string? Failure, string? Role, long? Term, long? CommitIndex, long? AppliedIndex,
-    long? Revision, string? StateHash, long? Lag, string? Rebuilding, int? SnapshotPercent, bool? Drained = null,
-    DiskInfo? Disk = null, string? Version = null, int? StateVersion = null, int? OwnStateVersion = null,
-    int? IncompleteCopies = null);
+    string? Id,
+    string Url,
+    bool Reachable,
+    string? Failure,
+    string? Role,
+    long? Term,
+    long? CommitIndex,
+    long? AppliedIndex,
+    long? Revision,
+    string? StateHash,
+    long? Lag,
+    string? Rebuilding,
+    int? SnapshotPercent,
+    bool? Drained = null,
+    DiskInfo? Disk = null,
+    string? Version = null,
+    int? StateVersion = null,
+    int? OwnStateVersion = null,
+    int? IncompleteCopies = null
+);
 
 internal sealed record UpLine(
-    string Event, string? Node = null, int? Pid = null, int? ExitCode = null, string? Reason = null, long? Term = null,
-    int? Restarts = null, string? Leader = null, IReadOnlyList<UpNodeLine>? Nodes = null);
+    string Event,
+    string? Node = null,
+    int? Pid = null,
+    int? ExitCode = null,
+    string? Reason = null,
+    long? Term = null,
+    int? Restarts = null,
+    string? Leader = null,
+    IReadOnlyList<UpNodeLine>? Nodes = null
+);
 
 internal sealed record UpNodeLine(string Id, string Http, string Peer, int Pid, string Data);
 
@@ -81,7 +177,9 @@ internal sealed record LayoutFile(int Format, string Cluster, IReadOnlyList<Layo
 internal sealed record LayoutNode(string Id, string Http, string Peer);
 
 [JsonSourceGenerationOptions(
-    PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull)]
+    PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
+    DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull
+)]
 [JsonSerializable(typeof(FailureLine))]
 [JsonSerializable(typeof(RowLine))]
 [JsonSerializable(typeof(PutLine))]
@@ -127,10 +225,13 @@ internal sealed record LayoutNode(string Id, string Http, string Peer);
 internal sealed partial class CliJson : JsonSerializerContext
 {
     /// <summary>As <see cref="Default"/>, but with text left readable: output is not put into web pages.</summary>
-    internal static CliJson Readable { get; } = new(new JsonSerializerOptions
-    {
-        PropertyNamingPolicy = JsonNamingPolicy.CamelCase,
-        DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull,
-        Encoder = System.Text.Encodings.Web.JavaScriptEncoder.UnsafeRelaxedJsonEscaping,
-    });
+    internal static CliJson Readable { get; } =
+        new(
+            new JsonSerializerOptions
+            {
+                PropertyNamingPolicy = JsonNamingPolicy.CamelCase,
+                DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull,
+                Encoder = System.Text.Encodings.Web.JavaScriptEncoder.UnsafeRelaxedJsonEscaping,
+            }
+        );
 }

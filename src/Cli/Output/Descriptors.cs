@@ -23,7 +23,8 @@ internal static partial class Descriptors
     /// can't be.
     /// </summary>
     internal static bool IsInherited(int descriptor) =>
-        OperatingSystem.IsWindows() || (Control(descriptor, F_GETFD) is >= 0 and var flags && (flags & FD_CLOEXEC) == 0);
+        OperatingSystem.IsWindows()
+        || (Control(descriptor, F_GETFD) is >= 0 and var flags && (flags & FD_CLOEXEC) == 0);
 
     /// <summary>
     /// Whether a descriptor is a pipe or a file, rather than a terminal, socket or device. Always false except on

@@ -62,8 +62,7 @@ internal sealed class ListOutput(CommandContext context, string things, params s
     {
         var canvas = context.Terminal.Canvas;
         string[] names = [.. headings.Select(static heading => heading.TrimStart('>'))];
-        int[] widths =
-            [.. names.Select((name, at) => Math.Max(name.Length, _rows.Max(row => row[at].GetCellWidth())))];
+        int[] widths = [.. names.Select((name, at) => Math.Max(name.Length, _rows.Max(row => row[at].GetCellWidth())))];
         var hasLines = widths.Sum() + (3 * widths.Length) + 1 <= canvas.Profile.Width;
         if (!hasLines)
         {
@@ -73,12 +72,14 @@ internal sealed class ListOutput(CommandContext context, string things, params s
         var table = new Table().Border(hasLines ? TableBorder.Rounded : TableBorder.None);
         for (var at = 0; at < names.Length; at++)
         {
-            _ = table.AddColumn(new TableColumn($"[bold]{Markup.Escape(names[at])}[/]")
-            {
-                Width = widths[at],
-                Alignment = headings[at].StartsWith('>') ? Justify.Right : Justify.Left,
-                Padding = hasLines ? new Padding(1, 0) : new Padding(0, 0, at == names.Length - 1 ? 0 : 2, 0),
-            });
+            _ = table.AddColumn(
+                new TableColumn($"[bold]{Markup.Escape(names[at])}[/]")
+                {
+                    Width = widths[at],
+                    Alignment = headings[at].StartsWith('>') ? Justify.Right : Justify.Left,
+                    Padding = hasLines ? new Padding(1, 0) : new Padding(0, 0, at == names.Length - 1 ? 0 : 2, 0),
+                }
+            );
         }
 
         _rows.ForEach(row => table.AddRow([.. row.Select(Markup.Escape)]));

@@ -15,7 +15,10 @@ internal sealed class ProgressLine(Terminal terminal)
     /// <param name="text">Builds the text from the elapsed seconds, which are always above 0.</param>
     internal void Show(Func<double, FormattableString> text)
     {
-        if (!terminal.IsInteractive || (Volatile.Read(ref _shownAt) is var shown and not 0 && terminal.Time.GetElapsedTime(shown) < _every))
+        if (
+            !terminal.IsInteractive
+            || (Volatile.Read(ref _shownAt) is var shown and not 0 && terminal.Time.GetElapsedTime(shown) < _every)
+        )
         {
             return;
         }

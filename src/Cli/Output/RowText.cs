@@ -22,43 +22,57 @@ internal static class RowText
             row.Revision,
             row.Created,
             row.Version,
-            source is null ? null : new SourceLine(source.Node, source.Leader, source.Revision, source.Staleness?.TotalMilliseconds),
+            source is null
+                ? null
+                : new SourceLine(source.Node, source.Leader, source.Revision, source.Staleness?.TotalMilliseconds),
             row.Lease,
             isText ? null : KeyText.ToBytes(row.Key),
-            (long?)row.TimeLeft?.TotalMilliseconds);
+            (long?)row.TimeLeft?.TotalMilliseconds
+        );
     }
 
     /// <summary>Converts a key to valid text. This is lossy for bytes that are not UTF-8.</summary>
-    internal static string Shown(string key) => KeyText.HasBytes(key) ? Encoding.UTF8.GetString(KeyText.ToBytes(key)) : key;
+    internal static string Shown(string key) =>
+        KeyText.HasBytes(key) ? Encoding.UTF8.GetString(KeyText.ToBytes(key)) : key;
 
     /// <summary>A table's row as a JSON line: its value is the JSON it is.</summary>
-    internal static JsonRowLine JsonLine(Row row, bool withValue, Source? source = null) => new(
-        row.Key,
-        Found: true,
-        withValue ? Parsed(row.Value) : null,
-        row.Revision,
-        row.Created,
-        row.Version,
-        row.Lease,
-        source is null ? null : new SourceLine(source.Node, source.Leader, source.Revision, source.Staleness?.TotalMilliseconds),
-        row.Context,
-        row.Conflicts > 0 ? row.Conflicts : null,
-        (long?)row.TimeLeft?.TotalMilliseconds);
+    internal static JsonRowLine JsonLine(Row row, bool withValue, Source? source = null) =>
+        new(
+            row.Key,
+            Found: true,
+            withValue ? Parsed(row.Value) : null,
+            row.Revision,
+            row.Created,
+            row.Version,
+            row.Lease,
+            source is null
+                ? null
+                : new SourceLine(source.Node, source.Leader, source.Revision, source.Staleness?.TotalMilliseconds),
+            row.Context,
+            row.Conflicts > 0 ? row.Conflicts : null,
+            (long?)row.TimeLeft?.TotalMilliseconds
+        );
 
     /// <summary>Formats a row's expiry, such as <c>in 42s, with lease 17</c>; empty if it has none.</summary>
-    internal static string Expiry(Row row) => string.Join(", ", ((string?[])
-    [
-        row.TimeLeft is { } left ? $"in {Durations.Short(left)}" : null,
-        row.Lease is { } lease
-            ? string.Create(System.Globalization.CultureInfo.InvariantCulture, $"with lease {lease}")
-            : null,
-    ]).OfType<string>());
+    internal static string Expiry(Row row) =>
+        string.Join(
+            ", ",
+            (
+                (string?[])
+                    [
+                        row.TimeLeft is { } left ? $"in {Durations.Short(left)}" : null,
+                        row.Lease is { } lease
+                            ? string.Create(System.Globalization.CultureInfo.InvariantCulture, $"with lease {lease}")
+                            : null,
+                    ]
+            ).OfType<string>()
+        );
 
     /// <summary>Prints a row's expiry on a terminal. A pipe gets only the value.</summary>
     internal static Task PrintExpiryAsync(Terminal terminal, Row row) =>
         terminal.IsInteractive && Expiry(row) is { Length: > 0 } expiry
-        ? terminal.Error.WriteLineAsync($"expires {expiry}")
-        : Task.CompletedTask;
+            ? terminal.Error.WriteLineAsync($"expires {expiry}")
+            : Task.CompletedTask;
 
     /// <summary>Parses JSON, preserving all digits of its numbers.</summary>
     internal static JsonElement Parsed(ReadOnlyMemory<byte> json)
@@ -97,9 +111,10 @@ internal static class RowText
     /// <summary>
     /// Formats a value losslessly as a field of a tab-separated line. Binary data becomes <c>base64:…</c>.
     /// </summary>
-    internal static string Field(ReadOnlyMemory<byte> value) => Utf8.IsValid(value.Span)
-        ? Escaped(Encoding.UTF8.GetString(value.Span))
-        : "base64:" + Convert.ToBase64String(value.Span);
+    internal static string Field(ReadOnlyMemory<byte> value) =>
+        Utf8.IsValid(value.Span)
+            ? Escaped(Encoding.UTF8.GetString(value.Span))
+            : "base64:" + Convert.ToBase64String(value.Span);
 
     /// <summary>
     /// Escapes the characters that could control a terminal: control characters and bidirectional overrides.
@@ -107,13 +122,22 @@ internal static class RowText
     /// <param name="text">The untrusted text.</param>
     /// <param name="keepsLines">Whether line ends and tabs stay.</param>
     internal static string Printable(string text, bool keepsLines = false) =>
-        string.Concat(text.Select(letter => letter switch
-    {
-        '\n' or '\t' when keepsLines => letter.ToString(),
-        < ' ' or (>= '\u007F' and <= '\u009F') or (>= '\u202A' and <= '\u202E') or (>= '\u2066' and <= '\u2069') =>
-            string.Create(System.Globalization.CultureInfo.InvariantCulture, $"\\u{(int)letter:x4}"),
-        _ => letter.ToString(),
-    }));
+        string.Concat(
+            text.Select(letter =>
+                letter switch
+                {
+                    '\n' or '\t' when keepsLines => letter.ToString(),
+                    < ' '
+                    or (>= '\u007F' and <= '\u009F')
+                    or (>= '\u202A' and <= '\u202E')
+                    or (>= '\u2066' and <= '\u2069') => string.Create(
+                        System.Globalization.CultureInfo.InvariantCulture,
+                        $"\\u{(int)letter:x4}"
+                    ),
+                    _ => letter.ToString(),
+                }
+            )
+        );
 
     /// <summary>Text as it is for a program, and <see cref="Printable"/> for a terminal.</summary>
     internal static string Shown(Terminal terminal, string text) =>
@@ -128,14 +152,18 @@ internal static class RowText
             var letter = text[at];
             _ = letter switch
             {
-                >= '\uDC80' and <= '\uDCFF' when at == 0 || !char.IsHighSurrogate(text[at - 1]) =>
-                    line.Append(System.Globalization.CultureInfo.InvariantCulture, $"\\x{letter - '\uDC00':x2}"),
+                >= '\uDC80' and <= '\uDCFF' when at == 0 || !char.IsHighSurrogate(text[at - 1]) => line.Append(
+                    System.Globalization.CultureInfo.InvariantCulture,
+                    $"\\x{letter - '\uDC00':x2}"
+                ),
                 '\\' => line.Append("\\\\"),
                 '\t' => line.Append("\\t"),
                 '\n' => line.Append("\\n"),
                 '\r' => line.Append("\\r"),
-                _ when char.IsControl(letter) =>
-                    line.Append(System.Globalization.CultureInfo.InvariantCulture, $"\\u{(int)letter:x4}"),
+                _ when char.IsControl(letter) => line.Append(
+                    System.Globalization.CultureInfo.InvariantCulture,
+                    $"\\u{(int)letter:x4}"
+                ),
                 _ => line.Append(letter),
             };
         }

@@ -11,11 +11,11 @@ internal sealed class StandardOutput : Stream
     private readonly int _descriptor;
     private readonly Stream? _windows;
 
-    private StandardOutput(int descriptor, Stream? windows) 
-{
-_descriptor = descriptor;
-_windows = windows;
-}
+    private StandardOutput(int descriptor, Stream? windows)
+    {
+        _descriptor = descriptor;
+        _windows = windows;
+    }
 
     /// <summary>Whether the stream is closed or its reader has gone. Writes are then discarded.</summary>
     internal bool IsUnread { get; private set; }
@@ -47,13 +47,22 @@ _windows = windows;
     /// <param name="loss">How undeliverable output is handled.</param>
     internal static StandardOutput Open(int descriptor, OutputLossPolicy loss)
     {
-        var windows = !OperatingSystem.IsWindows() ? null : descriptor == Descriptors.Output ? Console.OpenStandardOutput() : Console.OpenStandardError();
-        return new StandardOutput(descriptor, windows) { OutputLossPolicy = loss, IsUnread = !Descriptors.IsInherited(descriptor) };
+        var windows =
+            !OperatingSystem.IsWindows() ? null
+            : descriptor == Descriptors.Output ? Console.OpenStandardOutput()
+            : Console.OpenStandardError();
+        return new StandardOutput(descriptor, windows)
+        {
+            OutputLossPolicy = loss,
+            IsUnread = !Descriptors.IsInherited(descriptor),
+        };
     }
 
     /// <summary>Returns a text writer that flushes after each write.</summary>
     internal TextWriter AsText() =>
-        TextWriter.Synchronized(new StreamWriter(this, new UTF8Encoding(encoderShouldEmitUTF8Identifier: false)) { AutoFlush = true });
+        TextWriter.Synchronized(
+            new StreamWriter(this, new UTF8Encoding(encoderShouldEmitUTF8Identifier: false)) { AutoFlush = true }
+        );
 
     /// <inheritdoc/>
     /// <exception cref="OutputException">It can't be written, as to a full disk.</exception>
@@ -81,7 +90,9 @@ _windows = windows;
 
         if (IsUnread && OutputLossPolicy == OutputLossPolicy.Fatal)
         {
-            throw wasUnread ? new OutputException("standard output is closed", inner: null) : new ReaderLeftException("standard output was closed before its end");
+            throw wasUnread
+                ? new OutputException("standard output is closed", inner: null)
+                : new ReaderLeftException("standard output was closed before its end");
         }
     }
 
@@ -103,9 +114,7 @@ _windows = windows;
     }
 
     /// <inheritdoc/>
-    public override void Flush()
-    {
-    }
+    public override void Flush() { }
 
     /// <inheritdoc/>
     public override int Read(byte[] buffer, int offset, int count) => throw new NotSupportedException();

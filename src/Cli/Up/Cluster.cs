@@ -11,7 +11,9 @@ internal sealed class Cluster : IAsyncDisposable
     private static readonly TimeSpan _responseWithin = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan _stopWithin = TimeSpan.FromSeconds(20);
 
-    /// <summary>How long the others may lag behind a leader that serves before the cluster counts as ready without them.</summary>
+    /// <summary>
+    /// How long the others may lag behind a leader that serves before the cluster counts as ready without them.
+    /// </summary>
     private static readonly TimeSpan _waitForAll = TimeSpan.FromSeconds(10);
 
     private readonly ClusterLayout _layout;
@@ -24,14 +26,12 @@ internal sealed class Cluster : IAsyncDisposable
     internal Cluster(ClusterLayout layout, ChannelWriter<UpEvent> events, TimeProvider time, CancellationToken hurry)
     {
         _layout = layout;
-_events = events;
-_time = time;
-_hurry = hurry;
-        _client = new RaftClusterClient(new RaftClusterOptions
-        {
-            Endpoints = [.. layout.Nodes.Select(node => node.Http)],
-            Time = time,
-        });
+        _events = events;
+        _time = time;
+        _hurry = hurry;
+        _client = new RaftClusterClient(
+            new RaftClusterOptions { Endpoints = [.. layout.Nodes.Select(node => node.Http)], Time = time }
+        );
     }
 
     /// <summary>Starts every node.</summary>
@@ -40,8 +40,15 @@ _hurry = hurry;
     {
         foreach (var place in _layout.Nodes)
         {
-            _supervisors.Add(new NodeSupervisor(
-                place, () => NodeProcess.Start(program, _layout, place, logLevel, _time), restarts, _events, _time));
+            _supervisors.Add(
+                new NodeSupervisor(
+                    place,
+                    () => NodeProcess.Start(program, _layout, place, logLevel, _time),
+                    restarts,
+                    _events,
+                    _time
+                )
+            );
         }
     }
 
@@ -70,11 +77,15 @@ _hurry = hurry;
             if (_time.GetElapsedTime(started) > timeLimit)
             {
                 throw new UpRejectedException(
-                    $"no leader within {Durations.Short(timeLimit)}; the nodes' logs say why: {_layout.Nodes[0].Log} and its siblings.");
+                    $"no leader within {Durations.Short(timeLimit)}; the nodes' logs say why: {_layout.Nodes[0].Log} and its siblings."
+                );
             }
 
             // Wake at once if a node exits, and otherwise poll again soon.
-            _ = await Task.WhenAny([Task.Delay(_pollInterval / 2, _time, stop), .. _supervisors.Select(supervisor => supervisor.Process.Exited)]);
+            _ = await Task.WhenAny([
+                Task.Delay(_pollInterval / 2, _time, stop),
+                .. _supervisors.Select(supervisor => supervisor.Process.Exited),
+            ]);
             stop.ThrowIfCancellationRequested();
         }
     }
@@ -148,7 +159,9 @@ _hurry = hurry;
             if (process.Exited.IsCompleted)
             {
                 var reason = ProcessEnd.Describe(await process.Exited, process.ExitMessage);
-                throw new UpRejectedException($"{supervisor.Place.Id} did not start, {reason} (log: {supervisor.Place.Log})");
+                throw new UpRejectedException(
+                    $"{supervisor.Place.Id} did not start, {reason} (log: {supervisor.Place.Log})"
+                );
             }
         }
     }
@@ -163,7 +176,8 @@ _hurry = hurry;
     private async Task<NodeState> PollAsync(NodeSupervisor supervisor, CancellationToken stop)
     {
         var process = supervisor.Process;
-        var phase = process.Exited.IsCompleted && supervisor.Phase is Phase.Running ? Phase.Restarting : supervisor.Phase;
+        var phase =
+            process.Exited.IsCompleted && supervisor.Phase is Phase.Running ? Phase.Restarting : supervisor.Phase;
         ClusterStatus? status = null;
         var ready = false;
         if (phase is Phase.Running)
@@ -173,7 +187,9 @@ _hurry = hurry;
                 status = await _client.GetNodeStatusAsync(supervisor.Place.Http, _responseWithin, stop);
                 process.HasResponded = true;
                 // A drained node is as its operator wants it.
-                ready = status.Drained || (await _client.GetHealthAsync(supervisor.Place.Http, _responseWithin, stop)).Ready;
+                ready =
+                    status.Drained
+                    || (await _client.GetHealthAsync(supervisor.Place.Http, _responseWithin, stop)).Ready;
             }
             catch (RaftClusterException)
             {
@@ -182,6 +198,14 @@ _hurry = hurry;
         }
 
         return new NodeState(
-            supervisor.Place, process.Pid, phase, supervisor.Restarts, _time.GetElapsedTime(process.StartedAt), status, ready, process.HasResponded);
+            supervisor.Place,
+            process.Pid,
+            phase,
+            supervisor.Restarts,
+            _time.GetElapsedTime(process.StartedAt),
+            status,
+            ready,
+            process.HasResponded
+        );
     }
 }

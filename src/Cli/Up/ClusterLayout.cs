@@ -59,19 +59,30 @@ internal sealed record ClusterLayout(string Folder, string Cluster, ImmutableArr
             throw new UpRejectedException($"--data '{PathText.Escape(options.Folder)}' {doubt}.");
         }
 
-        if (Directory.Exists(folder) && Directory.EnumerateFileSystemEntries(folder).Any(entry => Path.GetFileName(entry) != FolderLock.FileName))
+        if (
+            Directory.Exists(folder)
+            && Directory.EnumerateFileSystemEntries(folder).Any(entry => Path.GetFileName(entry) != FolderLock.FileName)
+        )
         {
-            throw new UpRejectedException($"{folder} is not empty and was not made by 'raftctl up'; choose another folder with --data.");
+            throw new UpRejectedException(
+                $"{folder} is not empty and was not made by 'raftctl up'; choose another folder with --data."
+            );
         }
 
-        return New(folder, options) with { Site = options.Site };
+        return New(folder, options) with
+        {
+            Site = options.Site,
+        };
     }
 
     /// <summary>Writes the layout file.</summary>
     internal void Save()
     {
         var content = new LayoutFile(
-            Format, Cluster, [.. Nodes.Select(node => new LayoutNode(node.Id, node.Http.GetLeftPart(UriPartial.Authority), node.Peer))]);
+            Format,
+            Cluster,
+            [.. Nodes.Select(node => new LayoutNode(node.Id, node.Http.GetLeftPart(UriPartial.Authority), node.Peer))]
+        );
         var file = Path.Combine(Folder, FileName);
         // Write and then rename, because a partial file would make the folder unusable.
         var aside = file + ".new";
@@ -84,10 +95,18 @@ internal sealed record ClusterLayout(string Folder, string Cluster, ImmutableArr
         var count = options.Nodes ?? DefaultNodes;
         var http = options.HttpPort ?? DefaultHttpPort;
         var peer = options.PeerPort ?? DefaultPeerPort;
-        var nodes = Enumerable.Range(0, count).Select(n => Place(folder, new LayoutNode(
-            string.Create(CultureInfo.InvariantCulture, $"n{n + 1}"),
-            string.Create(CultureInfo.InvariantCulture, $"http://127.0.0.1:{http + n}"),
-            string.Create(CultureInfo.InvariantCulture, $"127.0.0.1:{peer + n}"))));
+        var nodes = Enumerable
+            .Range(0, count)
+            .Select(n =>
+                Place(
+                    folder,
+                    new LayoutNode(
+                        string.Create(CultureInfo.InvariantCulture, $"n{n + 1}"),
+                        string.Create(CultureInfo.InvariantCulture, $"http://127.0.0.1:{http + n}"),
+                        string.Create(CultureInfo.InvariantCulture, $"127.0.0.1:{peer + n}")
+                    )
+                )
+            );
         return new ClusterLayout(folder, $"local-{Guid.NewGuid().ToString("N")[..12]}", [.. nodes]);
     }
 
@@ -112,16 +131,18 @@ internal sealed record ClusterLayout(string Folder, string Cluster, ImmutableArr
         {
             throw new UpRejectedException(
                 $"{layout.Folder} holds a cluster of {layout.Nodes.Length} nodes, not {count}; "
-                + "leave --nodes out to reuse it, or choose another folder with --data.");
+                    + "leave --nodes out to reuse it, or choose another folder with --data."
+            );
         }
 
         var http = layout.Nodes[0].Http.Port;
-var peer = layout.Nodes[0].PeerPort;
+        var peer = layout.Nodes[0].PeerPort;
         return (options.HttpPort ?? http) == http && (options.PeerPort ?? peer) == peer
             ? layout
             : throw new UpRejectedException(
                 $"{layout.Folder} holds a cluster with HTTP from port {http} and peers from port {peer}; "
-                + "leave --http-port and --peer-port out to reuse it, or choose another folder with --data.");
+                    + "leave --http-port and --peer-port out to reuse it, or choose another folder with --data."
+            );
     }
 
     private static NodePlace Place(string folder, LayoutNode node) =>

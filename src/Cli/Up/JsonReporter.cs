@@ -20,18 +20,31 @@ internal sealed class JsonReporter(Terminal terminal) : UpReporter
         }
     }
 
-    private static UpLine? Line(UpEvent happened) => happened switch
-    {
-        UpEvent.Ready ready => new UpLine("ready", Leader: ready.Leader, Nodes: [.. ready.Nodes.Select(node => new UpNodeLine(
-            node.Place.Id, node.Place.Http.GetLeftPart(UriPartial.Authority), node.Place.Peer, node.Pid, node.Place.Data))]),
-        UpEvent.LeaderChanged leader => new UpLine("leader", Node: leader.Node, Term: leader.Term),
-        UpEvent.LeaderLost => new UpLine("leader-lost"),
-        UpEvent.Exited exited => new UpLine("exited", exited.Node, exited.Pid, exited.ExitCode, exited.Reason),
-        UpEvent.Restarted again => new UpLine("restarted", again.Node, again.Pid, Restarts: again.Restarts),
-        UpEvent.GivenUp given => new UpLine("given-up", given.Node, Reason: given.Reason),
-        UpEvent.Stopping => new UpLine("stopping"),
-        UpEvent.Killed killed => new UpLine("killed", killed.Node),
-        UpEvent.Stopped => new UpLine("stopped"),
-        _ => null,
-    };
+    private static UpLine? Line(UpEvent happened) =>
+        happened switch
+        {
+            UpEvent.Ready ready => new UpLine(
+                "ready",
+                Leader: ready.Leader,
+                Nodes:
+                [
+                    .. ready.Nodes.Select(node => new UpNodeLine(
+                        node.Place.Id,
+                        node.Place.Http.GetLeftPart(UriPartial.Authority),
+                        node.Place.Peer,
+                        node.Pid,
+                        node.Place.Data
+                    )),
+                ]
+            ),
+            UpEvent.LeaderChanged leader => new UpLine("leader", Node: leader.Node, Term: leader.Term),
+            UpEvent.LeaderLost => new UpLine("leader-lost"),
+            UpEvent.Exited exited => new UpLine("exited", exited.Node, exited.Pid, exited.ExitCode, exited.Reason),
+            UpEvent.Restarted again => new UpLine("restarted", again.Node, again.Pid, Restarts: again.Restarts),
+            UpEvent.GivenUp given => new UpLine("given-up", given.Node, Reason: given.Reason),
+            UpEvent.Stopping => new UpLine("stopping"),
+            UpEvent.Killed killed => new UpLine("killed", killed.Node),
+            UpEvent.Stopped => new UpLine("stopped"),
+            _ => null,
+        };
 }

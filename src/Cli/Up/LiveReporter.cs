@@ -16,7 +16,10 @@ internal sealed class LiveReporter(Terminal terminal, ClusterLayout layout) : Up
     internal override Task ReportAsync(ChannelReader<UpEvent> events)
     {
         terminal.Canvas.MarkupLineInterpolated($"[bold]RaftCluster[/] {layout.Cluster}, data in {layout.Folder}");
-        var live = terminal.Canvas.Live(Picture([])).Overflow(VerticalOverflow.Crop).Cropping(VerticalOverflowCropping.Bottom);
+        var live = terminal
+            .Canvas.Live(Picture([]))
+            .Overflow(VerticalOverflow.Crop)
+            .Cropping(VerticalOverflowCropping.Bottom);
         return live.StartAsync(async canvas =>
         {
             var nodes = System.Collections.Immutable.ImmutableArray<NodeState>.Empty;
@@ -42,7 +45,9 @@ internal sealed class LiveReporter(Terminal terminal, ClusterLayout layout) : Up
             _ = _latest.Dequeue();
         }
 
-        _latest.Enqueue($"[grey]{terminal.Time.GetLocalNow().ToString("HH:mm:ss", CultureInfo.InvariantCulture)}[/] {Markup.Escape(line)}");
+        _latest.Enqueue(
+            $"[grey]{terminal.Time.GetLocalNow().ToString("HH:mm:ss", CultureInfo.InvariantCulture)}[/] {Markup.Escape(line)}"
+        );
     }
 
     private Rows Picture(NodeState[] nodes)

@@ -17,7 +17,7 @@ internal sealed class NodeProcess : IDisposable
     private NodeProcess(Process process, FileStream log, TimeProvider time)
     {
         _process = process;
-_log = log;
+        _log = log;
         Pid = process.Id;
         StartedAt = time.GetTimestamp();
         Exited = RunAsync();
@@ -38,7 +38,13 @@ _log = log;
     internal string? ExitMessage => _exitMessage;
 
     /// <exception cref="UpRejectedException">The process can't be started.</exception>
-    internal static NodeProcess Start(NodeProgram program, ClusterLayout layout, NodePlace node, string logLevel, TimeProvider time)
+    internal static NodeProcess Start(
+        NodeProgram program,
+        ClusterLayout layout,
+        NodePlace node,
+        string logLevel,
+        TimeProvider time
+    )
     {
         FileStream? log = null;
         try
@@ -87,7 +93,10 @@ _log = log;
 
     private async Task<int> RunAsync()
     {
-        await Task.WhenAll(PumpAsync(_process.StandardOutput, isError: false), PumpAsync(_process.StandardError, isError: true));
+        await Task.WhenAll(
+            PumpAsync(_process.StandardOutput, isError: false),
+            PumpAsync(_process.StandardError, isError: true)
+        );
         await _process.WaitForExitAsync();
         return _process.ExitCode;
     }

@@ -4,7 +4,8 @@ using System.Runtime.InteropServices;
 namespace RaftCluster.Cli.Up;
 
 /// <summary>
-/// How a node's process is started: <c>dotnet raftcluster-node.dll</c>, or the program itself where there is no <c>dotnet</c>.
+/// How a node's process is started: <c>dotnet raftcluster-node.dll</c>, or the program itself where there is no
+/// <c>dotnet</c>.
 /// </summary>
 internal sealed record NodeProgram(string FileName, string? Assembly)
 {
@@ -36,19 +37,25 @@ internal sealed record NodeProgram(string FileName, string? Assembly)
 
     internal ProcessStartInfo Start(ClusterLayout layout, NodePlace node, string logLevel)
     {
-        var start = Start(
-            [
-                "--node", node.Id,
-                "--cluster", layout.Cluster,
-                "--data", node.Data,
-                "--http", node.Http.GetLeftPart(UriPartial.Authority),
-                "--peer", node.Peer,
-                "--members", layout.Members,
-                .. (string[])(layout.Site is null ? [] : ["--site", layout.Site]),
-                "--log-level", logLevel,
-                // Its end of the pipe is closed when raftctl ends, however it ends.
-                "--exit-with-parent",
-            ]);
+        var start = Start([
+            "--node",
+            node.Id,
+            "--cluster",
+            layout.Cluster,
+            "--data",
+            node.Data,
+            "--http",
+            node.Http.GetLeftPart(UriPartial.Authority),
+            "--peer",
+            node.Peer,
+            "--members",
+            layout.Members,
+            .. (string[])(layout.Site is null ? [] : ["--site", layout.Site]),
+            "--log-level",
+            logLevel,
+            // Its end of the pipe is closed when raftctl ends, however it ends.
+            "--exit-with-parent",
+        ]);
         start.RedirectStandardInput = true;
         start.RedirectStandardOutput = true;
         start.RedirectStandardError = true;

@@ -8,7 +8,12 @@ namespace RaftCluster.Cli.Up;
 /// after its start.
 /// </summary>
 internal sealed class NodeSupervisor(
-    NodePlace place, Func<NodeProcess> start, bool restarts, ChannelWriter<UpEvent> events, TimeProvider time) : IDisposable
+    NodePlace place,
+    Func<NodeProcess> start,
+    bool restarts,
+    ChannelWriter<UpEvent> events,
+    TimeProvider time
+) : IDisposable
 {
     private static readonly TimeSpan _firstPause = TimeSpan.FromMilliseconds(200);
     private static readonly TimeSpan _maxPause = TimeSpan.FromSeconds(10);

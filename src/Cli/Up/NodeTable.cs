@@ -8,8 +8,14 @@ internal static class NodeTable
 {
     internal static Table Of(ClusterLayout layout, IReadOnlyList<NodeState> nodes)
     {
-        var table = new Table().Border(TableBorder.Rounded).AddColumn("node").AddNumbers("pid").AddColumn("role")
-            .AddNumbers("term", "revision", "lag").AddColumn("http").AddNumbers("uptime");
+        var table = new Table()
+            .Border(TableBorder.Rounded)
+            .AddColumn("node")
+            .AddNumbers("pid")
+            .AddColumn("role")
+            .AddNumbers("term", "revision", "lag")
+            .AddColumn("http")
+            .AddNumbers("uptime");
         var commit = nodes.Select(node => node.Status?.CommitIndex ?? 0).DefaultIfEmpty().Max();
         var term = nodes.Select(node => node.Status?.Term ?? 0).DefaultIfEmpty().Max();
         foreach (var place in layout.Nodes)
@@ -37,17 +43,18 @@ internal static class NodeTable
         ];
     }
 
-    private static string Role(NodeState? node, long term) => node switch
-    {
-        null => "[yellow]starting[/]",
-        { Phase: Phase.Restarting } => "[red]restarting[/]",
-        { Phase: Phase.Down } => "[red]down[/]",
-        { Status: null, HasResponded: false } => "[yellow]starting[/]",
-        { Status: null } => "[red]silent[/]",
-        { Status: { Role: "leader" } status } when status.Term == term => "[green]leader[/]",
-        { Status: var status, Ready: true } => Markup.Escape(status.Role),
-        { Status: var status } => $"[yellow]{Markup.Escape(status.Role)}[/]",
-    };
+    private static string Role(NodeState? node, long term) =>
+        node switch
+        {
+            null => "[yellow]starting[/]",
+            { Phase: Phase.Restarting } => "[red]restarting[/]",
+            { Phase: Phase.Down } => "[red]down[/]",
+            { Status: null, HasResponded: false } => "[yellow]starting[/]",
+            { Status: null } => "[red]silent[/]",
+            { Status: { Role: "leader" } status } when status.Term == term => "[green]leader[/]",
+            { Status: var status, Ready: true } => Markup.Escape(status.Role),
+            { Status: var status } => $"[yellow]{Markup.Escape(status.Role)}[/]",
+        };
 
     private static string Uptime(NodeState? node)
     {
@@ -57,6 +64,8 @@ internal static class NodeTable
         }
 
         var uptime = Durations.Short(node.Uptime);
-        return node.Restarts == 0 ? uptime : string.Create(CultureInfo.InvariantCulture, $"{uptime} (restart {node.Restarts})");
+        return node.Restarts == 0
+            ? uptime
+            : string.Create(CultureInfo.InvariantCulture, $"{uptime} (restart {node.Restarts})");
     }
 }

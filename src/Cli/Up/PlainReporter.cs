@@ -15,9 +15,12 @@ internal sealed class PlainReporter(Terminal terminal, ClusterLayout layout) : U
             {
                 foreach (var node in ready.Nodes)
                 {
-                    await terminal.Out.WriteLineAsync(string.Create(
-                        CultureInfo.InvariantCulture,
-                        $"{node.Place.Id}: pid {node.Pid}, http {node.Place.Http.GetLeftPart(UriPartial.Authority)}, peer {node.Place.Peer}, log {node.Place.Log}"));
+                    await terminal.Out.WriteLineAsync(
+                        string.Create(
+                            CultureInfo.InvariantCulture,
+                            $"{node.Place.Id}: pid {node.Pid}, http {node.Place.Http.GetLeftPart(UriPartial.Authority)}, peer {node.Place.Peer}, log {node.Place.Log}"
+                        )
+                    );
                 }
             }
 

@@ -28,7 +28,8 @@ internal static class Ports
         {
             throw new UpRejectedException(
                 $"port {port}, which {node.Id} needs, can't be listened on: {taken.Message}. "
-                + $"Stop what uses it, or start another cluster with {option} and --data.");
+                    + $"Stop what uses it, or start another cluster with {option} and --data."
+            );
         }
     }
 }

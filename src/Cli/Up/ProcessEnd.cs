@@ -14,13 +14,14 @@ internal static class ProcessEnd
     internal static bool IsPermanent(int exitCode) => exitCode is Usage or DataFolder or Corrupt or Removed;
 
     /// <summary>Describes an exit, with the node's own message if it printed one.</summary>
-    internal static string Describe(int exitCode, string? exitMessage) => (exitCode, exitMessage) switch
-    {
-        // A process that a signal ended had no chance to say why.
-        (137, _) => "killed (SIGKILL)",
-        ( > 128 and < 160, _) => string.Create(CultureInfo.InvariantCulture, $"ended by signal {exitCode - 128}"),
-        (0, _) => "stopped by itself",
-        (_, { } words) => string.Create(CultureInfo.InvariantCulture, $"exit code {exitCode}: {words}"),
-        _ => string.Create(CultureInfo.InvariantCulture, $"exit code {exitCode}"),
-    };
+    internal static string Describe(int exitCode, string? exitMessage) =>
+        (exitCode, exitMessage) switch
+        {
+            // A process that a signal ended had no chance to say why.
+            (137, _) => "killed (SIGKILL)",
+            (> 128 and < 160, _) => string.Create(CultureInfo.InvariantCulture, $"ended by signal {exitCode - 128}"),
+            (0, _) => "stopped by itself",
+            (_, { } words) => string.Create(CultureInfo.InvariantCulture, $"exit code {exitCode}: {words}"),
+            _ => string.Create(CultureInfo.InvariantCulture, $"exit code {exitCode}"),
+        };
 }

@@ -11,16 +11,32 @@ internal static class UpCommand
 
     internal static Command Create(Terminal terminal, GlobalOptions globals)
     {
-        var nodes = new Option<int?>("--nodes", "-n") { Description = "How many nodes. Default: 3, or what the folder holds.", HelpName = "count" };
+        var nodes = new Option<int?>("--nodes", "-n")
+        {
+            Description = "How many nodes. Default: 3, or what the folder holds.",
+            HelpName = "count",
+        };
         var data = new Option<string>("--data")
         {
             Description = "The folder for the nodes' data and logs. The same folder continues the same cluster.",
             HelpName = "folder",
             DefaultValueFactory = _ => "./data",
         };
-        var http = new Option<int?>("--http-port") { Description = "The first node's HTTP port; the others follow. Default: 8001.", HelpName = "port" };
-        var peer = new Option<int?>("--peer-port") { Description = "The first node's peer port; the others follow. Default: 7001.", HelpName = "port" };
-        var site = new Option<string?>("--site") { Description = "The cluster's name among others that share tables with it.", HelpName = "name" };
+        var http = new Option<int?>("--http-port")
+        {
+            Description = "The first node's HTTP port; the others follow. Default: 8001.",
+            HelpName = "port",
+        };
+        var peer = new Option<int?>("--peer-port")
+        {
+            Description = "The first node's peer port; the others follow. Default: 7001.",
+            HelpName = "port",
+        };
+        var site = new Option<string?>("--site")
+        {
+            Description = "The cluster's name among others that share tables with it.",
+            HelpName = "name",
+        };
         var noRestart = new Option<bool>("--no-restart") { Description = "Does not restart a node that dies." };
         var logLevel = new Option<string>("--log-level")
         {
@@ -30,7 +46,13 @@ internal static class UpCommand
         };
         var command = new Command("up", "Starts a cluster on this machine and keeps it running until Ctrl-C.")
         {
-            nodes, data, http, peer, site, noRestart, logLevel,
+            nodes,
+            data,
+            http,
+            peer,
+            site,
+            noRestart,
+            logLevel,
         };
         command.Validators.Add(result =>
         {
@@ -47,14 +69,26 @@ internal static class UpCommand
                 }
             }
         });
-        command.SetAction(CommandContext.Action(terminal, globals, context =>
-        {
-            var parsed = context.Parsed;
-            var wish = new LayoutWish(
-                parsed.GetRequiredValue(data), parsed.GetValue(nodes), parsed.GetValue(http), parsed.GetValue(peer))
-            { Site = parsed.GetValue(site) };
-            return RunAsync(context, wish, parsed.GetRequiredValue(logLevel), !parsed.GetValue(noRestart));
-        }));
+        command.SetAction(
+            CommandContext.Action(
+                terminal,
+                globals,
+                context =>
+                {
+                    var parsed = context.Parsed;
+                    var wish = new LayoutWish(
+                        parsed.GetRequiredValue(data),
+                        parsed.GetValue(nodes),
+                        parsed.GetValue(http),
+                        parsed.GetValue(peer)
+                    )
+                    {
+                        Site = parsed.GetValue(site),
+                    };
+                    return RunAsync(context, wish, parsed.GetRequiredValue(logLevel), !parsed.GetValue(noRestart));
+                }
+            )
+        );
         return command;
     }
 
@@ -89,7 +123,13 @@ internal static class UpCommand
     }
 
     private static async Task KeepUpAsync(
-        CommandContext context, ClusterLayout layout, NodeProgram program, string logLevel, bool restarts, ChannelWriter<UpEvent> events)
+        CommandContext context,
+        ClusterLayout layout,
+        NodeProgram program,
+        string logLevel,
+        bool restarts,
+        ChannelWriter<UpEvent> events
+    )
     {
         var stop = context.Cancellation;
         var cluster = new Cluster(layout, events, context.Terminal.Time, context.Terminal.Hurry);
@@ -115,18 +155,18 @@ internal static class UpCommand
     private static TimeSpan ReadyWithin(CommandContext context) =>
         context.Timeout > TimeSpan.FromMinutes(1) ? context.Timeout : TimeSpan.FromMinutes(1);
 
-    private static UpReporter Reporter(CommandContext context, ClusterLayout layout) 
-{
-if (context.Json)
-{
-return new JsonReporter(context.Terminal);
-}
+    private static UpReporter Reporter(CommandContext context, ClusterLayout layout)
+    {
+        if (context.Json)
+        {
+            return new JsonReporter(context.Terminal);
+        }
 
-if (context.Terminal.IsInteractive)
-{
-return new LiveReporter(context.Terminal, layout);
-}
+        if (context.Terminal.IsInteractive)
+        {
+            return new LiveReporter(context.Terminal, layout);
+        }
 
-return new PlainReporter(context.Terminal, layout);
-}
+        return new PlainReporter(context.Terminal, layout);
+    }
 }

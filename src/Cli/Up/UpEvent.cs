@@ -6,9 +6,7 @@ namespace RaftCluster.Cli.Up;
 /// <summary>An event of a cluster that <c>raftctl up</c> runs.</summary>
 internal abstract record UpEvent
 {
-    private UpEvent()
-    {
-    }
+    private UpEvent() { }
 
     /// <summary>A leader serves.</summary>
     internal sealed record Ready(ClusterLayout Layout, string Leader, ImmutableArray<NodeState> Nodes) : UpEvent;
@@ -67,4 +65,12 @@ internal enum Phase
 /// <param name="Ready">Whether it serves.</param>
 /// <param name="HasResponded">Whether this process has ever responded. Until then it counts as starting.</param>
 internal sealed record NodeState(
-    NodePlace Place, int Pid, Phase Phase, int Restarts, TimeSpan Uptime, ClusterStatus? Status, bool Ready, bool HasResponded);
+    NodePlace Place,
+    int Pid,
+    Phase Phase,
+    int Restarts,
+    TimeSpan Uptime,
+    ClusterStatus? Status,
+    bool Ready,
+    bool HasResponded
+);

@@ -33,11 +33,16 @@ internal sealed class ClientCertificate(string certificate, string key)
         {
             var read = X509Certificate2.CreateFromPem(TextFile.Read(certificate), TextFile.Read(key));
             // Windows can't use an in-memory key for TLS.
-            return OperatingSystem.IsWindows() ? X509CertificateLoader.LoadPkcs12(read.Export(X509ContentType.Pkcs12), null) : read;
+            return OperatingSystem.IsWindows()
+                ? X509CertificateLoader.LoadPkcs12(read.Export(X509ContentType.Pkcs12), null)
+                : read;
         }
         catch (CryptographicException unfit)
         {
-            throw new IOException($"{certificate} and {key} are no certificate with its key in PEM: {unfit.Message}", unfit);
+            throw new IOException(
+                $"{certificate} and {key} are no certificate with its key in PEM: {unfit.Message}",
+                unfit
+            );
         }
     }
 }

@@ -18,28 +18,30 @@ internal sealed class ServerTrust(Func<X509Certificate2Collection>? authorities)
     /// <summary>Validates the certificate that a server presents.</summary>
     /// <exception cref="AuthenticationException">The certificate is not trusted. The message says why.</exception>
     internal bool Check(object sender, X509Certificate? presented, X509Chain? chain, SslPolicyErrors errors) =>
-        ValidationError((sender as SslStream)?.TargetHostName ?? "", presented, chain, errors) is { } why ? throw new AuthenticationException(why) : true;
+        ValidationError((sender as SslStream)?.TargetHostName ?? "", presented, chain, errors) is { } why
+            ? throw new AuthenticationException(why)
+            : true;
 
     /// <summary>Returns why a certificate is not trusted; null if it is.</summary>
-    internal string? ValidationError(string name, X509Certificate? presented, X509Chain? chain, SslPolicyErrors errors) 
-{
-if (presented is not X509Certificate2 certificate)
-{
-return "The server shows no certificate";
-}
+    internal string? ValidationError(string name, X509Certificate? presented, X509Chain? chain, SslPolicyErrors errors)
+    {
+        if (presented is not X509Certificate2 certificate)
+        {
+            return "The server shows no certificate";
+        }
 
-if (ChainError(certificate, chain, errors) is { } unknown)
-{
-return $"The server's certificate, {certificate.Subject}, is by no authority that is known here: {unknown}";
-}
+        if (ChainError(certificate, chain, errors) is { } unknown)
+        {
+            return $"The server's certificate, {certificate.Subject}, is by no authority that is known here: {unknown}";
+        }
 
-if (!certificate.MatchesHostname(name.Trim('[', ']'), allowCommonName: false))
-{
-return $"The server's certificate, {certificate.Subject}, does not name {name}";
-}
+        if (!certificate.MatchesHostname(name.Trim('[', ']'), allowCommonName: false))
+        {
+            return $"The server's certificate, {certificate.Subject}, does not name {name}";
+        }
 
-return null;
-}
+        return null;
+    }
 
     private string? ChainError(X509Certificate2 certificate, X509Chain? sent, SslPolicyErrors errors)
     {
@@ -57,7 +59,8 @@ return null;
         return chain.Build(certificate) ? null : Status(chain);
     }
 
-    private static string Status(X509Chain? chain) => string.Join(", ", (chain?.ChainStatus ?? []).Select(status => status.Status));
+    private static string Status(X509Chain? chain) =>
+        string.Join(", ", (chain?.ChainStatus ?? []).Select(status => status.Status));
 }
 
 /// <summary>The CAs in a file, which is read again for each new connection.</summary>
@@ -82,5 +85,7 @@ internal sealed class AuthoritiesFile(string path)
     private static X509Certificate2Collection Read(string path) =>
         PemFile.Read(TextFile.ReadBytes(path)).Certificates is { Count: > 0 } read
             ? read
-            : throw new IOException($"{path} holds no certificate: PEM is expected, from -----BEGIN CERTIFICATE----- on.");
+            : throw new IOException(
+                $"{path} holds no certificate: PEM is expected, from -----BEGIN CERTIFICATE----- on."
+            );
 }

@@ -61,11 +61,11 @@ public sealed class TokenCatalog
     private readonly Dispatcher _dispatcher;
     private readonly Requests _requests;
 
-    internal TokenCatalog(Dispatcher dispatcher, Requests requests) 
-{
-_dispatcher = dispatcher;
-_requests = requests;
-}
+    internal TokenCatalog(Dispatcher dispatcher, Requests requests)
+    {
+        _dispatcher = dispatcher;
+        _requests = requests;
+    }
 
     /// <summary>
     /// Creates a token, replacing any token with the same name. The secret is generated locally and only its hash is
@@ -77,8 +77,11 @@ _requests = requests;
     /// <param name="cancellation">Cancels the call.</param>
     /// <returns>The token, as <see cref="RaftClusterOptions.Token"/> takes it.</returns>
     public Task<string> CreateAsync(
-        string name, TokenRole role, IEnumerable<string>? on = null, CancellationToken cancellation = default) =>
-        CreateAsync(name, new NewToken(role), on, cancellation);
+        string name,
+        TokenRole role,
+        IEnumerable<string>? on = null,
+        CancellationToken cancellation = default
+    ) => CreateAsync(name, new NewToken(role), on, cancellation);
 
     /// <summary>Creates a token that expires at a given time.</summary>
     /// <param name="name">Its name. A token that has this name stops working.</param>
@@ -92,8 +95,8 @@ _requests = requests;
         TokenRole role,
         DateTimeOffset expires,
         IEnumerable<string>? on = null,
-        CancellationToken cancellation = default) =>
-        CreateAsync(name, new NewToken(role) { Expires = expires }, on, cancellation);
+        CancellationToken cancellation = default
+    ) => CreateAsync(name, new NewToken(role) { Expires = expires }, on, cancellation);
 
     /// <summary>Creates a token that expires after a duration, measured by the nodes' clocks.</summary>
     /// <param name="name">Its name. A token that has this name stops working.</param>
@@ -107,14 +110,19 @@ _requests = requests;
         TokenRole role,
         TimeSpan ttl,
         IEnumerable<string>? on = null,
-        CancellationToken cancellation = default)
+        CancellationToken cancellation = default
+    )
     {
         var token = new NewToken(role) { Ttl = FormattableString.Invariant($"{(long)ttl.TotalMilliseconds}ms") };
         return CreateAsync(name, token, on, cancellation);
     }
 
     private async Task<string> CreateAsync(
-        string name, NewToken token, IEnumerable<string>? on, CancellationToken cancellation)
+        string name,
+        NewToken token,
+        IEnumerable<string>? on,
+        CancellationToken cancellation
+    )
     {
         var secret = Base64Url.EncodeToString(RandomNumberGenerator.GetBytes(32));
         var body = JsonSerializer.SerializeToUtf8Bytes(
@@ -123,10 +131,21 @@ _requests = requests;
                 On = on is null ? null : [.. on.Select(rows => Prefixes.Checked(rows, "A token's limit", nameof(on)))],
                 Sha256 = Convert.ToHexStringLower(SHA256.HashData(Encoding.ASCII.GetBytes(secret))),
             },
-            ClientJson.Default.NewToken);
+            ClientJson.Default.NewToken
+        );
         _ = await _dispatcher.SendAsync(
-            _requests.Write("token.create", HttpMethod.Put, $"{Path}/{KeyPath.Encode(name)}", body, WriteOptions.Default with { ContentType = "application/json" }),
-            cancellation);
+            _requests.Write(
+                "token.create",
+                HttpMethod.Put,
+                $"{Path}/{KeyPath.Encode(name)}",
+                body,
+                WriteOptions.Default with
+                {
+                    ContentType = "application/json",
+                }
+            ),
+            cancellation
+        );
         return $"{name}.{secret}";
     }
 
@@ -134,8 +153,12 @@ _requests = requests;
     /// <param name="cancellation">Cancels the call.</param>
     public async Task<IReadOnlyList<TokenInfo>> ListAsync(CancellationToken cancellation = default)
     {
-        var response = await _dispatcher.SendAsync(_requests.Read("token.list", Path, ReadOptions.Default), cancellation);
-        return Requests.Body(response, ClientJson.Default.TokensBody).Items ?? throw Requests.Malformed("a list of tokens");
+        var response = await _dispatcher.SendAsync(
+            _requests.Read("token.list", Path, ReadOptions.Default),
+            cancellation
+        );
+        return Requests.Body(response, ClientJson.Default.TokensBody).Items
+            ?? throw Requests.Malformed("a list of tokens");
     }
 
     /// <summary>Revokes a token. From then on nodes reject it.</summary>
@@ -145,7 +168,15 @@ _requests = requests;
     public async Task<bool> RevokeAsync(string name, CancellationToken cancellation = default)
     {
         var response = await _dispatcher.SendAsync(
-            _requests.Write("token.revoke", HttpMethod.Delete, $"{Path}/{KeyPath.Encode(name)}", default, WriteOptions.Default), cancellation);
+            _requests.Write(
+                "token.revoke",
+                HttpMethod.Delete,
+                $"{Path}/{KeyPath.Encode(name)}",
+                default,
+                WriteOptions.Default
+            ),
+            cancellation
+        );
         return response.Status is not HttpStatusCode.NotFound;
     }
 }
@@ -155,6 +186,7 @@ internal sealed record NewToken(
     IReadOnlyList<string>? On = null,
     string? Sha256 = null,
     DateTimeOffset? Expires = null,
-    string? Ttl = null);
+    string? Ttl = null
+);
 
 internal sealed record TokensBody(IReadOnlyList<TokenInfo>? Items);

@@ -7,7 +7,10 @@ namespace RaftCluster.Client;
 /// Adds the current token to every request. If a node rejects it, the token may just have been rotated, so the handler
 /// fetches it again and resends the request once if it has changed.
 /// </summary>
-internal sealed class TokenRefreshHandler(HttpMessageHandler inner, Func<bool, CancellationToken, ValueTask<string?>> newest) : DelegatingHandler(inner)
+internal sealed class TokenRefreshHandler(
+    HttpMessageHandler inner,
+    Func<bool, CancellationToken, ValueTask<string?>> newest
+) : DelegatingHandler(inner)
 {
     /// <summary>Returns the source of the current token; null if the token is fixed.</summary>
     /// <exception cref="IOException">The token's file can't be read, or holds none.</exception>
@@ -28,12 +31,19 @@ internal sealed class TokenRefreshHandler(HttpMessageHandler inner, Func<bool, C
         return (forceReload, _) => ValueTask.FromResult<string?>(file.Newest(forceReload));
     }
 
-    protected override async Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellationToken)
+    protected override async Task<HttpResponseMessage> SendAsync(
+        HttpRequestMessage request,
+        CancellationToken cancellationToken
+    )
     {
         var token = await newest(false, cancellationToken);
         SetAuthorization(request, token);
         var response = await base.SendAsync(request, cancellationToken);
-        if (response.StatusCode is not HttpStatusCode.Unauthorized || await newest(true, cancellationToken) is not { } other || other == token)
+        if (
+            response.StatusCode is not HttpStatusCode.Unauthorized
+            || await newest(true, cancellationToken) is not { } other
+            || other == token
+        )
         {
             return response;
         }

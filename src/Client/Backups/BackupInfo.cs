@@ -86,18 +86,18 @@ public sealed record BackupInfo
         }
 
         var format = BinaryPrimitives.ReadInt32LittleEndian(start[8..]);
-var length = BinaryPrimitives.ReadInt32LittleEndian(start[12..]);
+        var length = BinaryPrimitives.ReadInt32LittleEndian(start[12..]);
         if (format is < 1 or > Format)
-{
-throw new InvalidDataException($"it is of format {format}; this version reads 1 to {Format}");
-}
+        {
+            throw new InvalidDataException($"it is of format {format}; this version reads 1 to {Format}");
+        }
 
-if (length is < 2 or > MaximumHeader)
-{
-throw new InvalidDataException("it is damaged: its header has an impossible length");
-}
+        if (length is < 2 or > MaximumHeader)
+        {
+            throw new InvalidDataException("it is damaged: its header has an impossible length");
+        }
 
-return FixedBytes + length + HashBytes;
+        return FixedBytes + length + HashBytes;
     }
 
     /// <exception cref="InvalidDataException">It is damaged.</exception>
@@ -111,7 +111,8 @@ return FixedBytes + length + HashBytes;
 
         try
         {
-            return JsonSerializer.Deserialize(json, ClientJson.Default.BackupInfo) ?? throw new JsonException("it is null");
+            return JsonSerializer.Deserialize(json, ClientJson.Default.BackupInfo)
+                ?? throw new JsonException("it is null");
         }
         catch (JsonException unread)
         {

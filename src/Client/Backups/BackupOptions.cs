@@ -28,7 +28,8 @@ public sealed record BackupOptions
 public sealed record BackupProgress(BackupInfo Info, long Bytes)
 {
     /// <summary>The approximate total size in bytes; null if unknown.</summary>
-    public long? Expected => Info.Files.Count == 0 || Info.Since is not null ? null : Math.Max(Bytes, Info.Files.Sum(file => file.Length));
+    public long? Expected =>
+        Info.Files.Count == 0 || Info.Since is not null ? null : Math.Max(Bytes, Info.Files.Sum(file => file.Length));
 }
 
 /// <summary>A backup that was made.</summary>

@@ -42,8 +42,10 @@ public static class BlockingCalls
         ArgumentNullException.ThrowIfNull(calls);
         if (TaskScheduler.Current != TaskScheduler.Default)
         {
-            return Task.Factory.StartNew(calls, CancellationToken.None, TaskCreationOptions.None, TaskScheduler.Default)
-                .GetAwaiter().GetResult();
+            return Task
+                .Factory.StartNew(calls, CancellationToken.None, TaskCreationOptions.None, TaskScheduler.Default)
+                .GetAwaiter()
+                .GetResult();
         }
 
         var context = SynchronizationContext.Current;

@@ -41,8 +41,7 @@ internal sealed class BlockingConnection(BlockingSocket socket, Stream stream) :
         {
             response?.Dispose();
             response = ReadResponse();
-        }
-        while (response.StatusCode < HttpStatusCode.OK);
+        } while (response.StatusCode < HttpStatusCode.OK);
 
         socket.Timer = null;
         return response;
@@ -57,7 +56,10 @@ internal sealed class BlockingConnection(BlockingSocket socket, Stream stream) :
         var host = address.HostNameType is UriHostNameType.IPv6 ? address.Host : address.IdnHost;
         var port = address.IsDefaultPort ? "" : $":{address.Port}";
         var head = new StringBuilder($"{request.Method.Method} {address.PathAndQuery} HTTP/1.1\r\n")
-            .Append("Host: ").Append(host).Append(port).Append("\r\n");
+            .Append("Host: ")
+            .Append(host)
+            .Append(port)
+            .Append("\r\n");
         Append(request.Headers.NonValidated);
         if (request.Content is { Headers.ContentLength: not null } content)
         {

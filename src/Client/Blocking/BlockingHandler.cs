@@ -19,7 +19,9 @@ internal sealed class BlockingHandler(SslClientAuthenticationOptions tls, TimeSp
     private volatile bool _isDisposed;
 
     protected override Task<HttpResponseMessage> SendAsync(
-        HttpRequestMessage request, CancellationToken cancellationToken)
+        HttpRequestMessage request,
+        CancellationToken cancellationToken
+    )
     {
         // If the token provider completed asynchronously, this runs on a pool thread. It blocks there too.
         _ = request.Options.TryGetValue(Timer, out var timer);
@@ -83,12 +85,14 @@ internal sealed class BlockingHandler(SslClientAuthenticationOptions tls, TimeSp
         var secured = new SslStream(socket);
         try
         {
-            secured.AuthenticateAsClient(new SslClientAuthenticationOptions
-            {
-                TargetHost = address.IdnHost,
-                RemoteCertificateValidationCallback = tls.RemoteCertificateValidationCallback,
-                LocalCertificateSelectionCallback = tls.LocalCertificateSelectionCallback,
-            });
+            secured.AuthenticateAsClient(
+                new SslClientAuthenticationOptions
+                {
+                    TargetHost = address.IdnHost,
+                    RemoteCertificateValidationCallback = tls.RemoteCertificateValidationCallback,
+                    LocalCertificateSelectionCallback = tls.LocalCertificateSelectionCallback,
+                }
+            );
             var connection = new BlockingConnection(socket, secured);
             secured = null;
             return connection;

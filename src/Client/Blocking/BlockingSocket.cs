@@ -89,9 +89,7 @@ internal sealed class BlockingSocket(Socket socket) : Stream
 
     public override void Write(byte[] buffer, int offset, int count) => Write(buffer.AsSpan(offset, count));
 
-    public override void Flush()
-    {
-    }
+    public override void Flush() { }
 
     public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
 
@@ -115,8 +113,10 @@ internal sealed class BlockingSocket(Socket socket) : Stream
         catch (SocketException begun) when (begun.SocketErrorCode is SocketError.WouldBlock or SocketError.InProgress)
         {
             // Windows reports a failure as an error, and others as readiness to write.
-            while (!socket.Poll(AttemptTimer.Period, SelectMode.SelectWrite)
-                && !socket.Poll(TimeSpan.Zero, SelectMode.SelectError))
+            while (
+                !socket.Poll(AttemptTimer.Period, SelectMode.SelectWrite)
+                && !socket.Poll(TimeSpan.Zero, SelectMode.SelectError)
+            )
             {
                 timer.Tick();
                 timer.Token.ThrowIfCancellationRequested();
@@ -135,12 +135,13 @@ internal sealed class BlockingSocket(Socket socket) : Stream
         Transport.Configure(socket);
     }
 
-    private static bool IsDone(SocketError error) => error switch
-    {
-        SocketError.Success => true,
-        SocketError.WouldBlock => false,
-        _ => throw new IOException("The connection broke.", new SocketException((int)error)),
-    };
+    private static bool IsDone(SocketError error) =>
+        error switch
+        {
+            SocketError.Success => true,
+            SocketError.WouldBlock => false,
+            _ => throw new IOException("The connection broke.", new SocketException((int)error)),
+        };
 
     private void Wait(SelectMode mode)
     {

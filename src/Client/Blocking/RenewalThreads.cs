@@ -19,8 +19,9 @@ internal sealed class RenewalThreads : TimeProvider
     private static readonly TimeSpan _idleTimeout = TimeSpan.FromSeconds(10);
 
     private readonly object _gate = new();
-    private readonly SortedSet<Timer> _due = new(Comparer<Timer>.Create(
-        static (one, other) => (one.DueAt, one.Number).CompareTo((other.DueAt, other.Number))));
+    private readonly SortedSet<Timer> _due = new(
+        Comparer<Timer>.Create(static (one, other) => (one.DueAt, one.Number).CompareTo((other.DueAt, other.Number)))
+    );
 
     private long _timers;
     private int _threads;

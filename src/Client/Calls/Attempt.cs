@@ -5,13 +5,16 @@ namespace RaftCluster.Client;
 /// <summary>The result of sending a request once, to one node.</summary>
 internal abstract record Attempt
 {
-    private Attempt()
-    {
-    }
+    private Attempt() { }
 
     /// <summary>The node responded.</summary>
     internal sealed record Answered(
-        HttpStatusCode Status, AnswerHeaders Headers, byte[] Body, Problem? Problem, TimeSpan? RetryAfter) : Attempt
+        HttpStatusCode Status,
+        AnswerHeaders Headers,
+        byte[] Body,
+        Problem? Problem,
+        TimeSpan? RetryAfter
+    ) : Attempt
     {
         /// <summary>
         /// When sending started, as a <see cref="TimeProvider.GetTimestamp"/> value. A lease that the response grants
@@ -34,8 +37,16 @@ internal abstract record Attempt
 
 /// <summary>The parsed headers that are common to all responses.</summary>
 internal sealed record AnswerHeaders(
-    string? Session, string? Node, string? Leader, long? Revision, long? Term, TimeSpan? Staleness,
-    long? ETag, long? Version, string? ContentType)
+    string? Session,
+    string? Node,
+    string? Leader,
+    long? Revision,
+    long? Term,
+    TimeSpan? Staleness,
+    long? ETag,
+    long? Version,
+    string? ContentType
+)
 {
     /// <summary>Whether this is the stored response to an earlier attempt with the same idempotency key.</summary>
     internal bool Replayed { get; init; }

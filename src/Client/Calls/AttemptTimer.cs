@@ -44,7 +44,11 @@ internal sealed class AttemptTimer : IDisposable
         _lastProgressAt = StartedAt = Time.GetTimestamp();
         _caller = cancellation.UnsafeRegister(static timer => ((AttemptTimer)timer!).End(), this);
         _timer = Time.CreateTimer(
-            static timer => ((AttemptTimer)timer!).Tick(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+            static timer => ((AttemptTimer)timer!).Tick(),
+            this,
+            Timeout.InfiniteTimeSpan,
+            Timeout.InfiniteTimeSpan
+        );
         _ = _timer.Change(Shorter(monitor.Interval, Shorter(limits.Idle, limits.Total)), Timeout.InfiniteTimeSpan);
     }
 

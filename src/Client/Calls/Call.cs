@@ -79,23 +79,23 @@ internal sealed record Call(HttpMethod Method, string Target)
 
     internal bool IsWrite => Body is not null;
 
-    internal CallKind Kind 
-{
-get
-{
-if (!IsWrite)
-{
-return CallKind.Read;
-}
+    internal CallKind Kind
+    {
+        get
+        {
+            if (!IsWrite)
+            {
+                return CallKind.Read;
+            }
 
-if (IdempotencyKey is not null || IsRepeatable)
-{
-return CallKind.RepeatableWrite;
-}
+            if (IdempotencyKey is not null || IsRepeatable)
+            {
+                return CallKind.RepeatableWrite;
+            }
 
-return CallKind.Write;
-}
-}
+            return CallKind.Write;
+        }
+    }
 }
 
 /// <summary>Classifies a call by whether it is safe to retry.</summary>

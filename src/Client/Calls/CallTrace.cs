@@ -20,20 +20,22 @@ internal sealed class CallTrace : IDisposable
     private Uri? _endpoint;
     private string? _error;
 
-    private CallTrace(Activity? activity, Call call, ClientTelemetry telemetry) 
-{
-_activity = activity;
-_call = call;
-_telemetry = telemetry;
-_started = telemetry.Start();
-}
+    private CallTrace(Activity? activity, Call call, ClientTelemetry telemetry)
+    {
+        _activity = activity;
+        _call = call;
+        _telemetry = telemetry;
+        _started = telemetry.Start();
+    }
 
     internal static CallTrace Start(Call call, ClientTelemetry telemetry)
     {
         var activity = _source.StartActivity(call.Name, ActivityKind.Client);
         if (activity is { IsAllDataRequested: true })
         {
-            _ = activity.SetTag("http.request.method", call.Method.Method).SetTag("url.path", call.Target.Split('?')[0]);
+            _ = activity
+                .SetTag("http.request.method", call.Method.Method)
+                .SetTag("url.path", call.Target.Split('?')[0]);
             foreach (var (name, value) in ClientTelemetry.Tags(call))
             {
                 _ = activity.SetTag(name, value);
@@ -46,8 +48,12 @@ _started = telemetry.Start();
     /// <summary>
     /// Adds the trace context to a request: this call's, or the caller's if nothing listens to the client's source.
     /// </summary>
-    internal static void Propagate(HttpRequestMessage request) => DistributedContextPropagator.Current.Inject(
-        Activity.Current, request, static (carrier, name, value) => ((HttpRequestMessage)carrier!).Headers.PutIfValid(name, value));
+    internal static void Propagate(HttpRequestMessage request) =>
+        DistributedContextPropagator.Current.Inject(
+            Activity.Current,
+            request,
+            static (carrier, name, value) => ((HttpRequestMessage)carrier!).Headers.PutIfValid(name, value)
+        );
 
     /// <summary>Records a finished attempt.</summary>
     internal void Attempted(Uri endpoint, Attempt attempt)

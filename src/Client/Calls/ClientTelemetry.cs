@@ -30,10 +30,18 @@ internal sealed partial class ClientTelemetry
         _log = options.LoggerFactory?.CreateLogger(CallTrace.SourceName) ?? NullLogger.Instance;
         var meter = options.MeterFactory?.Create(CallTrace.SourceName) ?? _shared;
         _duration = meter.CreateHistogram(
-            "db.client.operation.duration", "s", "How long calls take, with their retries.", tags: null, _buckets);
+            "db.client.operation.duration",
+            "s",
+            "How long calls take, with their retries.",
+            tags: null,
+            _buckets
+        );
         _retries = meter.CreateCounter<long>("raftcluster.client.retries", "{retry}", "Attempts that were retried.");
         _leaderChanges = meter.CreateCounter<long>(
-            "raftcluster.client.leader_changes", "{change}", "How often responses named another leader.");
+            "raftcluster.client.leader_changes",
+            "{change}",
+            "How often responses named another leader."
+        );
     }
 
     /// <summary>OpenTelemetry's database attributes of a call.</summary>
@@ -52,13 +60,14 @@ internal sealed partial class ClientTelemetry
         return tags;
     }
 
-    internal static string ResultOf(Attempt attempt) => attempt switch
-    {
-        Attempt.Answered { Problem.Code: { } code } => code,
-        Attempt.Answered => "answered",
-        Attempt.NotSent => "not-sent",
-        _ => "lost",
-    };
+    internal static string ResultOf(Attempt attempt) =>
+        attempt switch
+        {
+            Attempt.Answered { Problem.Code: { } code } => code,
+            Attempt.Answered => "answered",
+            Attempt.NotSent => "not-sent",
+            _ => "lost",
+        };
 
     /// <summary>Returns the start timestamp of a call; null if the duration metric has no listener.</summary>
     internal long? Start() => _duration.Enabled ? _time.GetTimestamp() : null;
@@ -89,8 +98,8 @@ internal sealed partial class ClientTelemetry
     internal void RecordRetry(Call call, Uri endpoint, Attempt failed, TimeSpan pause)
     {
         var name = NameOf(call);
-var node = endpoint.Authority;
-var result = ResultOf(failed);
+        var node = endpoint.Authority;
+        var result = ResultOf(failed);
         var tags = Tags(call);
         tags.Add("error.type", result);
         _retries.Add(1, tags);
@@ -111,8 +120,12 @@ var result = ResultOf(failed);
     internal void ObserveLeader(string? leader, long? term)
     {
         var known = Volatile.Read(ref _knownLeader);
-        if (leader is null || term is not { } now || now <= known?.Term
-            || Interlocked.CompareExchange(ref _knownLeader, new Lead(leader, now), known) != known)
+        if (
+            leader is null
+            || term is not { } now
+            || now <= known?.Term
+            || Interlocked.CompareExchange(ref _knownLeader, new Lead(leader, now), known) != known
+        )
         {
             return;
         }
@@ -126,12 +139,20 @@ var result = ResultOf(failed);
 
     private static string NameOf(Call call) => call.Name.Length > 0 ? call.Name : "cluster";
 
-    [LoggerMessage(2, LogLevel.Information, "{Operation} failed at {Node} ({Reason}); trying again in {PauseMs} ms",
-        EventName = "Retry")]
+    [LoggerMessage(
+        2,
+        LogLevel.Information,
+        "{Operation} failed at {Node} ({Reason}); trying again in {PauseMs} ms",
+        EventName = "Retry"
+    )]
     private static partial void LogRetry(ILogger log, string operation, string node, string reason, long pauseMs);
 
-    [LoggerMessage(3, LogLevel.Information, "The leader changed from {Previous} to {Leader} in term {Term}",
-        EventName = "LeaderChanged")]
+    [LoggerMessage(
+        3,
+        LogLevel.Information,
+        "The leader changed from {Previous} to {Leader} in term {Term}",
+        EventName = "LeaderChanged"
+    )]
     private static partial void LogLeaderChanged(ILogger log, string previous, string leader, long term);
 
     private sealed record Lead(string Leader, long Term);

@@ -10,7 +10,11 @@ namespace RaftCluster.Client;
 /// failure is reported as an unknown outcome, unless its response settles the question.
 /// </summary>
 internal sealed class Dispatcher(
-    RaftClusterOptions options, Transport transport, NodeMonitor monitor, SessionTracker session)
+    RaftClusterOptions options,
+    Transport transport,
+    NodeMonitor monitor,
+    SessionTracker session
+)
 {
     private static readonly TimeSpan _maxWait = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan _minAttemptTime = TimeSpan.FromSeconds(1);
@@ -35,9 +39,7 @@ internal sealed class Dispatcher(
     private WriteBatcher? _batcher;
 
     internal Dispatcher(RaftClusterOptions options, Transport transport, SessionTracker session)
-        : this(options, transport, new NodeMonitor(options, transport.Http, transport), session)
-    {
-    }
+        : this(options, transport, new NodeMonitor(options, transport.Http, transport), session) { }
 
     /// <summary>The newest session token; null for none.</summary>
     internal string? SessionToken => session.Token;
@@ -100,7 +102,11 @@ internal sealed class Dispatcher(
                 // attempt.
                 if (attempts == 1)
                 {
-                    failures.Record(endpoint, new Attempt.NotSent("no time was left to try it", new TimeoutException()), mayBeApplied: false);
+                    failures.Record(
+                        endpoint,
+                        new Attempt.NotSent("no time was left to try it", new TimeoutException()),
+                        mayBeApplied: false
+                    );
                 }
 
                 throw failures.AsException();
@@ -112,9 +118,16 @@ internal sealed class Dispatcher(
             // An idempotency key is bound to one form of the write, batched or single. Once the key may have been used,
             // the node would take the other form for a different write.
             isUnbatched |= batched is null && !failures.MayBeApplied;
-            var attempt = batched ?? (isUnbatched
-                ? await TryAsync(call, endpoint, limits, cancellation)
-                : new Attempt.NotSent("it rejected the batch that contained this request", new InvalidOperationException("the key may be of a batch's item")));
+            var attempt =
+                batched
+                ?? (
+                    isUnbatched
+                        ? await TryAsync(call, endpoint, limits, cancellation)
+                        : new Attempt.NotSent(
+                            "it rejected the batch that contained this request",
+                            new InvalidOperationException("the key may be of a batch's item")
+                        )
+                );
             trace.Attempted(endpoint, attempt);
             if (call.FollowsSession && TryResetSession(call.Session, attempt))
             {
@@ -125,8 +138,9 @@ internal sealed class Dispatcher(
             switch (RetryPolicy.Decide(call.Kind, attempt))
             {
                 // An earlier attempt is known to be applied, so that outcome overrides any later failure.
-                case not Verdict.Retry when failures.Applied is { } applied
-                    && attempt is not Attempt.Answered { Status: < HttpStatusCode.MultipleChoices }:
+                case not Verdict.Retry
+                    when failures.Applied is { } applied
+                        && attempt is not Attempt.Answered { Status: < HttpStatusCode.MultipleChoices }:
                     throw applied;
                 case Verdict.Done when IsOutcomeKnown(attempt):
                     return Accept(call, (Attempt.Answered)attempt with { Attempts = attempts }, endpoint);
@@ -136,7 +150,8 @@ internal sealed class Dispatcher(
                     throw new OutcomeUnknownException(
                         $"An earlier attempt may have been applied, and now the write is rejected: {((Attempt.Answered)attempt).Failure}",
                         endpoint,
-                        Failed(call, (Attempt.Answered)attempt, endpoint));
+                        Failed(call, (Attempt.Answered)attempt, endpoint)
+                    );
                 case Verdict.Unknown:
                     throw Unknown(attempt, endpoint);
             }
@@ -147,9 +162,10 @@ internal sealed class Dispatcher(
             Learn(call, attempt);
             remaining = timeout - options.Time.GetElapsedTime(started);
             // Another node may be healthy, so back off only after a response, or after every endpoint has failed.
-            var pause = attempt is Attempt.Answered || attempts % _selector.Endpoints.Length == 0
-                ? Pause(pauses++, attempt)
-                : TimeSpan.Zero;
+            var pause =
+                attempt is Attempt.Answered || attempts % _selector.Endpoints.Length == 0
+                    ? Pause(pauses++, attempt)
+                    : TimeSpan.Zero;
             if (pause >= remaining)
             {
                 throw failures.AsException();
@@ -162,7 +178,8 @@ internal sealed class Dispatcher(
             }
         }
 
-        bool IsOutcomeKnown(Attempt attempt) => !failures.MayBeApplied || RetryPolicy.Settles(call, (Attempt.Answered)attempt);
+        bool IsOutcomeKnown(Attempt attempt) =>
+            !failures.MayBeApplied || RetryPolicy.Settles(call, (Attempt.Answered)attempt);
     }
 
     /// <summary>Adopts the session token of a restored cluster that has rejected the client's token.</summary>
@@ -204,7 +221,10 @@ internal sealed class Dispatcher(
         var limit = timeout / 2 < _minAttemptTime ? timeout / 2 : _minAttemptTime;
         var attempt = await TryAsync(ClusterCall.View, _selector.Choose(prefersLeader: false), limit, cancellation);
         // If this fails, the call goes to any node, which forwards it at the cost of one hop.
-        if (attempt is Attempt.Answered { Status: HttpStatusCode.OK } response && ClusterCall.Read(response) is { } status)
+        if (
+            attempt is Attempt.Answered { Status: HttpStatusCode.OK } response
+            && ClusterCall.Read(response) is { } status
+        )
         {
             _selector.LearnMembers(status);
         }
@@ -336,7 +356,9 @@ internal sealed class Dispatcher(
 
         // A long timeout suggests a slow request, so give this node most of it, and reserve just enough to try the
         // others.
-        var share = TimeSpan.FromTicks(Math.Max(remaining.Ticks / 2, Math.Max(_minAttemptTime.Ticks, (remaining - _reserveForOtherNodes).Ticks)));
+        var share = TimeSpan.FromTicks(
+            Math.Max(remaining.Ticks / 2, Math.Max(_minAttemptTime.Ticks, (remaining - _reserveForOtherNodes).Ticks))
+        );
         return share < remaining ? share : remaining;
     }
 
@@ -353,16 +375,27 @@ internal sealed class Dispatcher(
         return response.Status is not HttpStatusCode.NotFound || response.Headers.Node is not null
             ? response
             : throw new RaftClusterException(
-                $"{endpoint} does not respond as a RaftCluster node (404 without a Raft-Node header).", Outcome.NotApplied, endpoint, inner: null);
+                $"{endpoint} does not respond as a RaftCluster node (404 without a Raft-Node header).",
+                Outcome.NotApplied,
+                endpoint,
+                inner: null
+            );
     }
 
     private void Learn(Call call, Attempt attempt)
     {
         if (attempt is Attempt.Answered response)
         {
-            session.Observe(response.Headers.Session, response.Headers.Revision, call.AdvancesSession && (int)response.Status < 400);
+            session.Observe(
+                response.Headers.Session,
+                response.Headers.Revision,
+                call.AdvancesSession && (int)response.Status < 400
+            );
             _telemetry.ObserveLeader(response.Headers.Leader, response.Headers.Term);
-            _selector.LearnLeader(response.Problem?.Leader?.Id ?? response.Headers.Leader, response.Problem?.Leader?.Url);
+            _selector.LearnLeader(
+                response.Problem?.Leader?.Id ?? response.Headers.Leader,
+                response.Problem?.Leader?.Url
+            );
         }
     }
 
@@ -389,20 +422,29 @@ internal sealed class Dispatcher(
             : new RaftClusterException(problem, endpoint);
     }
 
-    private static OutcomeUnknownException Unknown(Attempt attempt, Uri endpoint) => attempt switch
-    {
-        Attempt.Answered response => new OutcomeUnknownException(response.Failure, endpoint),
-        Attempt.Lost lost => new OutcomeUnknownException(
-            $"{endpoint.Authority}: {lost.Reason}; whether the write was applied is unknown.", endpoint, lost.Cause),
-        _ => throw new ArgumentOutOfRangeException(nameof(attempt), attempt, null),
-    };
+    private static OutcomeUnknownException Unknown(Attempt attempt, Uri endpoint) =>
+        attempt switch
+        {
+            Attempt.Answered response => new OutcomeUnknownException(response.Failure, endpoint),
+            Attempt.Lost lost => new OutcomeUnknownException(
+                $"{endpoint.Authority}: {lost.Reason}; whether the write was applied is unknown.",
+                endpoint,
+                lost.Cause
+            ),
+            _ => throw new ArgumentOutOfRangeException(nameof(attempt), attempt, null),
+        };
 
     private string ProxyHint(Uri endpoint) => options.Handler is null ? OutsideProxy.ErrorHint(endpoint) : "";
 
-    private static bool NeverSent(HttpRequestError error) => error
-        is HttpRequestError.ConnectionError or HttpRequestError.NameResolutionError
-        or HttpRequestError.SecureConnectionError or HttpRequestError.ProxyTunnelError;
+    private static bool NeverSent(HttpRequestError error) =>
+        error
+            is HttpRequestError.ConnectionError
+                or HttpRequestError.NameResolutionError
+                or HttpRequestError.SecureConnectionError
+                or HttpRequestError.ProxyTunnelError;
 
-    /// <summary>The innermost message: "Connection refused" rather than "An error occurred while sending the request".</summary>
+    /// <summary>
+    /// The innermost message: "Connection refused" rather than "An error occurred while sending the request".
+    /// </summary>
     private static string Reason(Exception failed) => failed.GetBaseException().Message;
 }

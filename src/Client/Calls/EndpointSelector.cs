@@ -18,9 +18,10 @@ internal sealed class EndpointSelector(ImmutableArray<Uri> endpoints, bool follo
     internal Uri? Leader => _leader;
 
     /// <summary>The node for the next attempt.</summary>
-    internal Uri Choose(bool prefersLeader) => prefersLeader && _leader is { } leader && !monitor.IsAvoided(leader)
-        ? leader
-        : endpoints[FirstUsableIndex(Volatile.Read(ref _current))];
+    internal Uri Choose(bool prefersLeader) =>
+        prefersLeader && _leader is { } leader && !monitor.IsAvoided(leader)
+            ? leader
+            : endpoints[FirstUsableIndex(Volatile.Read(ref _current))];
 
     /// <summary>Prefers other nodes from now on, because this one was unreachable or unavailable.</summary>
     internal void Avoid(Uri endpoint)
@@ -47,7 +48,11 @@ internal sealed class EndpointSelector(ImmutableArray<Uri> endpoints, bool follo
             return;
         }
 
-        if (url is null && Uri.TryCreate(named, UriKind.Absolute, out var address) && address.Scheme is "http" or "https")
+        if (
+            url is null
+            && Uri.TryCreate(named, UriKind.Absolute, out var address)
+            && address.Scheme is "http" or "https"
+        )
         {
             url = address;
         }

@@ -17,7 +17,7 @@ internal sealed class Failures
     internal void Record(Uri endpoint, Attempt attempt, bool mayBeApplied)
     {
         _last[endpoint] = attempt;
-_lastEndpoint = endpoint;
+        _lastEndpoint = endpoint;
         if (attempt is Attempt.Answered { Problem.Outcome: Outcome.Applied } late)
         {
             Applied = new RaftClusterException(late.Failure, endpoint);
@@ -27,8 +27,8 @@ _lastEndpoint = endpoint;
     }
 
     /// <summary>
-    /// Returns the exception for a call that timed out. Unless <see cref="MayBeApplied"/> is set, a write was certainly not
-    /// applied.
+    /// Returns the exception for a call that timed out. Unless <see cref="MayBeApplied"/> is set, a write was certainly
+    /// not applied.
     /// </summary>
     internal RaftClusterException AsException() => Applied ?? (MayBeApplied ? Unknown() : Unavailable());
 
@@ -38,15 +38,20 @@ _lastEndpoint = endpoint;
         var last = _last[_lastEndpoint!];
         return last is Attempt.Answered { Problem.Outcome: Outcome.Unknown } response
             ? new OutcomeUnknownException(response.Failure, _lastEndpoint)
-            : new OutcomeUnknownException($"Whether the write was applied is unknown. {Summary()}", _lastEndpoint, Cause(last));
+            : new OutcomeUnknownException(
+                $"Whether the write was applied is unknown. {Summary()}",
+                _lastEndpoint,
+                Cause(last)
+            );
     }
 
-    private static Exception? Cause(Attempt attempt) => attempt switch
-    {
-        Attempt.NotSent { Cause: var cause } => cause,
-        Attempt.Lost { Cause: var cause } => cause,
-        _ => null,
-    };
+    private static Exception? Cause(Attempt attempt) =>
+        attempt switch
+        {
+            Attempt.NotSent { Cause: var cause } => cause,
+            Attempt.Lost { Cause: var cause } => cause,
+            _ => null,
+        };
 
     private RaftClusterException Unavailable()
     {
@@ -59,7 +64,7 @@ _lastEndpoint = endpoint;
                 if (attempt is Attempt.Answered)
                 {
                     last = attempt;
-_lastEndpoint = endpoint;
+                    _lastEndpoint = endpoint;
                 }
             }
         }
@@ -73,16 +78,22 @@ _lastEndpoint = endpoint;
         };
     }
 
-    private string Summary() => (_last.Values.Any(attempt => attempt is Attempt.Answered) ? "No node served it: "
-        : _last.Values.Any(attempt => attempt is Attempt.Lost { Cause: TimeoutException }) ? "No node responded in time: "
-        : "No node could be reached: ")
-        + string.Join("; ", _last.Select(Line)) + ".";
+    private string Summary() =>
+        (
+            _last.Values.Any(attempt => attempt is Attempt.Answered) ? "No node served it: "
+            : _last.Values.Any(attempt => attempt is Attempt.Lost { Cause: TimeoutException })
+                ? "No node responded in time: "
+            : "No node could be reached: "
+        )
+        + string.Join("; ", _last.Select(Line))
+        + ".";
 
-    private static string Line(KeyValuePair<Uri, Attempt> at) => at.Value switch
-    {
-        Attempt.NotSent failed => $"{at.Key.Authority}: {failed.Reason}",
-        Attempt.Lost failed => $"{at.Key.Authority}: {failed.Reason}",
-        Attempt.Answered response => $"{at.Key.Authority}: {response.Failure}",
-        _ => at.Key.Authority,
-    };
+    private static string Line(KeyValuePair<Uri, Attempt> at) =>
+        at.Value switch
+        {
+            Attempt.NotSent failed => $"{at.Key.Authority}: {failed.Reason}",
+            Attempt.Lost failed => $"{at.Key.Authority}: {failed.Reason}",
+            Attempt.Answered response => $"{at.Key.Authority}: {response.Failure}",
+            _ => at.Key.Authority,
+        };
 }

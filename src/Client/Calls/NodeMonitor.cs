@@ -88,8 +88,11 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
                 }
             }
         }
-        else if (node.Responded is { HasLeader: false } own && IsRecent(own.SentAt)
-            && HasWitness(node, own.SentAt, static probe => probe.HasLeader))
+        else if (
+            node.Responded is { HasLeader: false } own
+            && IsRecent(own.SentAt)
+            && HasWitness(node, own.SentAt, static probe => probe.HasLeader)
+        )
         {
             node.IsCutOff = true;
         }
@@ -172,7 +175,10 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
     }
 
     private async Task<HttpResponseMessage> SendProbeAsync(
-        HttpRequestMessage request, Uri endpoint, CancellationToken cancellation)
+        HttpRequestMessage request,
+        Uri endpoint,
+        CancellationToken cancellation
+    )
     {
         if (transport is null || !BlockingCalls.IsEnabled)
         {

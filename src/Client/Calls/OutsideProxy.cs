@@ -13,9 +13,12 @@ internal sealed class OutsideProxy : IWebProxy
     }
 
     /// <summary>Returns a note about the proxy for error messages; empty if the node is reached directly.</summary>
-    internal static string ErrorHint(Uri endpoint) => !endpoint.IsLoopback && !HttpClient.DefaultProxy.IsBypassed(endpoint) && HttpClient.DefaultProxy.GetProxy(endpoint) is { } proxy
-        ? $" (by way of the proxy {proxy.Authority}, as http_proxy and its kin name it; no_proxy leaves nodes out)"
-        : "";
+    internal static string ErrorHint(Uri endpoint) =>
+        !endpoint.IsLoopback
+        && !HttpClient.DefaultProxy.IsBypassed(endpoint)
+        && HttpClient.DefaultProxy.GetProxy(endpoint) is { } proxy
+            ? $" (by way of the proxy {proxy.Authority}, as http_proxy and its kin name it; no_proxy leaves nodes out)"
+            : "";
 
     /// <inheritdoc/>
     public Uri? GetProxy(Uri destination) => HttpClient.DefaultProxy.GetProxy(destination);

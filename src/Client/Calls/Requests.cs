@@ -7,7 +7,10 @@ namespace RaftCluster.Client;
 /// <summary>Builds a <see cref="Call"/> from the caller's read or write options, and parses response bodies.</summary>
 internal sealed class Requests(RaftClusterOptions options, SessionTracker session)
 {
-    private static readonly UriCreationOptions _asWritten = new() { DangerousDisablePathAndQueryCanonicalization = true };
+    private static readonly UriCreationOptions _asWritten = new()
+    {
+        DangerousDisablePathAndQueryCanonicalization = true,
+    };
 
     internal TimeSpan Timeout => Timeouts.Of(options.Patience);
 
@@ -15,18 +18,24 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
 
     internal Call Read(string name, string target, ReadOptions read)
     {
-        var consistency = read.Consistency
-            ?? (read.UseTableConsistency ? Consistency.Linearizable : options.Consistency);
+        var consistency =
+            read.Consistency ?? (read.UseTableConsistency ? Consistency.Linearizable : options.Consistency);
         return new Call(HttpMethod.Get, target)
         {
             Name = name,
             Headers = NonNullHeaders(
                 // Linearizable is the node's default. Sending it explicitly would override the r of a table without a
                 // leader.
-                ("Raft-Consistency", read.Consistency is null && consistency is Consistency.Linearizable ? null : WireNames.Of(consistency)),
+                (
+                    "Raft-Consistency",
+                    read.Consistency is null && consistency is Consistency.Linearizable
+                        ? null
+                        : WireNames.Of(consistency)
+                ),
                 ("Raft-Max-Staleness", read.MaxStaleness is { } max ? WireNames.Of(max) : null),
                 ("Raft-R", read.R?.ToString()),
-                ("Raft-Sloppy", Switch(read.Sloppy))),
+                ("Raft-Sloppy", Switch(read.Sloppy))
+            ),
             Session = consistency is Consistency.Session ? session.Token : null,
             FollowsSession = consistency is Consistency.Session,
             PrefersLeader = consistency is Consistency.Linearizable,
@@ -62,7 +71,13 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
             granted ??= fence.Grant?.Client == session ? fence.Grant?.Session : null;
         }
 
-        headers.AddRange(NonNullHeaders(("Raft-W", write.W?.ToString()), ("Raft-Sloppy", Switch(write.Sloppy)), ("Raft-Resolve", HeaderText.OrNone(write.Resolve, "The context"))));
+        headers.AddRange(
+            NonNullHeaders(
+                ("Raft-W", write.W?.ToString()),
+                ("Raft-Sloppy", Switch(write.Sloppy)),
+                ("Raft-Resolve", HeaderText.OrNone(write.Resolve, "The context"))
+            )
+        );
         return new Call(method, target)
         {
             Name = name,
@@ -77,22 +92,25 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
             IdempotencyKey = write.Idempotency.KeyOf(options.Idempotent),
             IsRepeat = write.RepeatsAfter is null ? FirstAttemptFlag(method, target, write) : true,
             RepeatsOtherCall = write.RepeatsAfter is not null,
-            FirstTriedAt = options.Time.GetTimestamp()
-                - (long)(Math.Clamp(write.RepeatsAfter?.TotalSeconds ?? 0, 0, int.MaxValue)
-                    * options.Time.TimestampFrequency),
+            FirstTriedAt =
+                options.Time.GetTimestamp()
+                - (long)(
+                    Math.Clamp(write.RepeatsAfter?.TotalSeconds ?? 0, 0, int.MaxValue) * options.Time.TimestampFrequency
+                ),
         };
     }
 
     /// <summary>The value of <c>Idempotency-Repeat</c>; null for no header.</summary>
-    internal static string? RepeatOf(Call call, TimeProvider time) => call switch
-    {
-        { IsRepeat: null } => null,
-        { IsRepeat: false } => "false",
-        { FirstTriedAt: { } first } =>
-            FormattableString.Invariant($"true; age={(long)Math.Ceiling(time.GetElapsedTime(first).TotalMilliseconds)}")
-            + (call.RepeatsOtherCall ? "" : "; same-key"),
-        _ => "true",
-    };
+    internal static string? RepeatOf(Call call, TimeProvider time) =>
+        call switch
+        {
+            { IsRepeat: null } => null,
+            { IsRepeat: false } => "false",
+            { FirstTriedAt: { } first } => FormattableString.Invariant(
+                $"true; age={(long)Math.Ceiling(time.GetElapsedTime(first).TotalMilliseconds)}"
+            ) + (call.RepeatsOtherCall ? "" : "; same-key"),
+            _ => "true",
+        };
 
     /// <summary>
     /// Returns false, meaning "first attempt", for a write that may add to a sum in a table without a leader. Returns
@@ -109,20 +127,20 @@ internal sealed class Requests(RaftClusterOptions options, SessionTracker sessio
     internal Fence FenceOf(string name, long number, string? granted) =>
         new(name, number) { Grant = (session, granted) };
 
-    private static string? Switch(bool? isOn) 
-{
-if (isOn is null)
-{
-return null;
-}
+    private static string? Switch(bool? isOn)
+    {
+        if (isOn is null)
+        {
+            return null;
+        }
 
-if (isOn.Value)
-{
-return "true";
-}
+        if (isOn.Value)
+        {
+            return "true";
+        }
 
-return "false";
-}
+        return "false";
+    }
 
     private static (string, string)[] NonNullHeaders(params ReadOnlySpan<(string Name, string? Value)> headers)
     {
@@ -135,21 +153,32 @@ return "false";
         return stated;
     }
 
-    private static string Header(Fence fence) => fence.ToString() is { Length: > 0 } text
-        ? text
-        : throw new ArgumentException("A fence names a lock and a number from 1, as a handle's does.", nameof(fence));
+    private static string Header(Fence fence) =>
+        fence.ToString() is { Length: > 0 } text
+            ? text
+            : throw new ArgumentException(
+                "A fence names a lock and a number from 1, as a handle's does.",
+                nameof(fence)
+            );
 
     /// <summary>A request to one node, without headers and body.</summary>
     /// <param name="options">The options that select the HTTP version.</param>
     /// <param name="method">The verb.</param>
     /// <param name="endpoint">The node's base URL; its path, if it has one, comes before the target.</param>
     /// <param name="target">Path and query, percent-encoded: sent as they are.</param>
-    internal static HttpRequestMessage Message(RaftClusterOptions options, HttpMethod method, Uri endpoint, string target)
+    internal static HttpRequestMessage Message(
+        RaftClusterOptions options,
+        HttpMethod method,
+        Uri endpoint,
+        string target
+    )
     {
         var message = new HttpRequestMessage(method, new Uri(endpoint.AbsoluteUri.TrimEnd('/') + target, _asWritten))
         {
             Version = options.Http2 ? HttpVersion.Version20 : HttpVersion.Version11,
-            VersionPolicy = options.Http2 ? HttpVersionPolicy.RequestVersionExact : HttpVersionPolicy.RequestVersionOrHigher,
+            VersionPolicy = options.Http2
+                ? HttpVersionPolicy.RequestVersionExact
+                : HttpVersionPolicy.RequestVersionOrHigher,
         };
         if (options.Token is { } token)
         {
@@ -168,11 +197,16 @@ return "false";
     /// </param>
     /// <exception cref="RaftClusterException">The body does not have the expected shape.</exception>
     internal static T Body<T>(
-        Attempt.Answered response, JsonTypeInfo<T> type, Outcome outcome = Outcome.Unspecified, string? expected = null)
+        Attempt.Answered response,
+        JsonTypeInfo<T> type,
+        Outcome outcome = Outcome.Unspecified,
+        string? expected = null
+    )
     {
         try
         {
-            return JsonSerializer.Deserialize(response.Body, type) ?? throw Malformed(expected ?? "a JSON object", outcome);
+            return JsonSerializer.Deserialize(response.Body, type)
+                ?? throw Malformed(expected ?? "a JSON object", outcome);
         }
         catch (JsonException broken)
         {
@@ -181,6 +215,8 @@ return "false";
     }
 
     internal static RaftClusterException Malformed(
-        string missing, Outcome outcome = Outcome.Unspecified, Exception? inner = null) =>
-        new($"The response is not a RaftCluster node's: it should have {missing}.", outcome, endpoint: null, inner);
+        string missing,
+        Outcome outcome = Outcome.Unspecified,
+        Exception? inner = null
+    ) => new($"The response is not a RaftCluster node's: it should have {missing}.", outcome, endpoint: null, inner);
 }

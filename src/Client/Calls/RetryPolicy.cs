@@ -35,38 +35,47 @@ internal static class RetryPolicy
     /// <summary>The error code of a node that is low on disk space.</summary>
     internal const string DiskFullCode = "disk-full";
 
-    internal static Verdict Decide(CallKind kind, Attempt attempt) => (attempt, kind) switch
-    {
-        (Attempt.NotSent, _) => Verdict.Retry,
-        (Attempt.Lost, CallKind.Write) => Verdict.Unknown,
-        (Attempt.Lost, _) => Verdict.Retry,
-        (Attempt.Answered response, _) when IsResult(response) => Verdict.Done,
-        (Attempt.Answered response, CallKind.Read) => AfterRead(response),
-        // A table without a leader stores no idempotency keys, so a retry would be a new write.
-        (Attempt.Answered { Problem.Code: "copies-timeout" }, _) => Verdict.Unknown,
-        // The write is applied at its home site. A retry with the same key keeps waiting until it has replicated to
-        // this site.
-        (Attempt.Answered { Problem: { Outcome: Outcome.Applied, Retryable: true } }, CallKind.RepeatableWrite) =>
-            Verdict.Retry,
-        (Attempt.Answered response, CallKind.Write) => AfterWrite(response),
-        // Where a plain write's outcome stays unknown, a retry with the idempotency key finds it out.
-        (Attempt.Answered response, CallKind.RepeatableWrite) =>
-            AfterWrite(response) is var verdict and not Verdict.Unknown ? verdict : Verdict.Retry,
-        _ => throw new ArgumentOutOfRangeException(nameof(attempt), attempt, null),
-    };
+    internal static Verdict Decide(CallKind kind, Attempt attempt) =>
+        (attempt, kind) switch
+        {
+            (Attempt.NotSent, _) => Verdict.Retry,
+            (Attempt.Lost, CallKind.Write) => Verdict.Unknown,
+            (Attempt.Lost, _) => Verdict.Retry,
+            (Attempt.Answered response, _) when IsResult(response) => Verdict.Done,
+            (Attempt.Answered response, CallKind.Read) => AfterRead(response),
+            // A table without a leader stores no idempotency keys, so a retry would be a new write.
+            (Attempt.Answered { Problem.Code: "copies-timeout" }, _) => Verdict.Unknown,
+            // The write is applied at its home site. A retry with the same key keeps waiting until it has replicated to
+            // this site.
+            (Attempt.Answered { Problem: { Outcome: Outcome.Applied, Retryable: true } }, CallKind.RepeatableWrite) =>
+                Verdict.Retry,
+            (Attempt.Answered response, CallKind.Write) => AfterWrite(response),
+            // Where a plain write's outcome stays unknown, a retry with the idempotency key finds it out.
+            (Attempt.Answered response, CallKind.RepeatableWrite) => AfterWrite(response)
+                is var verdict
+                    and not Verdict.Unknown
+                ? verdict
+                : Verdict.Retry,
+            _ => throw new ArgumentOutOfRangeException(nameof(attempt), attempt, null),
+        };
 
     /// <summary>Whether the failure is caused by the cluster's state rather than by the request.</summary>
-    internal static bool IsUnavailable(HttpStatusCode status) => status
-        is HttpStatusCode.TooManyRequests or HttpStatusCode.BadGateway
-        or HttpStatusCode.ServiceUnavailable or HttpStatusCode.GatewayTimeout;
+    internal static bool IsUnavailable(HttpStatusCode status) =>
+        status
+            is HttpStatusCode.TooManyRequests
+                or HttpStatusCode.BadGateway
+                or HttpStatusCode.ServiceUnavailable
+                or HttpStatusCode.GatewayTimeout;
 
     /// <summary>Whether the attempt may have applied the write, or may still do so.</summary>
-    internal static bool MayHaveApplied(CallKind kind, Attempt attempt) => kind is not CallKind.Read && attempt switch
-    {
-        Attempt.Lost => true,
-        Attempt.Answered response => !IsResult(response) && AfterWrite(response) is Verdict.Unknown,
-        _ => false,
-    };
+    internal static bool MayHaveApplied(CallKind kind, Attempt attempt) =>
+        kind is not CallKind.Read
+        && attempt switch
+        {
+            Attempt.Lost => true,
+            Attempt.Answered response => !IsResult(response) && AfterWrite(response) is Verdict.Unknown,
+            _ => false,
+        };
 
     /// <summary>
     /// Whether the response to a retry also settles the outcome of earlier attempts. It does if the node consulted the
@@ -74,21 +83,29 @@ internal static class RetryPolicy
     /// the request or its table. Neither does a rejection by a table without a leader, which stores no keys: the retry
     /// may be conflicting with its own first attempt.
     /// </summary>
-    internal static bool Settles(Call call, Attempt.Answered response) => response.Headers.Replayed || response.Problem?.Outcome is Outcome.Applied || response.Status switch
-    {
-        _ when response.Problem?.Outcome is Outcome.Unknown => false,
-        HttpStatusCode.PreconditionFailed => response.Problem?.Field is not "Raft-Resolve",
-        // The state machine returns these codes only after it has checked the key.
-        HttpStatusCode.Conflict => response.Problem?.Code is "conflict" or "lease-full" or HeldCode or "out-of-step",
-        HttpStatusCode.NotFound => response.Problem?.Code switch
+    internal static bool Settles(Call call, Attempt.Answered response) =>
+        response.Headers.Replayed
+        || response.Problem?.Outcome is Outcome.Applied
+        || response.Status switch
         {
-            "absent" or "lease-absent" => true,
-            // The table may be gone since the first attempt, unless it is what this write removes.
-            "table-absent" => call.Method == HttpMethod.Delete && !call.Target.Contains("/rows", StringComparison.Ordinal),
-            _ => false,
-        },
-        var status => (int)status is >= 200 and < 300,
-    };
+            _ when response.Problem?.Outcome is Outcome.Unknown => false,
+            HttpStatusCode.PreconditionFailed => response.Problem?.Field is not "Raft-Resolve",
+            // The state machine returns these codes only after it has checked the key.
+            HttpStatusCode.Conflict => response.Problem?.Code
+                is "conflict"
+                    or "lease-full"
+                    or HeldCode
+                    or "out-of-step",
+            HttpStatusCode.NotFound => response.Problem?.Code switch
+            {
+                "absent" or "lease-absent" => true,
+                // The table may be gone since the first attempt, unless it is what this write removes.
+                "table-absent" => call.Method == HttpMethod.Delete
+                    && !call.Target.Contains("/rows", StringComparison.Ordinal),
+                _ => false,
+            },
+            var status => (int)status is >= 200 and < 300,
+        };
 
     private static bool IsResult(Attempt.Answered response) =>
         (int)response.Status is >= 200 and < 300
@@ -98,20 +115,25 @@ internal static class RetryPolicy
         || (response.Status is HttpStatusCode.PreconditionFailed && response.Problem?.Code is not FencedCode);
 
     private static Verdict AfterRead(Attempt.Answered response) =>
-        response.Failure.Retryable || IsUnavailable(response.Status) || response.Status is HttpStatusCode.InternalServerError
+        response.Failure.Retryable
+        || IsUnavailable(response.Status)
+        || response.Status is HttpStatusCode.InternalServerError
             ? Verdict.Retry
             : Verdict.Fail;
 
-    private static Verdict AfterWrite(Attempt.Answered response) => response.Failure.Outcome switch
-    {
-        Outcome.Unknown => Verdict.Unknown,
-        Outcome.Applied => Verdict.Fail,
-        // The caller of a lock chooses its own wait, so don't retry "held". A full disk may clear, but not within a
-        // call's timeout.
-        Outcome.NotApplied => response.Failure is { Retryable: true, Code: not (HeldCode or DiskFullCode) } ? Verdict.Retry : Verdict.Fail,
-        // The response states no outcome. A 4xx certainly did not apply the write, but a 5xx may have.
-        _ when response.Status is HttpStatusCode.TooManyRequests => Verdict.Retry,
-        _ when (int)response.Status < 500 => Verdict.Fail,
-        _ => Verdict.Unknown,
-    };
+    private static Verdict AfterWrite(Attempt.Answered response) =>
+        response.Failure.Outcome switch
+        {
+            Outcome.Unknown => Verdict.Unknown,
+            Outcome.Applied => Verdict.Fail,
+            // The caller of a lock chooses its own wait, so don't retry "held". A full disk may clear, but not within a
+            // call's timeout.
+            Outcome.NotApplied => response.Failure is { Retryable: true, Code: not (HeldCode or DiskFullCode) }
+                ? Verdict.Retry
+                : Verdict.Fail,
+            // The response states no outcome. A 4xx certainly did not apply the write, but a 5xx may have.
+            _ when response.Status is HttpStatusCode.TooManyRequests => Verdict.Retry,
+            _ when (int)response.Status < 500 => Verdict.Fail,
+            _ => Verdict.Unknown,
+        };
 }

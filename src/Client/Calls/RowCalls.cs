@@ -14,7 +14,8 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
     internal async Task<GetResult> GetAsync(string key, ReadOptions? options, CancellationToken cancellation)
     {
         options ??= ReadOptions.Default;
-        var target = $"{path}/{KeyPath.Encode(key, _isOpaque)}" + (options.Revision is { } at ? $"?rev={Text(at)}" : "");
+        var target =
+            $"{path}/{KeyPath.Encode(key, _isOpaque)}" + (options.Revision is { } at ? $"?rev={Text(at)}" : "");
         var response = await dispatcher.SendAsync(requests.Read($"{name}.get", target, options), cancellation);
         if (IsAbsent(response))
         {
@@ -27,20 +28,31 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
             response.Headers.ContentType,
             response.Headers.ETag ?? throw Requests.Malformed("an ETag"),
             response.Headers.Version ?? throw Requests.Malformed("Raft-Version"),
-            Created: null)
+            Created: null
+        )
         {
             Lease = response.Headers.Lease,
             TimeLeft = response.Headers.TimeLeft,
         };
         return new GetResult(
-            row with { Context = response.Headers.Context, Conflicts = response.Headers.Conflicts }, response.Headers.Source)
+            row with
+            {
+                Context = response.Headers.Context,
+                Conflicts = response.Headers.Conflicts,
+            },
+            response.Headers.Source
+        )
         {
             Context = response.Headers.Context,
         };
     }
 
     internal async Task<PutResult> PutAsync(
-        string key, ReadOnlyMemory<byte> value, WriteOptions? options, CancellationToken cancellation)
+        string key,
+        ReadOnlyMemory<byte> value,
+        WriteOptions? options,
+        CancellationToken cancellation
+    )
     {
         options ??= WriteOptions.Default;
         if (options is { TimeToLive: not null, Lease: not null })
@@ -48,10 +60,13 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
             throw new ArgumentException("A row has a time to live or a lease, not both.", nameof(options));
         }
 
-        var target = $"{path}/{KeyPath.Encode(key, _isOpaque)}"
-            + (options.TimeToLive is { } time ? TtlQuery(time)
+        var target =
+            $"{path}/{KeyPath.Encode(key, _isOpaque)}"
+            + (
+                options.TimeToLive is { } time ? TtlQuery(time)
                 : options.Lease is { } lease ? $"?lease={Text(lease)}"
-                : "");
+                : ""
+            );
         if (options.IsImport)
         {
             target += target.Contains('?', StringComparison.Ordinal) ? "&import=true" : "?import=true";
@@ -69,12 +84,21 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
     }
 
     internal async Task<PutResult> PatchAsync(
-        string key, ReadOnlyMemory<byte> patch, WriteOptions? options, CancellationToken cancellation)
+        string key,
+        ReadOnlyMemory<byte> patch,
+        WriteOptions? options,
+        CancellationToken cancellation
+    )
     {
         options = (options ?? WriteOptions.Default) with { ContentType = "application/merge-patch+json" };
         var target = $"{path}/{KeyPath.Encode(key, _isOpaque)}{TtlQuery(options.TimeToLive)}";
         var call = requests.Write(
-            $"{name}.patch", HttpMethod.Patch, target, patch, RequireNoExpiry(options with { TimeToLive = null }));
+            $"{name}.patch",
+            HttpMethod.Patch,
+            target,
+            patch,
+            RequireNoExpiry(options with { TimeToLive = null })
+        );
         var response = await dispatcher.SendAsync(call, cancellation);
         ThrowIfRejected(response, key, options);
         if (!IsAbsent(response))
@@ -87,7 +111,11 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
             : new PutResult.NotFound { Replayed = response.Headers.Replayed };
     }
 
-    internal async Task<InsertResult> InsertAsync(ReadOnlyMemory<byte> value, WriteOptions? options, CancellationToken cancellation)
+    internal async Task<InsertResult> InsertAsync(
+        ReadOnlyMemory<byte> value,
+        WriteOptions? options,
+        CancellationToken cancellation
+    )
     {
         options ??= WriteOptions.Default;
         var call = requests.Write($"{name}.insert", HttpMethod.Post, path, value, RequireNoExpiry(options));
@@ -98,7 +126,11 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
         }
 
         var body = Requests.Body(response, ClientJson.Default.InsertBody, Outcome.Applied);
-        return new InsertResult(body.Key, body.Revision, body.Version) { Replayed = response.Headers.Replayed, Copies = response.Headers.Copies };
+        return new InsertResult(body.Key, body.Revision, body.Version)
+        {
+            Replayed = response.Headers.Replayed,
+            Copies = response.Headers.Copies,
+        };
     }
 
     internal Task<DeleteResult> DeleteAsync(string key, WriteOptions? options, CancellationToken cancellation) =>
@@ -112,7 +144,10 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
     }
 
     internal async IAsyncEnumerable<Row> ListAsync(
-        RangeQuery query, ReadOptions? options, [EnumeratorCancellation] CancellationToken cancellation)
+        RangeQuery query,
+        ReadOptions? options,
+        [EnumeratorCancellation] CancellationToken cancellation
+    )
     {
         ArgumentNullException.ThrowIfNull(query);
         var left = query.Limit ?? long.MaxValue;
@@ -124,7 +159,16 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
             try
             {
                 (page, var bytes) = await ReadPageAsync(
-                    query with { PageSize = sizes.Next, Limit = query.Limit is null ? null : left }, after, options, sizes.Max, cancellation);
+                    query with
+                    {
+                        PageSize = sizes.Next,
+                        Limit = query.Limit is null ? null : left,
+                    },
+                    after,
+                    options,
+                    sizes.Max,
+                    cancellation
+                );
                 sizes.RecordPage(page.Rows.Count, bytes);
             }
             catch (ResponseTooLongException)
@@ -151,16 +195,30 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
     }
 
     internal async Task<RangePage> ListPageAsync(
-        RangeQuery query, string? after, ReadOptions? options, CancellationToken cancellation) =>
-        (await ReadPageAsync(query, after, options, max: null, cancellation)).Page;
+        RangeQuery query,
+        string? after,
+        ReadOptions? options,
+        CancellationToken cancellation
+    ) => (await ReadPageAsync(query, after, options, max: null, cancellation)).Page;
 
     private async Task<(RangePage Page, int Bytes)> ReadPageAsync(
-        RangeQuery query, string? after, ReadOptions? options, int? max, CancellationToken cancellation)
+        RangeQuery query,
+        string? after,
+        ReadOptions? options,
+        int? max,
+        CancellationToken cancellation
+    )
     {
         ArgumentNullException.ThrowIfNull(query);
         options ??= ReadOptions.Default;
         var target = RangeTarget.Page(path, query, after, options.Revision);
-        var response = await dispatcher.SendAsync(requests.Read($"{name}.list", target, options) with { MaxResponse = max }, cancellation);
+        var response = await dispatcher.SendAsync(
+            requests.Read($"{name}.list", target, options) with
+            {
+                MaxResponse = max,
+            },
+            cancellation
+        );
         var body = ListBody(response);
         var rows = Array.ConvertAll(body.Items ?? [], item => item.ToRow());
         return (new RangePage(body.Revision, rows, body.Next, response.Headers.Source), response.Body.Length);
@@ -175,7 +233,12 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
         return ListBody(response).Count ?? throw Requests.Malformed("a count");
     }
 
-    private async Task<DeleteResult> DeleteTargetAsync(string target, string? key, WriteOptions? options, CancellationToken cancellation)
+    private async Task<DeleteResult> DeleteTargetAsync(
+        string target,
+        string? key,
+        WriteOptions? options,
+        CancellationToken cancellation
+    )
     {
         options = RequireNoExpiry(options ?? WriteOptions.Default);
         var call = requests.Write($"{name}.delete", HttpMethod.Delete, target, default, options);
@@ -200,7 +263,11 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
                 return new DeleteResult.Refused(response.Headers.ETag) { Replayed = replayed };
             default:
                 var body = Requests.Body(response, ClientJson.Default.DeleteBody, Outcome.Applied);
-                return new DeleteResult.Deleted(body.Revision, body.Count) { Replayed = replayed, Copies = response.Headers.Copies };
+                return new DeleteResult.Deleted(body.Revision, body.Count)
+                {
+                    Replayed = replayed,
+                    Copies = response.Headers.Copies,
+                };
         }
     }
 
@@ -208,18 +275,31 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
     /// Whether a single-row write may be batched. A write with a caller-supplied idempotency key may not: a client that
     /// does not batch may retry it, and the request must then be identical.
     /// </summary>
-    private bool CanBatch(WriteOptions options) => dispatcher.Options.GatherWrites && name == "kv" && options is
-    {
-        Durability: Durability.Quorum, TimeToLive: null, Lease: null, Fences.IsDefaultOrEmpty: true, W: null, Sloppy: null, Resolve: null,
-        IsImport: false,
-    } && options.When == Precondition.None && !options.Idempotency.IsGiven;
+    private bool CanBatch(WriteOptions options) =>
+        dispatcher.Options.GatherWrites
+        && name == "kv"
+        && options
+            is {
+                Durability: Durability.Quorum,
+                TimeToLive: null,
+                Lease: null,
+                Fences.IsDefaultOrEmpty: true,
+                W: null,
+                Sloppy: null,
+                Resolve: null,
+                IsImport: false,
+            }
+        && options.When == Precondition.None
+        && !options.Idempotency.IsGiven;
 
     private void ThrowIfRejected(Attempt.Answered response, string? key, WriteOptions options)
     {
         if (response.Status is HttpStatusCode.PreconditionFailed && requests.ThrowsOnRejection(options))
         {
             throw new WriteRefusedException(
-                $"The precondition ({options.When}) does not hold of the row '{key}'.", response.Headers.ETag);
+                $"The precondition ({options.When}) does not hold of the row '{key}'.",
+                response.Headers.ETag
+            );
         }
     }
 
@@ -237,7 +317,9 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
                 throw new RaftClusterException(response.Failure with { Outcome = Outcome.NotApplied }, endpoint: null);
             default:
                 var body = Requests.Body(response, ClientJson.Default.PutBody, Outcome.Applied);
-                var isNew = response.Status is HttpStatusCode.Created || (response.Status is HttpStatusCode.Accepted && body.Version == 1);
+                var isNew =
+                    response.Status is HttpStatusCode.Created
+                    || (response.Status is HttpStatusCode.Accepted && body.Version == 1);
                 return new PutResult.Written(body.Revision, body.Version, isNew)
                 {
                     Replayed = replayed,
@@ -252,21 +334,30 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
 
     /// <summary>Whether there is no such row.</summary>
     /// <exception cref="RaftClusterException">The table does not exist.</exception>
-    private static bool IsAbsent(Attempt.Answered response) => response switch
-    {
-        { Status: not HttpStatusCode.NotFound } => false,
-        { Problem.Code: "table-absent" } => throw new RaftClusterException(response.Failure with { Outcome = Outcome.NotApplied }, endpoint: null),
-        _ => true,
-    };
+    private static bool IsAbsent(Attempt.Answered response) =>
+        response switch
+        {
+            { Status: not HttpStatusCode.NotFound } => false,
+            { Problem.Code: "table-absent" } => throw new RaftClusterException(
+                response.Failure with
+                {
+                    Outcome = Outcome.NotApplied,
+                },
+                endpoint: null
+            ),
+            _ => true,
+        };
 
     /// <summary>An empty listing is a 200, so a 404 means that the table does not exist.</summary>
-    private static RangeBody ListBody(Attempt.Answered response) => response.Status is HttpStatusCode.NotFound
-        ? throw new RaftClusterException(response.Failure, endpoint: null)
-        : Requests.Body(response, ClientJson.Default.RangeBody);
+    private static RangeBody ListBody(Attempt.Answered response) =>
+        response.Status is HttpStatusCode.NotFound
+            ? throw new RaftClusterException(response.Failure, endpoint: null)
+            : Requests.Body(response, ClientJson.Default.RangeBody);
 
-    private static WriteOptions RequireNoExpiry(WriteOptions options) => options is { TimeToLive: null, Lease: null }
-        ? options
-        : throw new ArgumentException("Only a put gives a row a time to live or a lease.", nameof(options));
+    private static WriteOptions RequireNoExpiry(WriteOptions options) =>
+        options is { TimeToLive: null, Lease: null }
+            ? options
+            : throw new ArgumentException("Only a put gives a row a time to live or a lease.", nameof(options));
 
     private static string TtlQuery(TimeSpan? time) =>
         time is not { } stated ? "" : $"?ttl={(stated == Timeout.InfiniteTimeSpan ? "never" : WireNames.Of(stated))}";

@@ -20,14 +20,17 @@ internal static class RowUpdate
         string key,
         Func<Row?, ReadOnlyMemory<byte>> change,
         WriteOptions? options,
-        CancellationToken cancellationToken)
+        CancellationToken cancellationToken
+    )
     {
         ArgumentNullException.ThrowIfNull(change);
         options ??= WriteOptions.Default;
         if (options.When != Precondition.None || options.Idempotency.IsGiven || options.Durability != Durability.Quorum)
         {
             throw new ArgumentException(
-                "An update chooses its own precondition, idempotency keys and durability.", nameof(options));
+                "An update chooses its own precondition, idempotency keys and durability.",
+                nameof(options)
+            );
         }
 
         var fresh = new ReadOptions { Consistency = Consistency.Linearizable, Patience = options.Patience };
@@ -94,11 +97,12 @@ internal static class RowUpdate
     /// Estimates the row's remaining time, which a put's response does not include. A row that keeps its lease has at
     /// most the time that was read.
     /// </summary>
-    private static TimeSpan? TimeLeftAfter(WriteOptions write, Row? read) => write.TimeToLive switch
-    {
-        null => write.Lease is not null && write.Lease == read?.Lease ? read.TimeLeft : null,
-        var stated => stated == Timeout.InfiniteTimeSpan ? null : stated,
-    };
+    private static TimeSpan? TimeLeftAfter(WriteOptions write, Row? read) =>
+        write.TimeToLive switch
+        {
+            null => write.Lease is not null && write.Lease == read?.Lease ? read.TimeLeft : null,
+            var stated => stated == Timeout.InfiniteTimeSpan ? null : stated,
+        };
 
     private static byte[] Overlay(JsonObject row, JsonObject before, JsonObject after)
     {

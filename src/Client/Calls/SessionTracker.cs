@@ -50,10 +50,16 @@ internal sealed class SessionTracker
         while (true)
         {
             var current = _current;
-            var newer = current is null
-                || (current.Revision is { } known ? revision >= known || Differ(token, current.Token, length) : advances);
-            if (!newer || current?.Token == token
-                || Interlocked.CompareExchange(ref _current, new Held(token, revision), current) == current)
+            var newer =
+                current is null
+                || (
+                    current.Revision is { } known ? revision >= known || Differ(token, current.Token, length) : advances
+                );
+            if (
+                !newer
+                || current?.Token == token
+                || Interlocked.CompareExchange(ref _current, new Held(token, revision), current) == current
+            )
             {
                 return;
             }

@@ -46,8 +46,11 @@ internal sealed class WriteBatcher(TimeProvider time, Func<Call, Uri, TimeSpan, 
     private const int ItemOverheadBytes = 512;
     private static readonly TimeSpan _unbatchedPeriod = TimeSpan.FromSeconds(30);
 
-    private static readonly JsonWriterOptions _writing =
-        new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping, SkipValidation = true };
+    private static readonly JsonWriterOptions _writing = new()
+    {
+        Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping,
+        SkipValidation = true,
+    };
 
     private readonly ConcurrentDictionary<Uri, Lane> _lanes = new();
 
@@ -83,7 +86,9 @@ internal sealed class WriteBatcher(TimeProvider time, Func<Call, Uri, TimeSpan, 
             // If the write is still queued, claiming it here keeps it from being sent.
             var isSent = !waiting.TryClaim();
             cancellation.ThrowIfCancellationRequested();
-            return isSent ? new Attempt.Lost("no response in time", stopped) : new Attempt.NotSent("no capacity for it in time", stopped);
+            return isSent
+                ? new Attempt.Lost("no response in time", stopped)
+                : new Attempt.NotSent("no capacity for it in time", stopped);
         }
     }
 
@@ -93,7 +98,7 @@ internal sealed class WriteBatcher(TimeProvider time, Func<Call, Uri, TimeSpan, 
         {
             // A batch serves many callers, so it must not inherit one caller's trace or synchronization context.
             var trace = Activity.Current;
-var context = SynchronizationContext.Current;
+            var context = SynchronizationContext.Current;
             Activity.Current = null;
             SynchronizationContext.SetSynchronizationContext(null);
             try
@@ -112,13 +117,16 @@ var context = SynchronizationContext.Current;
     {
         lock (lane)
         {
-            if (lane.InFlight == MaxInFlight || (lane.InFlight > 0 && lane.Queue.Count < MaxItems && !IsLate(lane, endpoint)))
+            if (
+                lane.InFlight == MaxInFlight
+                || (lane.InFlight > 0 && lane.Queue.Count < MaxItems && !IsLate(lane, endpoint))
+            )
             {
                 return null;
             }
 
             var taken = new List<PendingWrite>();
-var bytes = 0;
+            var bytes = 0;
             while (taken.Count < MaxItems && bytes < MaxBytes && lane.Queue.TryDequeue(out var next))
             {
                 if (next.TryClaim())
@@ -154,7 +162,12 @@ var bytes = 0;
         if (lane.Queue.Count > 0 && !lane.IsTimed)
         {
             lane.IsTimed = true;
-            lane.Timer ??= time.CreateTimer(_ => OnTimer(lane, endpoint), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+            lane.Timer ??= time.CreateTimer(
+                _ => OnTimer(lane, endpoint),
+                null,
+                Timeout.InfiniteTimeSpan,
+                Timeout.InfiniteTimeSpan
+            );
             lane.Timer.Change(left, Timeout.InfiniteTimeSpan);
         }
 
@@ -208,11 +221,15 @@ var bytes = 0;
             return;
         }
 
-        var isRejected = attempt is Attempt.Answered
-        {
-            Status: HttpStatusCode.BadRequest or HttpStatusCode.NotFound or HttpStatusCode.MethodNotAllowed
-                or HttpStatusCode.RequestEntityTooLarge or HttpStatusCode.UnsupportedMediaType,
-        };
+        var isRejected =
+            attempt is Attempt.Answered
+            {
+                Status: HttpStatusCode.BadRequest
+                    or HttpStatusCode.NotFound
+                    or HttpStatusCode.MethodNotAllowed
+                    or HttpStatusCode.RequestEntityTooLarge
+                    or HttpStatusCode.UnsupportedMediaType,
+            };
         if (attempt is Attempt.Answered { Status: HttpStatusCode.NotFound })
         {
             // The node is too old to support batches, so send writes individually for a while.
@@ -233,17 +250,25 @@ var bytes = 0;
         try
         {
             using var body = JsonDocument.Parse(response.Body);
-            responses = [.. body.RootElement.GetProperty("items").EnumerateArray().Select(item => ItemResponse(response, item))];
+            responses =
+            [
+                .. body.RootElement.GetProperty("items").EnumerateArray().Select(item => ItemResponse(response, item)),
+            ];
         }
-        catch (Exception failure) when (failure is JsonException or KeyNotFoundException or InvalidOperationException or FormatException)
+        catch (Exception failure)
+            when (failure is JsonException or KeyNotFoundException or InvalidOperationException or FormatException)
         {
             wrong = failure;
         }
 
         // Something between the client and the node replaced the response, so the outcomes are unknown.
-        var lost = responses.Length == batch.Count
-            ? null
-            : new Attempt.Lost("the response does not have a result for each item", wrong ?? new InvalidDataException($"{responses.Length} of {batch.Count}"));
+        var lost =
+            responses.Length == batch.Count
+                ? null
+                : new Attempt.Lost(
+                    "the response does not have a result for each item",
+                    wrong ?? new InvalidDataException($"{responses.Length} of {batch.Count}")
+                );
         for (var at = 0; at < batch.Count; at++)
         {
             batch[at].Completion.TrySetResult(lost ?? responses[at]);
@@ -254,11 +279,18 @@ var bytes = 0;
     private static Attempt.Answered ItemResponse(Attempt.Answered response, JsonElement item)
     {
         var status = (HttpStatusCode)item.GetProperty("status").GetInt32();
-        var problem = item.TryGetProperty("problem", out var told) ? told.Deserialize(ClientJson.Default.Problem) : null;
+        var problem = item.TryGetProperty("problem", out var told)
+            ? told.Deserialize(ClientJson.Default.Problem)
+            : null;
         if (item.TryGetProperty("deleted", out var deleted) && deleted.ValueKind == JsonValueKind.False)
         {
             status = HttpStatusCode.NotFound;
-            problem = new Problem { Status = (int)status, Code = "absent", Outcome = Outcome.NotApplied };
+            problem = new Problem
+            {
+                Status = (int)status,
+                Code = "absent",
+                Outcome = Outcome.NotApplied,
+            };
         }
 
         return response with
@@ -353,9 +385,11 @@ var bytes = 0;
 
         public Call Call => call;
 
-        public TaskCompletionSource<Attempt?> Completion { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        public TaskCompletionSource<Attempt?> Completion { get; } =
+            new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-        public TimeSpan Left(TimeProvider time) => limit - time.GetElapsedTime(since) is { Ticks: > 0 } left ? left : TimeSpan.FromMilliseconds(1);
+        public TimeSpan Left(TimeProvider time) =>
+            limit - time.GetElapsedTime(since) is { Ticks: > 0 } left ? left : TimeSpan.FromMilliseconds(1);
 
         /// <summary>Claims the write, either to send it or to withdraw it. Only the first caller succeeds.</summary>
         public bool TryClaim() => Interlocked.Exchange(ref _taken, 1) == 0;

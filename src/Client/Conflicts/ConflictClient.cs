@@ -18,11 +18,11 @@ public sealed class ConflictClient
     private readonly Dispatcher _dispatcher;
     private readonly Requests _requests;
 
-    internal ConflictClient(Dispatcher dispatcher, Requests requests) 
-{
-_dispatcher = dispatcher;
-_requests = requests;
-}
+    internal ConflictClient(Dispatcher dispatcher, Requests requests)
+    {
+        _dispatcher = dispatcher;
+        _requests = requests;
+    }
 
     /// <summary>Lists the rows of a table that have concurrent or losing versions, in key order.</summary>
     /// <param name="table">The table's name.</param>
@@ -33,8 +33,11 @@ _requests = requests;
     /// The table does not exist, or is an ordinary table, which can't have conflicts.
     /// </exception>
     public IAsyncEnumerable<RowConflict> ListAsync(
-        string table, string start = "", int? limit = null, CancellationToken cancellation = default) =>
-        ListWithPrefixAsync(table, "", start, limit, cancellation);
+        string table,
+        string start = "",
+        int? limit = null,
+        CancellationToken cancellation = default
+    ) => ListWithPrefixAsync(table, "", start, limit, cancellation);
 
     /// <summary>
     /// Lists the conflicts whose keys have a prefix. A token that is limited to a prefix must use this method.
@@ -48,22 +51,31 @@ _requests = requests;
     /// The table does not exist, or is an ordinary table, which can't have conflicts.
     /// </exception>
     public async IAsyncEnumerable<RowConflict> ListWithPrefixAsync(
-        string table, string prefix, string start = "", int? limit = null,
-        [EnumeratorCancellation] CancellationToken cancellation = default)
+        string table,
+        string prefix,
+        string start = "",
+        int? limit = null,
+        [EnumeratorCancellation] CancellationToken cancellation = default
+    )
     {
         ArgumentNullException.ThrowIfNull(table);
         ArgumentNullException.ThrowIfNull(prefix);
         var left = limit ?? int.MaxValue;
-        for (var next = start; next is not null && left > 0;)
+        for (var next = start; next is not null && left > 0; )
         {
-            var target = $"/v1/conflicts?table={Uri.EscapeDataString(table)}"
+            var target =
+                $"/v1/conflicts?table={Uri.EscapeDataString(table)}"
                 + (prefix.Length == 0 ? "" : $"&prefix={Uri.EscapeDataString(prefix)}")
                 + (next.Length == 0 ? "" : $"&start={Uri.EscapeDataString(next)}")
                 + (left < MaxRows ? string.Create(CultureInfo.InvariantCulture, $"&limit={left}") : "");
-            var response = await _dispatcher.SendAsync(_requests.Read("conflict.list", target, ReadOptions.Default), cancellation);
-            var page = response.Status is HttpStatusCode.NotFound
-                ? throw new RaftClusterException(response.Failure, endpoint: null)
-                : Requests.Body(response, ClientJson.Default.ConflictsBody);
+            var response = await _dispatcher.SendAsync(
+                _requests.Read("conflict.list", target, ReadOptions.Default),
+                cancellation
+            );
+            var page =
+                response.Status is HttpStatusCode.NotFound
+                    ? throw new RaftClusterException(response.Failure, endpoint: null)
+                    : Requests.Body(response, ClientJson.Default.ConflictsBody);
             foreach (var found in page.Items ?? throw Requests.Malformed("a list of conflicts"))
             {
                 yield return found;
@@ -84,14 +96,22 @@ _requests = requests;
     public async Task<RowConflict?> GetAsync(string table, string key, CancellationToken cancellation = default)
     {
         var response = await _dispatcher.SendAsync(
-            _requests.Read("conflict.get", $"{PathOf(table, key)}?conflicts=true", ReadOptions.Default), cancellation);
+            _requests.Read("conflict.get", $"{PathOf(table, key)}?conflicts=true", ReadOptions.Default),
+            cancellation
+        );
         if (response.Status is HttpStatusCode.NotFound)
         {
-            return response.Problem is { Code: "table-absent" } ? throw new RaftClusterException(response.Failure, endpoint: null) : null;
+            return response.Problem is { Code: "table-absent" }
+                ? throw new RaftClusterException(response.Failure, endpoint: null)
+                : null;
         }
 
         var body = Requests.Body(response, ClientJson.Default.VersionsBody);
-        return new RowConflict(key, body.Context ?? throw Requests.Malformed("a context"), body.Versions ?? throw Requests.Malformed("versions"));
+        return new RowConflict(
+            key,
+            body.Context ?? throw Requests.Malformed("a context"),
+            body.Versions ?? throw Requests.Malformed("versions")
+        );
     }
 
     /// <summary>
@@ -105,16 +125,27 @@ _requests = requests;
     /// <param name="read">The row with its versions.</param>
     /// <param name="value">The new value as JSON; null deletes the row.</param>
     /// <param name="cancellation">Cancels the call.</param>
-    public async Task ResolveAsync(string table, RowConflict read, ReadOnlyMemory<byte>? value, CancellationToken cancellation = default)
+    public async Task ResolveAsync(
+        string table,
+        RowConflict read,
+        ReadOnlyMemory<byte>? value,
+        CancellationToken cancellation = default
+    )
     {
         ArgumentNullException.ThrowIfNull(read);
         var write = WriteOptions.Default with { ContentType = value is null ? null : "application/json" };
         var target = PathOf(table, read.Key);
         target += value is { } row ? await ExpiryQueryAsync(table, read.Key, row, cancellation) : "";
         var call = _requests.Write(
-            "conflict.resolve", value is null ? HttpMethod.Delete : HttpMethod.Put, target, value ?? default, write);
+            "conflict.resolve",
+            value is null ? HttpMethod.Delete : HttpMethod.Put,
+            target,
+            value ?? default,
+            write
+        );
         // A last-write-wins table has no context to send.
-        call = read.Context.Length == 0 ? call : call with { Headers = [.. call.Headers, ("Raft-Resolve", read.Context)] };
+        call =
+            read.Context.Length == 0 ? call : call with { Headers = [.. call.Headers, ("Raft-Resolve", read.Context)] };
         var response = await _dispatcher.SendAsync(call, cancellation);
         if (response.Status is HttpStatusCode.NotFound && value is not null)
         {
@@ -143,7 +174,12 @@ _requests = requests;
     /// </code>
     /// </example>
     public async Task<bool> ResolveAsync<T>(
-        string table, string key, JsonTypeInfo<T> type, Func<IReadOnlyList<T>, T> merge, CancellationToken cancellation = default)
+        string table,
+        string key,
+        JsonTypeInfo<T> type,
+        Func<IReadOnlyList<T>, T> merge,
+        CancellationToken cancellation = default
+    )
     {
         ArgumentNullException.ThrowIfNull(type);
         ArgumentNullException.ThrowIfNull(merge);
@@ -161,7 +197,11 @@ _requests = requests;
     /// Returns the query string that preserves the row's expiry. For a shared table the node does that itself.
     /// </summary>
     private async Task<string> ExpiryQueryAsync(
-        string table, string key, ReadOnlyMemory<byte> value, CancellationToken cancellation)
+        string table,
+        string key,
+        ReadOnlyMemory<byte> value,
+        CancellationToken cancellation
+    )
     {
         // Read again, because time has passed while the caller chose a value.
         var standing = (await GetAsync(table, key, cancellation))?.Versions ?? [];
@@ -197,5 +237,6 @@ _requests = requests;
         }
     }
 
-    private static string PathOf(string table, string key) => $"/v1/tables/{KeyPath.Encode(table)}/rows/{KeyPath.Encode(key)}";
+    private static string PathOf(string table, string key) =>
+        $"/v1/tables/{KeyPath.Encode(table)}/rows/{KeyPath.Encode(key)}";
 }

@@ -36,9 +36,10 @@ public sealed class DeviceCatalog
     /// </summary>
     /// <param name="cancellation">Cancels the call.</param>
     public async IAsyncEnumerable<DeviceInfo> ListAsync(
-        [EnumeratorCancellation] CancellationToken cancellation = default)
+        [EnumeratorCancellation] CancellationToken cancellation = default
+    )
     {
-        for (var target = Rows; ;)
+        for (var target = Rows; ; )
         {
             var call = _requests.Read("device.list", target, ReadOptions.Default);
             var page = Read((await _dispatcher.SendAsync(call, cancellation)).Body);
@@ -97,6 +98,7 @@ public sealed class DeviceCatalog
             value.TryGetProperty("token", out var token) ? token.GetString() : null,
             value.GetProperty("number").GetInt64(),
             row.GetProperty("revision").GetInt64(),
-            value.GetProperty("refused").GetArrayLength());
+            value.GetProperty("refused").GetArrayLength()
+        );
     }
 }

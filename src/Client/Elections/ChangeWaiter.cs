@@ -19,7 +19,8 @@ internal sealed class ChangeWaiter(Dispatcher dispatcher, Requests requests)
     {
         var target = string.Create(
             CultureInfo.InvariantCulture,
-            $"/v1/changes?from={from}&table={Uri.EscapeDataString(table)}&prefix={Uri.EscapeDataString(prefix)}&wait={WireNames.Of(_maxDuration)}");
+            $"/v1/changes?from={from}&table={Uri.EscapeDataString(table)}&prefix={Uri.EscapeDataString(prefix)}&wait={WireNames.Of(_maxDuration)}"
+        );
         var call = requests.Read("changes.wait", target, ReadOptions.Default) with
         {
             Headers = [("Accept", "application/json")],

@@ -17,19 +17,19 @@ public class ElectionClient
     private readonly ChangeWaiter _changes;
 
     /// <summary>Creates an instance for mocking. A test double must override the members that the test calls.</summary>
-    protected ElectionClient() 
-{
-_locks = null!;
-_kv = null!;
-_changes = null!;
-}
+    protected ElectionClient()
+    {
+        _locks = null!;
+        _kv = null!;
+        _changes = null!;
+    }
 
-    internal ElectionClient(LockClient locks, RowCalls kv, ChangeWaiter changes) 
-{
-_locks = locks;
-_kv = kv;
-_changes = changes;
-}
+    internal ElectionClient(LockClient locks, RowCalls kv, ChangeWaiter changes)
+    {
+        _locks = locks;
+        _kv = kv;
+        _changes = changes;
+    }
 
     /// <summary>Waits until this caller is elected. The leadership lasts until it is disposed of or lost.</summary>
     /// <param name="name">The election's name, which is also the name of its lock.</param>
@@ -49,7 +49,11 @@ _changes = changes;
     /// </code>
     /// </example>
     public virtual async Task<Leadership> CampaignAsync(
-        string name, string value, LockOptions? options = null, CancellationToken cancellation = default)
+        string name,
+        string value,
+        LockOptions? options = null,
+        CancellationToken cancellation = default
+    )
     {
         ArgumentNullException.ThrowIfNull(value);
         while (true)
@@ -79,8 +83,10 @@ _changes = changes;
     /// <param name="options">The consistency of the read.</param>
     /// <param name="cancellation">Cancels the call.</param>
     public virtual async Task<ElectedLeader?> GetLeaderAsync(
-        string name, ReadOptions? options = null, CancellationToken cancellation = default) =>
-        Leader((await _kv.GetAsync(Leadership.KeyOf(name), options, cancellation)).Row);
+        string name,
+        ReadOptions? options = null,
+        CancellationToken cancellation = default
+    ) => Leader((await _kv.GetAsync(Leadership.KeyOf(name), options, cancellation)).Row);
 
     /// <summary>
     /// Yields the current leader, and then each change. Rapid changes may be coalesced, but the latest is always
@@ -89,14 +95,19 @@ _changes = changes;
     /// <param name="name">The election's name.</param>
     /// <param name="cancellation">Stops the enumeration.</param>
     public virtual async IAsyncEnumerable<ElectedLeader?> ObserveAsync(
-        string name, [EnumeratorCancellation] CancellationToken cancellation = default)
+        string name,
+        [EnumeratorCancellation] CancellationToken cancellation = default
+    )
     {
         var key = Leadership.KeyOf(name);
         var options = new ReadOptions { Consistency = Consistency.Linearizable };
         ElectedLeader? last = null;
         for (var first = true; ; first = false)
         {
-            var (row, source) = await RetryWhileUnavailableAsync(() => _kv.GetAsync(key, options, cancellation), cancellation);
+            var (row, source) = await RetryWhileUnavailableAsync(
+                () => _kv.GetAsync(key, options, cancellation),
+                cancellation
+            );
             var leader = Leader(row);
             if (first || leader != last)
             {

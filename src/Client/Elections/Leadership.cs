@@ -9,17 +9,17 @@ public class Leadership : IAsyncDisposable
     private readonly RowCalls _kv;
 
     /// <summary>Creates an instance for mocking. A test double must override the members that the test calls.</summary>
-    protected Leadership() 
-{
-_held = null!;
-_kv = null!;
-}
+    protected Leadership()
+    {
+        _held = null!;
+        _kv = null!;
+    }
 
-    internal Leadership(LockHandle held, RowCalls kv) 
-{
-_held = held;
-_kv = kv;
-}
+    internal Leadership(LockHandle held, RowCalls kv)
+    {
+        _held = held;
+        _kv = kv;
+    }
 
     /// <summary>The election's name.</summary>
     public virtual string Name => _held.Name;

@@ -29,7 +29,13 @@ public enum ChangeKind
 /// <param name="Index">The index of its log entry.</param>
 /// <param name="At">When the leader accepted the transaction.</param>
 /// <param name="Changes">The change to each row.</param>
-public sealed record ChangeEvent(long Revision, long Term, long Index, DateTimeOffset At, ImmutableArray<Change> Changes)
+public sealed record ChangeEvent(
+    long Revision,
+    long Term,
+    long Index,
+    DateTimeOffset At,
+    ImmutableArray<Change> Changes
+)
 {
     /// <summary>Whether the event contains rows of the initial snapshot rather than a transaction.</summary>
     public bool IsSnapshot => Changes is [{ Kind: ChangeKind.Snapshot }, ..];
@@ -64,7 +70,9 @@ public sealed record Change(ChangeKind Kind, string Table, string Key, RowValue?
     /// <summary>The site that wrote the change; null unless the table is shared, and in a snapshot.</summary>
     public string? Site { get; init; }
 
-    /// <summary>With <see cref="ChangeKind.Snapshot"/>: the revision of the row's last change, which is its ETag.</summary>
+    /// <summary>
+    /// With <see cref="ChangeKind.Snapshot"/>: the revision of the row's last change, which is its ETag.
+    /// </summary>
     public long? RowRevision { get; init; }
 }
 

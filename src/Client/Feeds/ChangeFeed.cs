@@ -19,16 +19,16 @@ public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
     private string? _history;
 
     /// <summary>Creates an instance for mocking. A test double must override the members that the test calls.</summary>
-    protected ChangeFeed() 
-{
-_dispatcher = null!;
-_query = null!;
-}
+    protected ChangeFeed()
+    {
+        _dispatcher = null!;
+        _query = null!;
+    }
 
     internal ChangeFeed(Dispatcher dispatcher, FeedQuery query)
     {
         _dispatcher = dispatcher;
-_query = query;
+        _query = query;
         _history = query.Cursor?.History ?? dispatcher.SessionToken;
         Next = query.Cursor?.Next ?? (query.From is > 0 ? query.From : null);
     }
@@ -58,14 +58,19 @@ _query = query;
             cancellationToken.ThrowIfCancellationRequested();
             var endpoint = _dispatcher.Selector.Choose(prefersLeader: false);
             var (feed, failed) = await FeedConnection.OpenAsync(
-                _dispatcher, endpoint, _query.Target(Next ?? _query.From), _history, cancellationToken);
+                _dispatcher,
+                endpoint,
+                _query.Target(Next ?? _query.From),
+                _history,
+                cancellationToken
+            );
             if (feed is not null)
             {
                 using (feed)
                 {
                     // Pin the feed to this history, because in another one the same revisions hold different changes.
                     _history = feed.Session ?? _history;
-hasStarted = true;
+                    hasStarted = true;
                     var isFirst = true;
                     while (true)
                     {
@@ -78,7 +83,10 @@ hasStarted = true;
                         outage.Reset();
                         if (line is FeedLine.Event { Change: var change } && TryAccept(change))
                         {
-                            yield return change with { BeginsSnapshot = isFirst && change.IsSnapshot };
+                            yield return change with
+                            {
+                                BeginsSnapshot = isFirst && change.IsSnapshot,
+                            };
                             isFirst = false;
                         }
                         else if (HandleControlLine(line, endpoint))
@@ -86,7 +94,11 @@ hasStarted = true;
                             failed = null;
                             break;
                         }
-                        else if (_query.WithProgress && line is FeedLine.Progress { Revision: var reached } && reached + 1 == Next)
+                        else if (
+                            _query.WithProgress
+                            && line is FeedLine.Progress { Revision: var reached }
+                            && reached + 1 == Next
+                        )
                         {
                             yield return new ChangeEvent(reached, Term: 0, Index: 0, _dispatcher.Time.GetUtcNow(), []);
                         }
@@ -98,7 +110,7 @@ hasStarted = true;
             {
                 // Nothing from the old history was requested or delivered, so it is safe to switch.
                 _history = _dispatcher.SessionToken;
-hasStarted = true;
+                hasStarted = true;
             }
             else if (failed is not null)
             {

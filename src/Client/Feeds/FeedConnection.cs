@@ -10,8 +10,11 @@ internal sealed class FeedConnection : IDisposable
     /// <summary>
     /// A node sends a line at least every 10 s, so a connection that is idle for much longer is dead.
     /// </summary>
-    private static readonly AttemptLimits _limits =
-        new(TimeSpan.FromSeconds(30), Timeouts.Endless, AbandonsSilentNode: true);
+    private static readonly AttemptLimits _limits = new(
+        TimeSpan.FromSeconds(30),
+        Timeouts.Endless,
+        AbandonsSilentNode: true
+    );
 
     private readonly HttpResponseMessage _response;
     private readonly Stream _body;
@@ -41,7 +44,12 @@ internal sealed class FeedConnection : IDisposable
     /// <param name="cancellation">Cancels the call.</param>
     /// <returns>The feed, or the failed attempt.</returns>
     internal static async Task<(FeedConnection? Feed, Attempt? Failed)> OpenAsync(
-        Dispatcher dispatcher, Uri endpoint, string target, string? session, CancellationToken cancellation)
+        Dispatcher dispatcher,
+        Uri endpoint,
+        string target,
+        string? session,
+        CancellationToken cancellation
+    )
     {
         using var timer = new AttemptTimer(dispatcher.Monitor, endpoint, _limits, cancellation);
         HttpResponseMessage? response = null;
@@ -65,7 +73,8 @@ internal sealed class FeedConnection : IDisposable
             response = null;
             return (feed, null);
         }
-        catch (Exception failed) when (failed is HttpRequestException or SocketException or IOException or OperationCanceledException)
+        catch (Exception failed)
+            when (failed is HttpRequestException or SocketException or IOException or OperationCanceledException)
         {
             cancellation.ThrowIfCancellationRequested();
             return (null, Lost(failed, timer.Reason, ""));
@@ -102,7 +111,8 @@ internal sealed class FeedConnection : IDisposable
                 _length += count;
             }
         }
-        catch (Exception failed) when (failed is HttpRequestException or IOException or OperationCanceledException or JsonException)
+        catch (Exception failed)
+            when (failed is HttpRequestException or IOException or OperationCanceledException or JsonException)
         {
             cancellation.ThrowIfCancellationRequested();
             return (null, Lost(failed, "the feed fell silent", "the feed broke: "));
@@ -135,8 +145,8 @@ internal sealed class FeedConnection : IDisposable
         {
             _buffer.AsSpan(_begin, _length - _begin).CopyTo(_buffer);
             _length = _length - _begin;
-_searched = _searched - _begin;
-_begin = 0;
+            _searched = _searched - _begin;
+            _begin = 0;
         }
 
         if (_length == _buffer.Length)

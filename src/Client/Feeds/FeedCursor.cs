@@ -9,11 +9,11 @@ namespace RaftCluster.Client;
 /// </summary>
 public sealed record FeedCursor
 {
-    internal FeedCursor(long next, string history) 
-{
-Next = next;
-History = history;
-}
+    internal FeedCursor(long next, string history)
+    {
+        Next = next;
+        History = history;
+    }
 
     /// <summary>The first revision that has not been delivered yet.</summary>
     public long Next { get; }
@@ -23,14 +23,16 @@ History = history;
 
     /// <summary>Parses the output of <see cref="ToString"/>.</summary>
     /// <exception cref="FormatException">The text is not a cursor.</exception>
-    public static FeedCursor Parse(string text) => TryParse(text, out var cursor)
-        ? cursor
-        : throw new FormatException("A feed's cursor is a revision, an @ and the mark of its history.");
+    public static FeedCursor Parse(string text) =>
+        TryParse(text, out var cursor)
+            ? cursor
+            : throw new FormatException("A feed's cursor is a revision, an @ and the mark of its history.");
 
     /// <summary>Tries to parse the output of <see cref="ToString"/>, ignoring surrounding white space.</summary>
     public static bool TryParse([NotNullWhen(true)] string? text, [NotNullWhen(true)] out FeedCursor? cursor)
     {
-        cursor = text?.Trim().TrimStart('\uFEFF').Split('@') is [var revision, { Length: > 0 } history]
+        cursor =
+            text?.Trim().TrimStart('\uFEFF').Split('@') is [var revision, { Length: > 0 } history]
             && long.TryParse(revision, NumberStyles.None, CultureInfo.InvariantCulture, out var next)
             && next > 0
             && history.All(static letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_')

@@ -7,9 +7,7 @@ namespace RaftCluster.Client;
 /// <summary>A parsed line of the change feed's NDJSON stream.</summary>
 internal abstract record FeedLine
 {
-    private FeedLine()
-    {
-    }
+    private FeedLine() { }
 
     /// <summary>A transaction, or rows of the snapshot.</summary>
     internal sealed record Event(ChangeEvent Change) : FeedLine;
@@ -31,7 +29,9 @@ internal abstract record FeedLine
         var root = document.RootElement;
         try
         {
-            return root.TryGetProperty("event", out var name) ? Named(name.GetString(), root, line) : new Event(EventOf(root, line));
+            return root.TryGetProperty("event", out var name)
+                ? Named(name.GetString(), root, line)
+                : new Event(EventOf(root, line));
         }
         catch (Exception other) when (other is KeyNotFoundException or InvalidOperationException or FormatException)
         {
@@ -39,14 +39,15 @@ internal abstract record FeedLine
         }
     }
 
-    private static FeedLine Named(string? name, JsonElement root, ReadOnlyMemory<byte> line) => name switch
-    {
-        "progress" => new Progress(root.GetProperty("revision").GetInt64()),
-        "closed" => new Closed(root.GetProperty("reason").GetString() ?? "", root.GetProperty("next").GetInt64()),
-        "error" => new Error(JsonSerializer.Deserialize(line.Span, ClientJson.Default.Problem)!),
-        // A newer node may send other kinds of lines, which are safe to ignore.
-        _ => new Progress(0),
-    };
+    private static FeedLine Named(string? name, JsonElement root, ReadOnlyMemory<byte> line) =>
+        name switch
+        {
+            "progress" => new Progress(root.GetProperty("revision").GetInt64()),
+            "closed" => new Closed(root.GetProperty("reason").GetString() ?? "", root.GetProperty("next").GetInt64()),
+            "error" => new Error(JsonSerializer.Deserialize(line.Span, ClientJson.Default.Problem)!),
+            // A newer node may send other kinds of lines, which are safe to ignore.
+            _ => new Progress(0),
+        };
 
     private static ChangeEvent EventOf(JsonElement root, ReadOnlyMemory<byte> line)
     {
@@ -62,7 +63,8 @@ internal abstract record FeedLine
             root.GetProperty("term").GetInt64(),
             root.GetProperty("index").GetInt64(),
             root.GetProperty("at").GetDateTimeOffset(),
-            read.MoveToImmutable())
+            read.MoveToImmutable()
+        )
         {
             Json = line,
         };
@@ -71,7 +73,7 @@ internal abstract record FeedLine
     internal static Change ChangeOf(JsonElement change)
     {
         var table = change.GetProperty("table").GetString()!;
-var kind = change.GetProperty("op").GetString();
+        var kind = change.GetProperty("op").GetString();
         return new Change(
             kind switch
             {
@@ -84,7 +86,8 @@ var kind = change.GetProperty("op").GetString();
             table,
             KeyText.Read(change),
             ValueOf(table, change.GetProperty("before")),
-            ValueOf(table, change.GetProperty("after")))
+            ValueOf(table, change.GetProperty("after"))
+        )
         {
             Lease = change.TryGetProperty("lease", out var lease) ? lease.GetInt64() : null,
             Site = change.TryGetProperty("site", out var site) ? site.GetString() : null,
@@ -106,6 +109,7 @@ var kind = change.GetProperty("op").GetString();
                 version.TryGetProperty("value64", out var base64)
                     ? base64.GetBytesFromBase64()
                     : System.Text.Encoding.UTF8.GetBytes(version.GetProperty("value").GetString()!),
-                version.GetProperty("contentType").GetString());
+                version.GetProperty("contentType").GetString()
+            );
     }
 }

@@ -20,8 +20,8 @@ internal sealed class FeedOutage(Dispatcher dispatcher, TimeSpan? timeout)
         if (_attempts > 0)
         {
             _failures = new Failures();
-_attempts = 0;
-_pauses = 0;
+            _attempts = 0;
+            _pauses = 0;
         }
     }
 

@@ -64,11 +64,12 @@ public sealed record FeedQuery
         return parameters.Count == 0 ? "/v1/changes" : $"/v1/changes?{string.Join('&', parameters)}";
     }
 
-    private static string NameOf(ChangeKind kind) => kind switch
-    {
-        ChangeKind.Insert => "insert",
-        ChangeKind.Update => "update",
-        ChangeKind.Delete => "delete",
-        _ => throw new ArgumentException($"A feed can't be limited to {kind} alone."),
-    };
+    private static string NameOf(ChangeKind kind) =>
+        kind switch
+        {
+            ChangeKind.Insert => "insert",
+            ChangeKind.Update => "update",
+            ChangeKind.Delete => "delete",
+            _ => throw new ArgumentException($"A feed can't be limited to {kind} alone."),
+        };
 }

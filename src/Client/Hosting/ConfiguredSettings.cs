@@ -7,13 +7,15 @@ namespace RaftCluster.Client;
 
 /// <summary>Reads a client's settings from the host's configuration, unless code has already set an endpoint.</summary>
 internal sealed class ConfiguredSettings(string client, IConfiguration? configuration)
-    : IPostConfigureOptions<RaftClusterSettings>, IOptionsChangeTokenSource<RaftClusterSettings>
+    : IPostConfigureOptions<RaftClusterSettings>,
+        IOptionsChangeTokenSource<RaftClusterSettings>
 {
     public string Name => client;
 
-    internal static void AddTo(IServiceCollection services, string name) => services
-        .AddSingleton<IPostConfigureOptions<RaftClusterSettings>>(provider => Of(provider, name))
-        .AddSingleton<IOptionsChangeTokenSource<RaftClusterSettings>>(provider => Of(provider, name));
+    internal static void AddTo(IServiceCollection services, string name) =>
+        services
+            .AddSingleton<IPostConfigureOptions<RaftClusterSettings>>(provider => Of(provider, name))
+            .AddSingleton<IOptionsChangeTokenSource<RaftClusterSettings>>(provider => Of(provider, name));
 
     public void PostConfigure(string? name, RaftClusterSettings options)
     {

@@ -10,7 +10,10 @@ internal sealed class RaftClusterHealthCheck(RaftClusterClient client) : IHealth
     /// </summary>
     private static readonly TimeSpan _defaultTimeout = TimeSpan.FromSeconds(1);
 
-    public async Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default)
+    public async Task<HealthCheckResult> CheckHealthAsync(
+        HealthCheckContext context,
+        CancellationToken cancellationToken = default
+    )
     {
         ArgumentNullException.ThrowIfNull(context);
         var timeout = (context.Registration.Timeout is { Ticks: > 0 } stated ? stated : _defaultTimeout) * 0.75;
@@ -37,15 +40,21 @@ internal sealed class RaftClusterHealthCheck(RaftClusterClient client) : IHealth
     /// success.
     /// </summary>
     private async Task<(Source? Served, Exception? Failed)> HedgedReadAsync(
-        Consistency consistency, TimeSpan timeout, Task later, CancellationToken cancellation)
+        Consistency consistency,
+        TimeSpan timeout,
+        Task later,
+        CancellationToken cancellation
+    )
     {
         var options = new ReadOptions { Consistency = consistency, Patience = timeout };
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         var usual = TryAsync(options, stop.Token);
-        var others = client.Options.Endpoints.Length == 1
-            ? []
-            : client.Options.Endpoints.Select(
-                endpoint => DelayedReadAsync(endpoint, options, later, stop.Token)).ToList();
+        var others =
+            client.Options.Endpoints.Length == 1
+                ? []
+                : client
+                    .Options.Endpoints.Select(endpoint => DelayedReadAsync(endpoint, options, later, stop.Token))
+                    .ToList();
         try
         {
             await foreach (var asked in Task.WhenEach([usual, .. others]))
@@ -65,7 +74,9 @@ internal sealed class RaftClusterHealthCheck(RaftClusterClient client) : IHealth
     }
 
     private async Task<(Source? Served, Exception? Failed)> TryAsync(
-        ReadOptions options, CancellationToken cancellation)
+        ReadOptions options,
+        CancellationToken cancellation
+    )
     {
         try
         {
@@ -78,13 +89,19 @@ internal sealed class RaftClusterHealthCheck(RaftClusterClient client) : IHealth
     }
 
     private async Task<(Source? Served, Exception? Failed)> DelayedReadAsync(
-        Uri endpoint, ReadOptions options, Task later, CancellationToken cancellation)
+        Uri endpoint,
+        ReadOptions options,
+        Task later,
+        CancellationToken cancellation
+    )
     {
         await later.WaitAsync(cancellation);
         try
         {
-            return (await client.ProbeAtAsync(
-                endpoint, options with { Patience = options.Patience * 0.75 }, cancellation), null);
+            return (
+                await client.ProbeAtAsync(endpoint, options with { Patience = options.Patience * 0.75 }, cancellation),
+                null
+            );
         }
         catch (RaftClusterException failed)
         {

@@ -30,7 +30,9 @@ public static partial class RaftClusterServices
     /// </code>
     /// </example>
     public static OptionsBuilder<RaftClusterSettings> AddRaftCluster(
-        this IServiceCollection services, Action<RaftClusterSettings>? configure = null)
+        this IServiceCollection services,
+        Action<RaftClusterSettings>? configure = null
+    )
     {
         ArgumentNullException.ThrowIfNull(services);
         services.TryAddSingleton(provider => CreateClient(provider, Options.Options.DefaultName));
@@ -47,7 +49,10 @@ public static partial class RaftClusterServices
     /// </param>
     /// <returns>The settings' builder.</returns>
     public static OptionsBuilder<RaftClusterSettings> AddRaftCluster(
-        this IServiceCollection services, string name, Action<RaftClusterSettings>? configure = null)
+        this IServiceCollection services,
+        string name,
+        Action<RaftClusterSettings>? configure = null
+    )
     {
         ArgumentNullException.ThrowIfNull(services);
         ArgumentException.ThrowIfNullOrEmpty(name);
@@ -84,17 +89,23 @@ public static partial class RaftClusterServices
         string? client = null,
         HealthStatus? failureStatus = null,
         IEnumerable<string>? tags = null,
-        TimeSpan? timeout = null)
+        TimeSpan? timeout = null
+    )
     {
         ArgumentNullException.ThrowIfNull(builder);
-        return builder.Add(new HealthCheckRegistration(
-            name ?? (client is null ? "raftcluster" : $"raftcluster-{client}"),
-            provider => new RaftClusterHealthCheck(client is null
-                ? provider.GetRequiredService<RaftClusterClient>()
-                : provider.GetRequiredKeyedService<RaftClusterClient>(client)),
-            failureStatus,
-            tags,
-            timeout));
+        return builder.Add(
+            new HealthCheckRegistration(
+                name ?? (client is null ? "raftcluster" : $"raftcluster-{client}"),
+                provider => new RaftClusterHealthCheck(
+                    client is null
+                        ? provider.GetRequiredService<RaftClusterClient>()
+                        : provider.GetRequiredKeyedService<RaftClusterClient>(client)
+                ),
+                failureStatus,
+                tags,
+                timeout
+            )
+        );
     }
 
     private static RaftClusterClient CreateClient(IServiceProvider provider, string name)
@@ -114,9 +125,14 @@ public static partial class RaftClusterServices
             LoggerFactory = provider.GetService<ILoggerFactory>(),
             MeterFactory = provider.GetService<IMeterFactory>(),
         };
-        return new RaftClusterClient(options is { TokenProvider: null, TokenFile: null }
-            ? options with { TokenProvider = _ => ValueTask.FromResult(CurrentToken()) }
-            : options);
+        return new RaftClusterClient(
+            options is { TokenProvider: null, TokenFile: null }
+                ? options with
+                {
+                    TokenProvider = _ => ValueTask.FromResult(CurrentToken()),
+                }
+                : options
+        );
 
         string? CurrentToken()
         {
@@ -137,9 +153,14 @@ public static partial class RaftClusterServices
     private static partial void LogDoubtful(ILogger log, string setting);
 
     private static OptionsBuilder<RaftClusterSettings> AddSettings(
-        IServiceCollection services, string name, Action<RaftClusterSettings>? configure)
+        IServiceCollection services,
+        string name,
+        Action<RaftClusterSettings>? configure
+    )
     {
-        services.TryAddEnumerable(ServiceDescriptor.Singleton<IValidateOptions<RaftClusterSettings>, SettingsValidation>());
+        services.TryAddEnumerable(
+            ServiceDescriptor.Singleton<IValidateOptions<RaftClusterSettings>, SettingsValidation>()
+        );
         ConfiguredSettings.AddTo(services, name);
         var builder = services.AddOptions<RaftClusterSettings>(name).ValidateOnStart();
         return configure is null ? builder : builder.Configure(configure);

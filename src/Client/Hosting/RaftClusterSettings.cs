@@ -94,30 +94,32 @@ public sealed class RaftClusterSettings
 
     /// <summary>Validates these settings and converts them to client options.</summary>
     /// <exception cref="OptionsValidationException">A setting is wrong; the message names it.</exception>
-    public RaftClusterOptions ToOptions() => new SettingsValidation().Validate(null, this).Failures is { } errors
-        ? throw new OptionsValidationException(Options.DefaultName, typeof(RaftClusterSettings), errors)
-        : ToUncheckedOptions();
+    public RaftClusterOptions ToOptions() =>
+        new SettingsValidation().Validate(null, this).Failures is { } errors
+            ? throw new OptionsValidationException(Options.DefaultName, typeof(RaftClusterSettings), errors)
+            : ToUncheckedOptions();
 
-    internal RaftClusterOptions ToUncheckedOptions() => new()
-    {
-        ThrowOnRefusal = ThrowOnRefusal,
-        Token = Token,
-        TokenFile = TokenFile,
-        TokenProvider = TokenProvider,
-        AuthoritiesFile = AuthoritiesFile,
-        CertificateFile = CertificateFile,
-        KeyFile = KeyFile,
-        Endpoints = Endpoints.Select(endpoint => new Uri(endpoint)).ToImmutableArray(),
-        SpecifiedTimeout = _timeout is { } stated ? Timeouts.Of(stated) : null,
-        SilenceTimeout = SilenceTimeout,
-        ConnectTimeout = ConnectTimeout,
-        Consistency = Consistency,
-        FollowLeader = FollowLeader,
-        Idempotent = Idempotent,
-        GatherWrites = GatherWrites,
-        Http2 = Http2,
-        Time = Time ?? TimeProvider.System,
-    };
+    internal RaftClusterOptions ToUncheckedOptions() =>
+        new()
+        {
+            ThrowOnRefusal = ThrowOnRefusal,
+            Token = Token,
+            TokenFile = TokenFile,
+            TokenProvider = TokenProvider,
+            AuthoritiesFile = AuthoritiesFile,
+            CertificateFile = CertificateFile,
+            KeyFile = KeyFile,
+            Endpoints = Endpoints.Select(endpoint => new Uri(endpoint)).ToImmutableArray(),
+            SpecifiedTimeout = _timeout is { } stated ? Timeouts.Of(stated) : null,
+            SilenceTimeout = SilenceTimeout,
+            ConnectTimeout = ConnectTimeout,
+            Consistency = Consistency,
+            FollowLeader = FollowLeader,
+            Idempotent = Idempotent,
+            GatherWrites = GatherWrites,
+            Http2 = Http2,
+            Time = Time ?? TimeProvider.System,
+        };
 }
 
 /// <summary>Validates settings, and reports all errors at once.</summary>
@@ -128,8 +130,10 @@ internal sealed class SettingsValidation : IValidateOptions<RaftClusterSettings>
         var errors = new List<string>();
         if (options.Endpoints.Count == 0)
         {
-            errors.Add($"{nameof(options.Endpoints)} names no node: write http://host:port, in code or as "
-                + (string.IsNullOrEmpty(name) ? "RaftCluster:Endpoints." : $"ConnectionStrings:{name}."));
+            errors.Add(
+                $"{nameof(options.Endpoints)} names no node: write http://host:port, in code or as "
+                    + (string.IsNullOrEmpty(name) ? "RaftCluster:Endpoints." : $"ConnectionStrings:{name}.")
+            );
         }
 
         foreach (var endpoint in options.Endpoints)
@@ -146,16 +150,19 @@ internal sealed class SettingsValidation : IValidateOptions<RaftClusterSettings>
         Readable(
             nameof(options.TokenFile),
             options.TokenFile,
-            file => options.TokenProvider is null ? TokenFile.Read(file) : file);
+            file => options.TokenProvider is null ? TokenFile.Read(file) : file
+        );
         Readable(
             nameof(options.CertificateFile),
             options.CertificateFile,
-            file => new ClientCertificate(file, options.KeyFile ?? file).Newest());
+            file => new ClientCertificate(file, options.KeyFile ?? file).Newest()
+        );
         Readable(nameof(options.KeyFile), options.KeyFile, file => file);
         if (options is { KeyFile: not null, CertificateFile: null })
         {
             errors.Add(
-                $"{nameof(options.KeyFile)} needs {nameof(options.CertificateFile)}, the certificate of that key.");
+                $"{nameof(options.KeyFile)} needs {nameof(options.CertificateFile)}, the certificate of that key."
+            );
         }
 
         Positive($"{nameof(options.Timeout)} ({nameof(options.Patience)})", options.Patience);
@@ -163,21 +170,26 @@ internal sealed class SettingsValidation : IValidateOptions<RaftClusterSettings>
         Positive(nameof(options.ConnectTimeout), options.ConnectTimeout);
         if (options.ConnectTimeout > SettingsTimes.MaxDuration)
         {
-            errors.Add($"{nameof(options.ConnectTimeout)} is {SettingsTimes.Describe(options.ConnectTimeout)}; it is at most {SettingsTimes.MaxDuration.Days} days.");
+            errors.Add(
+                $"{nameof(options.ConnectTimeout)} is {SettingsTimes.Describe(options.ConnectTimeout)}; it is at most {SettingsTimes.MaxDuration.Days} days."
+            );
         }
 
         if (options.Consistency is Consistency.Bounded or < Consistency.Linearizable or > Consistency.Local)
         {
             errors.Add(
-                $"{nameof(options.Consistency)} is Linearizable, Session or Local, not {options.Consistency}: a bound belongs to each read.");
+                $"{nameof(options.Consistency)} is Linearizable, Session or Local, not {options.Consistency}: a bound belongs to each read."
+            );
         }
 
         return errors.Count == 0 ? ValidateOptionsResult.Success : ValidateOptionsResult.Fail(errors);
 
-        void Readable(string setting, string? path, Func<string, object> read) => Usable(
-            setting,
-            path,
-            file => File.Exists(file) ? read(file) : throw new IOException($"there is no file '{file}'."));
+        void Readable(string setting, string? path, Func<string, object> read) =>
+            Usable(
+                setting,
+                path,
+                file => File.Exists(file) ? read(file) : throw new IOException($"there is no file '{file}'.")
+            );
 
         void Usable(string setting, string? text, Func<string, object> use)
         {
@@ -215,7 +227,13 @@ internal static class SettingsTimes
     /// </summary>
     internal static IEnumerable<string> Warnings(RaftClusterSettings settings)
     {
-        foreach (var (setting, time) in ((string, TimeSpan)[])[(nameof(settings.Patience), settings.Patience), (nameof(settings.ConnectTimeout), settings.ConnectTimeout)])
+        foreach (
+            var (setting, time) in ((string, TimeSpan)[])
+                [
+                    (nameof(settings.Patience), settings.Patience),
+                    (nameof(settings.ConnectTimeout), settings.ConnectTimeout),
+                ]
+        )
         {
             if (time >= _warningThreshold)
             {
@@ -225,7 +243,8 @@ internal static class SettingsTimes
     }
 
     /// <summary>Formats a duration. For whole days, also shows how to write that number of seconds.</summary>
-    internal static string Describe(TimeSpan time) => time.Ticks % TimeSpan.TicksPerDay == 0
-        ? $"{time.Days} {(time.Days == 1 ? "day" : "days")}; {time.Days} seconds are written {TimeSpan.FromSeconds(time.Days):c}"
-        : $"{time:c}";
+    internal static string Describe(TimeSpan time) =>
+        time.Ticks % TimeSpan.TicksPerDay == 0
+            ? $"{time.Days} {(time.Days == 1 ? "day" : "days")}; {time.Days} seconds are written {TimeSpan.FromSeconds(time.Days):c}"
+            : $"{time:c}";
 }

@@ -13,26 +13,27 @@ internal static class SettingsReader
     private const string Section = "RaftCluster";
     private const string ConnectionName = "ConnectionName";
 
-    private static readonly Dictionary<string, Action<RaftClusterSettings, string>> _setters =
-        new(StringComparer.OrdinalIgnoreCase)
-        {
-            ["Endpoints"] = SetEndpoints,
-            ["Token"] = (settings, text) => settings.Token = text,
-            ["TokenFile"] = (settings, text) => settings.TokenFile = text,
-            ["AuthoritiesFile"] = (settings, text) => settings.AuthoritiesFile = text,
-            ["CertificateFile"] = (settings, text) => settings.CertificateFile = text,
-            ["KeyFile"] = (settings, text) => settings.KeyFile = text,
-            ["Timeout"] = (settings, text) => settings.Timeout = Time(text),
-            ["Patience"] = (settings, text) => settings.Patience = Time(text),
-            ["ConnectTimeout"] = (settings, text) => settings.ConnectTimeout = Time(text),
-            ["SilenceTimeout"] = (settings, text) => settings.SilenceTimeout = Time(text),
-            ["Consistency"] = (settings, text) => settings.Consistency = Level(text),
-            ["FollowLeader"] = (settings, text) => settings.FollowLeader = Switch(text),
-            ["Idempotent"] = (settings, text) => settings.Idempotent = Switch(text),
-            ["GatherWrites"] = (settings, text) => settings.GatherWrites = Switch(text),
-            ["Http2"] = (settings, text) => settings.Http2 = Switch(text),
-            ["ThrowOnRefusal"] = (settings, text) => settings.ThrowOnRefusal = Switch(text),
-        };
+    private static readonly Dictionary<string, Action<RaftClusterSettings, string>> _setters = new(
+        StringComparer.OrdinalIgnoreCase
+    )
+    {
+        ["Endpoints"] = SetEndpoints,
+        ["Token"] = (settings, text) => settings.Token = text,
+        ["TokenFile"] = (settings, text) => settings.TokenFile = text,
+        ["AuthoritiesFile"] = (settings, text) => settings.AuthoritiesFile = text,
+        ["CertificateFile"] = (settings, text) => settings.CertificateFile = text,
+        ["KeyFile"] = (settings, text) => settings.KeyFile = text,
+        ["Timeout"] = (settings, text) => settings.Timeout = Time(text),
+        ["Patience"] = (settings, text) => settings.Patience = Time(text),
+        ["ConnectTimeout"] = (settings, text) => settings.ConnectTimeout = Time(text),
+        ["SilenceTimeout"] = (settings, text) => settings.SilenceTimeout = Time(text),
+        ["Consistency"] = (settings, text) => settings.Consistency = Level(text),
+        ["FollowLeader"] = (settings, text) => settings.FollowLeader = Switch(text),
+        ["Idempotent"] = (settings, text) => settings.Idempotent = Switch(text),
+        ["GatherWrites"] = (settings, text) => settings.GatherWrites = Switch(text),
+        ["Http2"] = (settings, text) => settings.Http2 = Switch(text),
+        ["ThrowOnRefusal"] = (settings, text) => settings.ThrowOnRefusal = Switch(text),
+    };
 
     /// <summary>
     /// Reads the settings of the client with the given name. A named client has only a connection string, and no
@@ -134,7 +135,8 @@ internal static class SettingsReader
     private static bool Switch(string text) =>
         bool.TryParse(text, out var isOn) ? isOn : throw new FormatException("write true or false.");
 
-    private static Consistency Level(string text) => Enum.TryParse<Consistency>(text, ignoreCase: true, out var level)
-        ? level
-        : throw new FormatException("write Linearizable, Session or Local.");
+    private static Consistency Level(string text) =>
+        Enum.TryParse<Consistency>(text, ignoreCase: true, out var level)
+            ? level
+            : throw new FormatException("write Linearizable, Session or Local.");
 }

@@ -24,7 +24,7 @@ public abstract partial class SingleInstanceService : BackgroundService
         ArgumentNullException.ThrowIfNull(client);
         ArgumentException.ThrowIfNullOrEmpty(name);
         _client = client;
-_name = name;
+        _name = name;
         _log = client.LoggerFactory?.CreateLogger(CallTrace.SourceName) ?? NullLogger.Instance;
     }
 
@@ -54,8 +54,10 @@ _name = name;
 
                 LogInterrupted(_log, _name, cause: null);
             }
-            catch (RaftClusterException passing) when (passing.Retryable
-                || passing is ClusterUnavailableException or OutcomeUnknownException or FencedException)
+            catch (RaftClusterException passing)
+                when (passing.Retryable
+                    || passing is ClusterUnavailableException or OutcomeUnknownException or FencedException
+                )
             {
                 LogInterrupted(_log, _name, passing);
                 await Task.Delay(_pause, stoppingToken);
@@ -67,7 +69,10 @@ _name = name;
     private async Task<bool> RunWithLockAsync(CancellationToken stoppingToken)
     {
         await using var held = await _client.Locks.AcquireAsync(
-            _name, new() { TimeToLive = TimeToLive }, stoppingToken);
+            _name,
+            new() { TimeToLive = TimeToLive },
+            stoppingToken
+        );
         using var either = CancellationTokenSource.CreateLinkedTokenSource(held.Lost, stoppingToken);
         LogRunning(_log, _name, held.Fence.Number);
         try
@@ -85,7 +90,11 @@ _name = name;
     [LoggerMessage(4, LogLevel.Information, "{Name} runs on this instance, with fence {Fence}", EventName = "Running")]
     private static partial void LogRunning(ILogger log, string name, long fence);
 
-    [LoggerMessage(5, LogLevel.Warning, "{Name} lost its lock or the cluster, and waits to acquire the lock again",
-        EventName = "Interrupted")]
+    [LoggerMessage(
+        5,
+        LogLevel.Warning,
+        "{Name} lost its lock or the cluster, and waits to acquire the lock again",
+        EventName = "Interrupted"
+    )]
     private static partial void LogInterrupted(ILogger log, string name, Exception? cause);
 }

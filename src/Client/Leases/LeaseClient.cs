@@ -17,17 +17,17 @@ public class LeaseClient
     private readonly Requests _requests;
 
     /// <summary>Creates an instance for mocking. A test double must override the members that the test calls.</summary>
-    protected LeaseClient() 
-{
-_dispatcher = null!;
-_requests = null!;
-}
+    protected LeaseClient()
+    {
+        _dispatcher = null!;
+        _requests = null!;
+    }
 
-    internal LeaseClient(Dispatcher dispatcher, Requests requests) 
-{
-_dispatcher = dispatcher;
-_requests = requests;
-}
+    internal LeaseClient(Dispatcher dispatcher, Requests requests)
+    {
+        _dispatcher = dispatcher;
+        _requests = requests;
+    }
 
     internal TimeProvider Time => _dispatcher.Time;
 
@@ -48,14 +48,22 @@ _requests = requests;
     /// </code>
     /// </example>
     public virtual async Task<LeaseHandle> HoldAsync(
-        TimeSpan timeToLive, string? owner = null, WriteOptions? options = null, CancellationToken cancellation = default)
+        TimeSpan timeToLive,
+        string? owner = null,
+        WriteOptions? options = null,
+        CancellationToken cancellation = default
+    )
     {
         var (grant, sentAt, session) = await GrantCoreAsync(timeToLive, owner, options, cancellation);
         // A replayed response belongs to an earlier attempt, so part of the TTL may have elapsed. Renew at once.
         var countedFrom = grant.Replayed
             ? await RenewAsync(grant.Id, timeout: null, session: null, cancellation) ?? sentAt
             : sentAt;
-        return new LeaseHandle(this, grant.Id, new LeaseRenewer(this, grant.Id, grant.TimeToLive, countedFrom, session));
+        return new LeaseHandle(
+            this,
+            grant.Id,
+            new LeaseRenewer(this, grant.Id, grant.TimeToLive, countedFrom, session)
+        );
     }
 
     /// <summary>Grants a lease, which the caller keeps alive.</summary>
@@ -66,8 +74,11 @@ _requests = requests;
     /// <param name="options">The durability and the idempotency key.</param>
     /// <param name="cancellation">Cancels the call.</param>
     public virtual async Task<LeaseGrant> GrantAsync(
-        TimeSpan timeToLive, string? owner = null, WriteOptions? options = null, CancellationToken cancellation = default) =>
-        (await GrantCoreAsync(timeToLive, owner, options, cancellation)).Grant;
+        TimeSpan timeToLive,
+        string? owner = null,
+        WriteOptions? options = null,
+        CancellationToken cancellation = default
+    ) => (await GrantCoreAsync(timeToLive, owner, options, cancellation)).Grant;
 
     /// <summary>Renews a lease for its full time to live.</summary>
     /// <param name="id">The lease.</param>
@@ -91,25 +102,35 @@ _requests = requests;
 
         var body = Requests.Body(response, ClientJson.Default.LeaseBody);
         return new LeaseStatus(
-            body.Id, body.Ttl, body.RemainingMs is { } ms ? TimeSpan.FromMilliseconds(ms) : null, body.Owner, [.. (body.Rows ?? []).Select(static row => row.ToRow())]);
+            body.Id,
+            body.Ttl,
+            body.RemainingMs is { } ms ? TimeSpan.FromMilliseconds(ms) : null,
+            body.Owner,
+            [.. (body.Rows ?? []).Select(static row => row.ToRow())]
+        );
     }
 
     /// <summary>
     /// All leases, in the order of their ids as text. A token that is limited to some rows may not list them.
     /// </summary>
     /// <param name="cancellation">Cancels the call.</param>
-    public virtual async IAsyncEnumerable<ListedLease> ListAsync([EnumeratorCancellation]
-    CancellationToken cancellation = default)
+    public virtual async IAsyncEnumerable<ListedLease> ListAsync(
+        [EnumeratorCancellation] CancellationToken cancellation = default
+    )
     {
         var options = new ReadOptions { Consistency = Consistency.Linearizable };
-        for (var target = Path; target is not null;)
+        for (var target = Path; target is not null; )
         {
             var response = await _dispatcher.SendAsync(_requests.Read("lease.list", target, options), cancellation);
             var page = Requests.Body(response, ClientJson.Default.LeasesBody);
             foreach (var lease in page.Items ?? throw Requests.Malformed("a list of leases"))
             {
                 yield return new ListedLease(
-                    lease.Id, lease.Ttl, TimeSpan.FromMilliseconds(lease.RemainingMs ?? 0), lease.Owner);
+                    lease.Id,
+                    lease.Ttl,
+                    TimeSpan.FromMilliseconds(lease.RemainingMs ?? 0),
+                    lease.Owner
+                );
             }
 
             target = page.Next is { } next ? $"{Path}?start={Uri.EscapeDataString(next)}" : null;
@@ -122,12 +143,18 @@ _requests = requests;
     /// <param name="cancellation">Cancels the call.</param>
     /// <returns>Whether the lease existed.</returns>
     public virtual Task<bool> RevokeAsync(
-        long id, WriteOptions? options = null, CancellationToken cancellation = default) =>
-        RevokeAsync(id, options ?? WriteOptions.Default, session: null, cancellation);
+        long id,
+        WriteOptions? options = null,
+        CancellationToken cancellation = default
+    ) => RevokeAsync(id, options ?? WriteOptions.Default, session: null, cancellation);
 
     /// <summary>Revokes a lease only within the session token's history, because a restore reuses lease ids.</summary>
     internal async Task<bool> RevokeAsync(
-        long id, WriteOptions options, string? session, CancellationToken cancellation)
+        long id,
+        WriteOptions options,
+        string? session,
+        CancellationToken cancellation
+    )
     {
         var call = _requests.Write("lease.revoke", HttpMethod.Delete, Target(id), default, options);
         var response = await _dispatcher.SendAsync(call with { Session = session ?? call.Session }, cancellation);
@@ -144,15 +171,20 @@ _requests = requests;
     /// Renews a lease. Returns the timestamp at which the successful request was sent, or null if the lease does not
     /// exist.
     /// </summary>
-    internal async Task<long?> RenewAsync(
-        long id, TimeSpan? timeout, string? session, CancellationToken cancellation)
+    internal async Task<long?> RenewAsync(long id, TimeSpan? timeout, string? session, CancellationToken cancellation)
     {
         var options = new WriteOptions { Idempotency = Idempotency.None, Patience = timeout };
         var call = _requests.Write("lease.keep-alive", HttpMethod.Put, Target(id), default, options);
         try
         {
             var response = await _dispatcher.SendAsync(
-                call with { IsRepeatable = true, Session = session }, cancellation);
+                call with
+                {
+                    IsRepeatable = true,
+                    Session = session,
+                },
+                cancellation
+            );
             return response.Status is HttpStatusCode.NotFound ? null : response.SentAt;
         }
         catch (RaftClusterException rejected) when (SessionTracker.IsRejected(rejected.Problem))
@@ -162,13 +194,27 @@ _requests = requests;
     }
 
     private async Task<(LeaseGrant Grant, long SentAt, string? Session)> GrantCoreAsync(
-        TimeSpan timeToLive, string? owner, WriteOptions? options, CancellationToken cancellation)
+        TimeSpan timeToLive,
+        string? owner,
+        WriteOptions? options,
+        CancellationToken cancellation
+    )
     {
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(timeToLive, TimeSpan.Zero);
         var request = JsonSerializer.SerializeToUtf8Bytes(
-            new LeaseRequest(WireNames.Of(timeToLive), owner), ClientJson.Default.LeaseRequest);
+            new LeaseRequest(WireNames.Of(timeToLive), owner),
+            ClientJson.Default.LeaseRequest
+        );
         var call = _requests.Write(
-            "lease.grant", HttpMethod.Post, Path, request, (options ?? WriteOptions.Default) with { ContentType = "application/json" });
+            "lease.grant",
+            HttpMethod.Post,
+            Path,
+            request,
+            (options ?? WriteOptions.Default) with
+            {
+                ContentType = "application/json",
+            }
+        );
         var response = await _dispatcher.SendAsync(call, cancellation);
         if (response.Status is HttpStatusCode.NotFound)
         {
@@ -198,7 +244,13 @@ public sealed record LeaseGrant(long Id, TimeSpan TimeToLive)
 /// <param name="Remaining">The time until the lease expires, as measured by the leader.</param>
 /// <param name="Owner">The owner.</param>
 /// <param name="Rows">The rows attached to the lease.</param>
-public sealed record LeaseStatus(long Id, TimeSpan TimeToLive, TimeSpan? Remaining, string? Owner, IReadOnlyList<LeaseRow> Rows);
+public sealed record LeaseStatus(
+    long Id,
+    TimeSpan TimeToLive,
+    TimeSpan? Remaining,
+    string? Owner,
+    IReadOnlyList<LeaseRow> Rows
+);
 
 /// <summary>A lease in a list.</summary>
 /// <param name="Id">Its id.</param>

@@ -7,18 +7,18 @@ public class LeaseHandle : IAsyncDisposable
     private readonly LeaseRenewer _renewer;
 
     /// <summary>Creates an instance for mocking. A test double must override the members that the test calls.</summary>
-    protected LeaseHandle() 
-{
-_leases = null!;
-_renewer = null!;
-}
+    protected LeaseHandle()
+    {
+        _leases = null!;
+        _renewer = null!;
+    }
 
-    internal LeaseHandle(LeaseClient leases, long id, LeaseRenewer renewer) 
-{
-_leases = leases;
-Id = id;
-_renewer = renewer;
-}
+    internal LeaseHandle(LeaseClient leases, long id, LeaseRenewer renewer)
+    {
+        _leases = leases;
+        Id = id;
+        _renewer = renewer;
+    }
 
     /// <summary>The lease's id, for <see cref="WriteOptions.Lease"/>.</summary>
     public virtual long Id { get; }
@@ -39,7 +39,12 @@ _renewer = renewer;
         {
             try
             {
-                _ = await _leases.RevokeAsync(Id, LeaseClient.ReleaseOptions(Lost), _renewer.Session, CancellationToken.None);
+                _ = await _leases.RevokeAsync(
+                    Id,
+                    LeaseClient.ReleaseOptions(Lost),
+                    _renewer.Session,
+                    CancellationToken.None
+                );
             }
             catch (Exception failed) when (failed is RaftClusterException or ObjectDisposedException)
             {

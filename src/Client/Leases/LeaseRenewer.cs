@@ -25,12 +25,17 @@ internal sealed class LeaseRenewer : IDisposable
     {
         Session = session;
         _leases = leases;
-_id = id;
-_timeToLive = timeToLive;
-_time = leases.RenewalTime;
-_countedFrom = countedFrom;
+        _id = id;
+        _timeToLive = timeToLive;
+        _time = leases.RenewalTime;
+        _countedFrom = countedFrom;
         Lost = _lost.Token;
-        _expiryTimer = _time.CreateTimer(static keeper => ((LeaseRenewer)keeper!).OnExpiryTimer(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        _expiryTimer = _time.CreateTimer(
+            static keeper => ((LeaseRenewer)keeper!).OnExpiryTimer(),
+            this,
+            Timeout.InfiniteTimeSpan,
+            Timeout.InfiniteTimeSpan
+        );
         ScheduleExpiry();
         // The caller's context, its trace above all, must not last as long as the lease.
         using (ExecutionContext.SuppressFlow())

@@ -7,7 +7,14 @@ namespace RaftCluster.Client;
 /// wait times out.
 /// </summary>
 internal sealed class LockAcquisition(
-    Dispatcher dispatcher, Requests requests, LeaseClient leases, string name, string owner, LockOptions options, TimeSpan wait)
+    Dispatcher dispatcher,
+    Requests requests,
+    LeaseClient leases,
+    string name,
+    string owner,
+    LockOptions options,
+    TimeSpan wait
+)
 {
     /// <summary>
     /// The maximum wait of one request. It is well below the node's limit, but long, because the position in the queue
@@ -63,27 +70,34 @@ internal sealed class LockAcquisition(
     {
         var left = wait == Timeout.InfiniteTimeSpan ? _maxWait : wait - dispatcher.Time.GetElapsedTime(started);
         if (left < TimeSpan.Zero)
-{
-return TimeSpan.Zero;
-}
+        {
+            return TimeSpan.Zero;
+        }
 
-if (left > _maxWait)
-{
-return _maxWait;
-}
+        if (left > _maxWait)
+        {
+            return _maxWait;
+        }
 
-return left;
+        return left;
     }
 
     private async Task<End> RequestAsync(TimeSpan left, bool first, CancellationToken cancellation)
     {
         var write = new WriteOptions { Idempotency = Idempotency.None, Patience = left + _timeout };
-        var call = requests.Write("lock.acquire", HttpMethod.Put, LockTarget.Acquire(name, owner, options, left), default, write) with
+        var call = requests.Write(
+            "lock.acquire",
+            HttpMethod.Put,
+            LockTarget.Acquire(name, owner, options, left),
+            default,
+            write
+        ) with
         {
             IsRepeatable = true,
             // The wait is in the query, reduced by the time that earlier attempts waited.
             SendsWaitHeader = false,
-            TargetWithin = remaining => LockTarget.Acquire(name, owner, options, remaining - _timeout < left ? remaining - _timeout : left),
+            TargetWithin = remaining =>
+                LockTarget.Acquire(name, owner, options, remaining - _timeout < left ? remaining - _timeout : left),
         };
         try
         {
@@ -95,7 +109,10 @@ return left;
 
             var body = Requests.Body(response, ClientJson.Default.LockBody, Outcome.Applied);
             return new Granted(
-                body.Fence, body.Lease ?? throw Requests.Malformed("the lock's lease", Outcome.Applied), response.SentAt)
+                body.Fence,
+                body.Lease ?? throw Requests.Malformed("the lock's lease", Outcome.Applied),
+                response.SentAt
+            )
             {
                 IsNew = first && response.Attempts == 1 && options.Owner is null,
                 Session = response.Headers.Session,

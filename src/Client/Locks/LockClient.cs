@@ -15,19 +15,19 @@ public class LockClient
     private readonly Requests _requests;
 
     /// <summary>Creates an instance for mocking. A test double must override the members that the test calls.</summary>
-    protected LockClient() 
-{
-_dispatcher = null!;
-_requests = null!;
-Leases = null!;
-}
+    protected LockClient()
+    {
+        _dispatcher = null!;
+        _requests = null!;
+        Leases = null!;
+    }
 
-    internal LockClient(Dispatcher dispatcher, Requests requests, LeaseClient leases) 
-{
-_dispatcher = dispatcher;
-_requests = requests;
-Leases = leases;
-}
+    internal LockClient(Dispatcher dispatcher, Requests requests, LeaseClient leases)
+    {
+        _dispatcher = dispatcher;
+        _requests = requests;
+        Leases = leases;
+    }
 
     internal LeaseClient Leases { get; }
 
@@ -48,7 +48,10 @@ Leases = leases;
     /// </code>
     /// </example>
     public virtual async Task<LockHandle> AcquireAsync(
-        string name, LockOptions? options = null, CancellationToken cancellation = default) =>
+        string name,
+        LockOptions? options = null,
+        CancellationToken cancellation = default
+    ) =>
         await AcquireCoreAsync(name, options ?? new LockOptions(), Timeout.InfiniteTimeSpan, cancellation) switch
         {
             LockResult.Acquired acquired => acquired.Handle,
@@ -64,25 +67,40 @@ Leases = leases;
     /// <param name="options">The time to live, the wait time and the owner.</param>
     /// <param name="cancellation">Cancels the wait and leaves the queue. It does not release an acquired lock.</param>
     public virtual Task<LockResult> TryAcquireAsync(
-        string name, LockOptions? options = null, CancellationToken cancellation = default) =>
-        AcquireCoreAsync(name, options ?? new LockOptions(), TimeSpan.Zero, cancellation);
+        string name,
+        LockOptions? options = null,
+        CancellationToken cancellation = default
+    ) => AcquireCoreAsync(name, options ?? new LockOptions(), TimeSpan.Zero, cancellation);
 
     /// <summary>Returns the status of a lock, or null if it has no holder, waiter or guard.</summary>
     /// <param name="name">The lock's name.</param>
     /// <param name="options">The consistency of the read.</param>
     /// <param name="cancellation">Cancels the call.</param>
     public virtual async Task<LockStatus?> GetAsync(
-        string name, ReadOptions? options = null, CancellationToken cancellation = default)
+        string name,
+        ReadOptions? options = null,
+        CancellationToken cancellation = default
+    )
     {
         var response = await _dispatcher.SendAsync(
-            _requests.Read("lock.get", LockTarget.Of(name), options ?? ReadOptions.Default), cancellation);
+            _requests.Read("lock.get", LockTarget.Of(name), options ?? ReadOptions.Default),
+            cancellation
+        );
         if (response.Status is HttpStatusCode.NotFound)
         {
             return null;
         }
 
         var body = Requests.Body(response, ClientJson.Default.LockBody);
-        return new LockStatus(body.Name, body.Owner, body.Fence, body.Lease, body.Since, body.Guard ?? [], body.Waiters ?? []);
+        return new LockStatus(
+            body.Name,
+            body.Owner,
+            body.Fence,
+            body.Lease,
+            body.Since,
+            body.Guard ?? [],
+            body.Waiters ?? []
+        );
     }
 
     /// <summary>Lists the locks that are held or that guard rows, in order of name.</summary>
@@ -90,13 +108,21 @@ Leases = leases;
     /// <param name="options">The consistency of the read.</param>
     /// <param name="cancellation">Cancels the call.</param>
     public virtual async IAsyncEnumerable<ListedLock> ListAsync(
-        string prefix = "", ReadOptions? options = null, [EnumeratorCancellation] CancellationToken cancellation = default)
+        string prefix = "",
+        ReadOptions? options = null,
+        [EnumeratorCancellation] CancellationToken cancellation = default
+    )
     {
         ArgumentNullException.ThrowIfNull(prefix);
-        for (string? start = ""; start is not null;)
+        for (string? start = ""; start is not null; )
         {
-            var target = $"/v1/locks?prefix={Uri.EscapeDataString(prefix)}" + (start.Length == 0 ? "" : $"&start={Uri.EscapeDataString(start)}");
-            var response = await _dispatcher.SendAsync(_requests.Read("lock.list", target, options ?? ReadOptions.Default), cancellation);
+            var target =
+                $"/v1/locks?prefix={Uri.EscapeDataString(prefix)}"
+                + (start.Length == 0 ? "" : $"&start={Uri.EscapeDataString(start)}");
+            var response = await _dispatcher.SendAsync(
+                _requests.Read("lock.list", target, options ?? ReadOptions.Default),
+                cancellation
+            );
             var page = Requests.Body(response, ClientJson.Default.LocksBody);
             foreach (var found in page.Items ?? throw Requests.Malformed("a list of locks"))
             {
@@ -115,18 +141,30 @@ Leases = leases;
     /// <param name="cancellation">Cancels the call.</param>
     /// <returns>Whether anything was released; false if that hold had already ended.</returns>
     public virtual Task<bool> ReleaseAsync(
-        string name, LockRelease release, CancellationToken cancellation = default) =>
-        ReleaseAsync(name, release, session: null, cancellation);
+        string name,
+        LockRelease release,
+        CancellationToken cancellation = default
+    ) => ReleaseAsync(name, release, session: null, cancellation);
 
     /// <summary>
     /// Releases a lock only within the session token's history, because a restore reuses fence numbers.
     /// </summary>
     internal async Task<bool> ReleaseAsync(
-        string name, LockRelease release, string? session, CancellationToken cancellation)
+        string name,
+        LockRelease release,
+        string? session,
+        CancellationToken cancellation
+    )
     {
         ArgumentNullException.ThrowIfNull(release);
         var target = LockTarget.Release(name, release);
-        var call = _requests.Write("lock.release", HttpMethod.Delete, target, default, new WriteOptions { Patience = release.Patience });
+        var call = _requests.Write(
+            "lock.release",
+            HttpMethod.Delete,
+            target,
+            default,
+            new WriteOptions { Patience = release.Patience }
+        );
         try
         {
             var response = await _dispatcher.SendAsync(call with { Session = session }, cancellation);
@@ -140,17 +178,36 @@ Leases = leases;
     }
 
     private async Task<LockResult> AcquireCoreAsync(
-        string name, LockOptions options, TimeSpan defaultWait, CancellationToken cancellation)
+        string name,
+        LockOptions options,
+        TimeSpan defaultWait,
+        CancellationToken cancellation
+    )
     {
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(options.TimeToLive, TimeSpan.Zero);
         var owner = options.Owner ?? LockOwner.New();
-        var acquisition = new LockAcquisition(_dispatcher, _requests, Leases, name, owner, options, options.Wait ?? defaultWait);
+        var acquisition = new LockAcquisition(
+            _dispatcher,
+            _requests,
+            Leases,
+            name,
+            owner,
+            options,
+            options.Wait ?? defaultWait
+        );
         try
         {
             var result = await acquisition.RunAsync(cancellation);
             return result is LockAcquisition.Granted granted
-                ? new LockResult.Acquired(new LockHandle(
-                    this, _requests.FenceOf(name, granted.Fence, granted.Session), owner, options.TimeToLive, granted))
+                ? new LockResult.Acquired(
+                    new LockHandle(
+                        this,
+                        _requests.FenceOf(name, granted.Fence, granted.Session),
+                        owner,
+                        options.TimeToLive,
+                        granted
+                    )
+                )
                 : (LockResult)((LockAcquisition.Taken)result).By;
         }
         catch (Exception) when (options.Owner is null)

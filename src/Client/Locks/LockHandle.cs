@@ -7,19 +7,25 @@ public class LockHandle : IAsyncDisposable
     private readonly LeaseRenewer _renewer;
 
     /// <summary>Creates an instance for mocking. A test double must override the members that the test calls.</summary>
-    protected LockHandle() 
-{
-_locks = null!;
-_renewer = null!;
-Owner = null!;
-}
+    protected LockHandle()
+    {
+        _locks = null!;
+        _renewer = null!;
+        Owner = null!;
+    }
 
-    internal LockHandle(LockClient locks, Fence fence, string owner, TimeSpan timeToLive, LockAcquisition.Granted granted)
+    internal LockHandle(
+        LockClient locks,
+        Fence fence,
+        string owner,
+        TimeSpan timeToLive,
+        LockAcquisition.Granted granted
+    )
     {
         _locks = locks;
-Fence = fence;
-Owner = owner;
-Lease = granted.Lease;
+        Fence = fence;
+        Owner = owner;
+        Lease = granted.Lease;
         _renewer = new LeaseRenewer(locks.Leases, granted.Lease, timeToLive, granted.CountedFrom, granted.Session);
     }
 
@@ -53,7 +59,8 @@ Lease = granted.Lease;
             Name,
             new LockRelease { Fence = Fence.Number, Patience = LeaseClient.ReleaseOptions(Lost).Patience },
             _renewer.Session,
-            cancellation);
+            cancellation
+        );
 
     /// <summary>
     /// Releases the lock, as <see cref="ReleaseAsync"/> does. If the cluster is unreachable, the lock ends when its

@@ -5,7 +5,10 @@ namespace RaftCluster.Client;
 /// <summary>How a lock is acquired and held.</summary>
 public sealed record LockOptions
 {
-    /// <summary>How long the lock outlives its holder's last keep-alive; keep-alives are sent at a third of it. Default: 10 seconds.</summary>
+    /// <summary>
+    /// How long the lock outlives its holder's last keep-alive; keep-alives are sent at a third of it. Default: 10
+    /// seconds.
+    /// </summary>
     public TimeSpan TimeToLive { get; init; } = TimeSpan.FromSeconds(10);
 
     /// <summary>
@@ -79,7 +82,8 @@ public sealed record LockStatus(
     long? Lease,
     DateTimeOffset? Since,
     IReadOnlyList<LockGuard> Guard,
-    IReadOnlyList<LockWaiter> Waiters);
+    IReadOnlyList<LockWaiter> Waiters
+);
 
 /// <summary>A lock in a list.</summary>
 /// <param name="Name">Its name.</param>
@@ -90,7 +94,14 @@ public sealed record LockStatus(
 /// <param name="Guard">The rows it guards.</param>
 /// <param name="Waiting">The number of waiters.</param>
 public sealed record ListedLock(
-    string Name, string? Owner, long Fence, long? Lease, DateTimeOffset? Since, IReadOnlyList<LockGuard> Guard, int Waiting);
+    string Name,
+    string? Owner,
+    long Fence,
+    long? Lease,
+    DateTimeOffset? Since,
+    IReadOnlyList<LockGuard> Guard,
+    int Waiting
+);
 
 /// <summary>An owner that is waiting for a lock.</summary>
 /// <param name="Owner">The owner's name.</param>
@@ -101,9 +112,7 @@ public sealed record LockWaiter(string Owner, long? Lease, DateTimeOffset? Since
 /// <summary>The result of trying to acquire a lock.</summary>
 public abstract record LockResult
 {
-    private LockResult()
-    {
-    }
+    private LockResult() { }
 
     /// <summary>The lock was acquired. Dispose of the handle to release it.</summary>
     /// <param name="Handle">The handle of the lock.</param>
@@ -115,18 +124,23 @@ public abstract record LockResult
     /// <param name="Since">When the holder acquired the lock.</param>
     public sealed record Held(string? Owner, long? Fence, DateTimeOffset? Since) : LockResult
     {
-        internal string By => (EscapedOwner, Since) switch
-        {
-            (null, _) => " by another",
-            (var owner, null) => $" by '{owner}'",
-            (var owner, { } since) => $" by '{owner}' since {since:yyyy-MM-dd'T'HH:mm:ss'Z'}",
-        };
+        internal string By =>
+            (EscapedOwner, Since) switch
+            {
+                (null, _) => " by another",
+                (var owner, null) => $" by '{owner}'",
+                (var owner, { } since) => $" by '{owner}' since {since:yyyy-MM-dd'T'HH:mm:ss'Z'}",
+            };
 
         /// <summary>
         /// The owner with control characters escaped. Another client chose this text, and it must not be able to
         /// control a terminal or forge log lines.
         /// </summary>
-        private string? EscapedOwner => Owner is null ? null
-            : string.Concat(Owner.Select(letter => char.IsControl(letter) ? $"\\u{(int)letter:x4}" : letter.ToString()));
+        private string? EscapedOwner =>
+            Owner is null
+                ? null
+                : string.Concat(
+                    Owner.Select(letter => char.IsControl(letter) ? $"\\u{(int)letter:x4}" : letter.ToString())
+                );
     }
 }

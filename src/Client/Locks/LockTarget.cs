@@ -11,8 +11,10 @@ internal static class LockTarget
     internal static string Acquire(string name, string owner, LockOptions options, TimeSpan wait)
     {
         var target = new StringBuilder(Of(name))
-            .Append("?ttl=").Append(WireNames.Of(options.TimeToLive))
-            .Append("&owner=").Append(Uri.EscapeDataString(owner));
+            .Append("?ttl=")
+            .Append(WireNames.Of(options.TimeToLive))
+            .Append("&owner=")
+            .Append(Uri.EscapeDataString(owner));
         if (wait > TimeSpan.Zero)
         {
             _ = target.Append("&wait=").Append(WireNames.Of(wait));
@@ -22,9 +24,12 @@ internal static class LockTarget
         {
             foreach (var guard in guards)
             {
-                _ = guard.Table == guards[0].Table
-                    ? target.Append("&guard=").Append(Uri.EscapeDataString(Prefixes.Checked(guard.Prefix, "A guard", nameof(options))))
-                    : throw new ArgumentException("A lock guards rows of one table.", nameof(options));
+                _ =
+                    guard.Table == guards[0].Table
+                        ? target
+                            .Append("&guard=")
+                            .Append(Uri.EscapeDataString(Prefixes.Checked(guard.Prefix, "A guard", nameof(options))))
+                        : throw new ArgumentException("A lock guards rows of one table.", nameof(options));
             }
 
             _ = target.Append("&guard-table=").Append(Uri.EscapeDataString(guards[0].Table));
@@ -38,7 +43,10 @@ internal static class LockTarget
         var whose = release switch
         {
             { Owner: { } owner, Fence: null, Force: false } => $"owner={Uri.EscapeDataString(owner)}",
-            { Owner: null, Fence: { } fence, Force: false } => string.Create(CultureInfo.InvariantCulture, $"fence={fence}"),
+            { Owner: null, Fence: { } fence, Force: false } => string.Create(
+                CultureInfo.InvariantCulture,
+                $"fence={fence}"
+            ),
             { Owner: null, Fence: null, Force: true } => "force=true",
             _ => throw new ArgumentException("A release names an owner, or a fence, or is by force.", nameof(release)),
         };
@@ -50,6 +58,9 @@ internal static class LockTarget
 internal static class LockOwner
 {
     /// <summary>Generates a unique owner name that includes the machine and the process id.</summary>
-    internal static string New() => string.Create(
-        CultureInfo.InvariantCulture, $"{Environment.MachineName}/{Environment.ProcessId}/{Guid.CreateVersion7():N}");
+    internal static string New() =>
+        string.Create(
+            CultureInfo.InvariantCulture,
+            $"{Environment.MachineName}/{Environment.ProcessId}/{Guid.CreateVersion7():N}"
+        );
 }

@@ -21,18 +21,30 @@ public sealed class ClusterMembers
     public Task<MembershipInfo> ListAsync(CancellationToken cancellation = default) =>
         SendAsync(new Call(HttpMethod.Get, Root) { PrefersLeader = true }, cancellation);
 
-    /// <summary>Adds a member, which begins as a learner. Adding it again with the same addresses changes nothing.</summary>
+    /// <summary>
+    /// Adds a member, which begins as a learner. Adding it again with the same addresses changes nothing.
+    /// </summary>
     /// <param name="member">The new member.</param>
     /// <param name="cancellation">Cancels the call.</param>
-    public Task<MembershipInfo> AddAsync(NewMember member, CancellationToken cancellation = default) => SendAsync(
-        Change(HttpMethod.Post, Root, JsonSerializer.SerializeToUtf8Bytes(member, ClientJson.Default.NewMember)), cancellation);
+    public Task<MembershipInfo> AddAsync(NewMember member, CancellationToken cancellation = default) =>
+        SendAsync(
+            Change(HttpMethod.Post, Root, JsonSerializer.SerializeToUtf8Bytes(member, ClientJson.Default.NewMember)),
+            cancellation
+        );
 
     /// <summary>Changes a member's addresses, its role, or how it is promoted.</summary>
     /// <param name="id">The member.</param>
     /// <param name="change">The properties to change.</param>
     /// <param name="cancellation">Cancels the call.</param>
-    public Task<MembershipInfo> AlterAsync(string id, MemberChange change, CancellationToken cancellation = default) => SendAsync(
-        Change(HttpMethod.Patch, Target(id), JsonSerializer.SerializeToUtf8Bytes(change, ClientJson.Default.MemberChange)), cancellation);
+    public Task<MembershipInfo> AlterAsync(string id, MemberChange change, CancellationToken cancellation = default) =>
+        SendAsync(
+            Change(
+                HttpMethod.Patch,
+                Target(id),
+                JsonSerializer.SerializeToUtf8Bytes(change, ClientJson.Default.MemberChange)
+            ),
+            cancellation
+        );
 
     /// <summary>Removes a member. The node stops itself when it learns of its removal.</summary>
     /// <param name="id">The member.</param>
@@ -64,12 +76,13 @@ public sealed class ClusterMembers
         return $"{Root}/{Uri.EscapeDataString(id)}";
     }
 
-    private static Call Change(HttpMethod method, string target, byte[] body) => new(method, target)
-    {
-        Body = body,
-        ContentType = body.Length > 0 ? "application/json" : null,
-        PrefersLeader = true,
-    };
+    private static Call Change(HttpMethod method, string target, byte[] body) =>
+        new(method, target)
+        {
+            Body = body,
+            ContentType = body.Length > 0 ? "application/json" : null,
+            PrefersLeader = true,
+        };
 
     private async Task<MembershipInfo> SendAsync(Call call, CancellationToken cancellation)
     {

@@ -66,7 +66,10 @@ public sealed record ListedMember
 /// <param name="Id">Its name: 1 to 64 letters, digits, <c>-</c>, <c>_</c> or <c>.</c>.</param>
 /// <param name="Url">The base URL of its HTTP API, as <c>http://10.0.0.4:8001</c>.</param>
 /// <param name="Peer">Where it listens for the other nodes, as <c>10.0.0.4:7001</c>.</param>
-/// <param name="Promote">How it gets a vote: <c>auto</c> when it has caught up (the default), <c>manual</c>, or <c>never</c> for a read replica.</param>
+/// <param name="Promote">
+/// How it gets a vote: <c>auto</c> when it has caught up (the default), <c>manual</c>, or <c>never</c> for a read
+/// replica.
+/// </param>
 public sealed record NewMember(string Id, string Url, string Peer, string? Promote = null);
 
 /// <summary>A change to a member. Properties that are null stay unchanged.</summary>

@@ -13,32 +13,44 @@ public sealed class SiteCatalog
     private readonly Dispatcher _dispatcher;
     private readonly Requests _requests;
 
-    internal SiteCatalog(Dispatcher dispatcher, Requests requests) 
-{
-_dispatcher = dispatcher;
-_requests = requests;
-}
+    internal SiteCatalog(Dispatcher dispatcher, Requests requests)
+    {
+        _dispatcher = dispatcher;
+        _requests = requests;
+    }
 
     /// <summary>Lists the sites, as the leader knows them.</summary>
     /// <param name="cancellation">Cancels the call.</param>
-    public async Task<SiteList> ListAsync(CancellationToken cancellation = default) => Requests.Body(
-        await _dispatcher.SendAsync(_requests.Read("site.list", Path, ReadOptions.Default), cancellation), ClientJson.Default.SiteList);
+    public async Task<SiteList> ListAsync(CancellationToken cancellation = default) =>
+        Requests.Body(
+            await _dispatcher.SendAsync(_requests.Read("site.list", Path, ReadOptions.Default), cancellation),
+            ClientJson.Default.SiteList
+        );
 
     /// <summary>Sets this cluster's site name, by which other sites refer to it.</summary>
     /// <remarks>A restored site talks to the other sites only after this.</remarks>
     /// <param name="name">The name: 1 to 64 letters, digits, <c>-</c>, <c>_</c> or <c>.</c>.</param>
     /// <param name="cancellation">Cancels the call.</param>
     public Task NameAsync(string name, CancellationToken cancellation = default) =>
-        PutAsync(name, JsonSerializer.SerializeToUtf8Bytes(new SiteBody(Own: true), ClientJson.Default.SiteBody), cancellation);
+        PutAsync(
+            name,
+            JsonSerializer.SerializeToUtf8Bytes(new SiteBody(Own: true), ClientJson.Default.SiteBody),
+            cancellation
+        );
 
     /// <summary>Links another site. Its changes to shared tables are replicated here from then on.</summary>
     /// <param name="name">Its name.</param>
     /// <param name="urls">The HTTP APIs of its nodes.</param>
     /// <param name="cancellation">Cancels the call.</param>
-    public Task AddAsync(string name, IEnumerable<Uri> urls, CancellationToken cancellation = default) => PutAsync(
-        name,
-        JsonSerializer.SerializeToUtf8Bytes(new SiteBody([.. urls.Select(static url => url.GetLeftPart(UriPartial.Authority))]), ClientJson.Default.SiteBody),
-        cancellation);
+    public Task AddAsync(string name, IEnumerable<Uri> urls, CancellationToken cancellation = default) =>
+        PutAsync(
+            name,
+            JsonSerializer.SerializeToUtf8Bytes(
+                new SiteBody([.. urls.Select(static url => url.GetLeftPart(UriPartial.Authority))]),
+                ClientJson.Default.SiteBody
+            ),
+            cancellation
+        );
 
     /// <summary>
     /// Starts a comparison and repair of the rows shared with another site, without waiting for it to finish.
@@ -59,8 +71,10 @@ _requests = requests;
         var response = await _dispatcher.SendAsync(call, cancellation);
         return response.Status is HttpStatusCode.NotFound
             ? throw new RaftClusterException(response.Failure, endpoint: null)
-            : Requests.Body(response, ClientJson.Default.SiteList).Items.First(
-                site => site.Name == name).Comparison!.Round;
+            : Requests
+                .Body(response, ClientJson.Default.SiteList)
+                .Items.First(site => site.Name == name)
+                .Comparison!.Round;
     }
 
     /// <summary>Removes the link to another site. Rows replicated from it remain.</summary>
@@ -70,7 +84,15 @@ _requests = requests;
     public async Task<bool> RemoveAsync(string name, CancellationToken cancellation = default)
     {
         var response = await _dispatcher.SendAsync(
-            _requests.Write("site.remove", HttpMethod.Delete, $"{Path}/{KeyPath.Encode(name)}", default, WriteOptions.Default), cancellation);
+            _requests.Write(
+                "site.remove",
+                HttpMethod.Delete,
+                $"{Path}/{KeyPath.Encode(name)}",
+                default,
+                WriteOptions.Default
+            ),
+            cancellation
+        );
         return response.Status is not HttpStatusCode.NotFound;
     }
 
@@ -89,11 +111,29 @@ _requests = requests;
     /// <exception cref="RaftClusterException">
     /// The table does not exist, or another site is the current home.
     /// </exception>
-    public Task MoveHomeAsync(string table, string prefix, string site, bool force = false, CancellationToken cancellation = default) => ChangeAsync(
-        table,
-        found => found with { Home = new Dictionary<string, string>(found.Home ?? new Dictionary<string, string>(), StringComparer.Ordinal) { [prefix] = site } },
-        force,
-        cancellation);
+    public Task MoveHomeAsync(
+        string table,
+        string prefix,
+        string site,
+        bool force = false,
+        CancellationToken cancellation = default
+    ) =>
+        ChangeAsync(
+            table,
+            found =>
+                found with
+                {
+                    Home = new Dictionary<string, string>(
+                        found.Home ?? new Dictionary<string, string>(),
+                        StringComparer.Ordinal
+                    )
+                    {
+                        [prefix] = site,
+                    },
+                },
+            force,
+            cancellation
+        );
 
     /// <summary>
     /// Confirms that a table should join the other sites' table, when the link is waiting for that decision.
@@ -104,9 +144,17 @@ _requests = requests;
     /// <exception cref="RaftClusterException">The table is not waiting, or its sums would be counted twice.</exception>
     public async Task JoinAsync(string table, CancellationToken cancellation = default)
     {
-        var own = (await ListAsync(cancellation)).Name ?? throw new RaftClusterException(
-            new Problem { Code = "conflict", Title = "This cluster is no site.", Outcome = Outcome.NotApplied },
-            endpoint: null);
+        var own =
+            (await ListAsync(cancellation)).Name
+            ?? throw new RaftClusterException(
+                new Problem
+                {
+                    Code = "conflict",
+                    Title = "This cluster is no site.",
+                    Outcome = Outcome.NotApplied,
+                },
+                endpoint: null
+            );
         var body = JsonSerializer.SerializeToUtf8Bytes(new SiteBody(Join: table), ClientJson.Default.SiteBody);
         await PutAsync(own, body, cancellation);
     }
@@ -142,7 +190,10 @@ _requests = requests;
     public async Task<bool> RemoveLostAsync(string name, CancellationToken cancellation = default)
     {
         var own = (await ListAsync(cancellation)).Name;
-        var tables = await new TableCatalog(_dispatcher, _requests).ListAsync(new ReadOptions { Consistency = Consistency.Linearizable }, cancellation);
+        var tables = await new TableCatalog(_dispatcher, _requests).ListAsync(
+            new ReadOptions { Consistency = Consistency.Linearizable },
+            cancellation
+        );
         var shared = tables.Where(table => name != own && table.Sites?.Contains(name) == true).ToList();
         foreach (var table in shared)
         {
@@ -151,28 +202,59 @@ _requests = requests;
 
         return await RemoveAsync(name, cancellation) || shared.Count > 0;
 
-        TableDefinition Without(TableDefinition found) => found.Sites?.Where(site => site != name).ToList() is { Count: > 1 } rest
-            ? found with { Sites = rest, Home = found.Home?.ToDictionary(static home => home.Key, home => home.Value == name ? own! : home.Value, StringComparer.Ordinal) }
-            : Unshared(found);
+        TableDefinition Without(TableDefinition found) =>
+            found.Sites?.Where(site => site != name).ToList() is { Count: > 1 } rest
+                ? found with
+                {
+                    Sites = rest,
+                    Home = found.Home?.ToDictionary(
+                        static home => home.Key,
+                        home => home.Value == name ? own! : home.Value,
+                        StringComparer.Ordinal
+                    ),
+                }
+                : Unshared(found);
     }
 
-    private static TableDefinition Unshared(TableDefinition found) => found.Sites is null ? found : found with
-    {
-        Sites = [],
-        Conflicts = null,
-        Home = null,
-        Columns = found.Columns is { } columns ? [.. columns.Select(static column => column with { Merge = null })] : null,
-    };
+    private static TableDefinition Unshared(TableDefinition found) =>
+        found.Sites is null
+            ? found
+            : found with
+            {
+                Sites = [],
+                Conflicts = null,
+                Home = null,
+                Columns = found.Columns is { } columns
+                    ? [.. columns.Select(static column => column with { Merge = null })]
+                    : null,
+            };
 
-    private async Task ChangeAsync(string table, Func<TableDefinition, TableDefinition> change, bool force, CancellationToken cancellation)
+    private async Task ChangeAsync(
+        string table,
+        Func<TableDefinition, TableDefinition> change,
+        bool force,
+        CancellationToken cancellation
+    )
     {
         var tables = new TableCatalog(_dispatcher, _requests);
         DefineResult result;
         do
         {
-            var found = await tables.GetAsync(table, new ReadOptions { Consistency = Consistency.Linearizable }, cancellation)
-                ?? throw new RaftClusterException(new Problem { Code = "table-absent", Title = $"There is no table {table}.", Outcome = Outcome.NotApplied }, endpoint: null);
-            var unchanged = new WriteOptions { When = found.Revision is { } revision ? Precondition.AtRevision(revision) : Precondition.Absent };
+            var found =
+                await tables.GetAsync(table, new ReadOptions { Consistency = Consistency.Linearizable }, cancellation)
+                ?? throw new RaftClusterException(
+                    new Problem
+                    {
+                        Code = "table-absent",
+                        Title = $"There is no table {table}.",
+                        Outcome = Outcome.NotApplied,
+                    },
+                    endpoint: null
+                );
+            var unchanged = new WriteOptions
+            {
+                When = found.Revision is { } revision ? Precondition.AtRevision(revision) : Precondition.Absent,
+            };
             var changed = change(found);
             try
             {
@@ -182,15 +264,33 @@ _requests = requests;
             {
                 // A node of 0.2.0 ends a sharing when the definition has no sites.
                 result = await tables.ReplaceAsync(
-                    table, changed with { Sites = null }, unchanged, force, cancellation);
+                    table,
+                    changed with
+                    {
+                        Sites = null,
+                    },
+                    unchanged,
+                    force,
+                    cancellation
+                );
             }
-        }
-        while (result is DefineResult.Refused);
+        } while (result is DefineResult.Refused);
     }
 
-    private async Task PutAsync(string name, byte[] body, CancellationToken cancellation) => _ = await _dispatcher.SendAsync(
-        _requests.Write("site.put", HttpMethod.Put, $"{Path}/{KeyPath.Encode(name)}", body, WriteOptions.Default with { ContentType = "application/json" }),
-        cancellation);
+    private async Task PutAsync(string name, byte[] body, CancellationToken cancellation) =>
+        _ = await _dispatcher.SendAsync(
+            _requests.Write(
+                "site.put",
+                HttpMethod.Put,
+                $"{Path}/{KeyPath.Encode(name)}",
+                body,
+                WriteOptions.Default with
+                {
+                    ContentType = "application/json",
+                }
+            ),
+            cancellation
+        );
 }
 
 internal sealed record SiteBody(IReadOnlyList<string>? Urls = null, bool? Own = null, string? Join = null);

@@ -22,13 +22,25 @@ public sealed record SiteList
     public long BacklogLimitMs { get; init; }
 
     /// <summary>Sites that tables are shared with, and that are not linked.</summary>
-    public IReadOnlyList<string> Unlinked { get => field ?? []; init; }
+    public IReadOnlyList<string> Unlinked
+    {
+        get => field ?? [];
+        init;
+    }
 
     /// <summary>Warnings about shared rows that do not stop any link, each with advice.</summary>
-    public IReadOnlyList<string> Warnings { get => field ?? []; init; }
+    public IReadOnlyList<string> Warnings
+    {
+        get => field ?? [];
+        init;
+    }
 
     /// <summary>The other sites, in order of name.</summary>
-    public IReadOnlyList<SiteInfo> Items { get => field ?? []; init; }
+    public IReadOnlyList<SiteInfo> Items
+    {
+        get => field ?? [];
+        init;
+    }
 }
 
 /// <summary>Another cluster that tables are shared with.</summary>
@@ -65,10 +77,18 @@ public sealed record SiteInfo
     public string? Lineage { get; init; }
 
     /// <summary>The tables that are shared with it.</summary>
-    public IReadOnlyList<string> Tables { get => field ?? []; init; }
+    public IReadOnlyList<string> Tables
+    {
+        get => field ?? [];
+        init;
+    }
 
     /// <summary>The tables among <see cref="Tables"/> that the site knows of but does not share.</summary>
-    public IReadOnlyList<string> Refused { get => field ?? []; init; }
+    public IReadOnlyList<string> Refused
+    {
+        get => field ?? [];
+        init;
+    }
 
     /// <summary>The table that is being copied from it; null for none.</summary>
     public string? Copying { get; init; }

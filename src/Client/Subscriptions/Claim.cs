@@ -32,10 +32,10 @@ internal sealed class Claim : IAsyncDisposable
     internal Claim(SubscriptionCalls calls, string path, long id, TimeSpan duration, List<SubscriptionEvent> events)
     {
         _calls = calls;
-_path = path;
-_id = id;
-_duration = duration;
-Events = events;
+        _path = path;
+        _id = id;
+        _duration = duration;
+        Events = events;
         _open = events.ToDictionary(taken => taken.Id, _ => false, StringComparer.Ordinal);
         _lost = new CancellationTokenSource(duration, Time);
         Lost = _lost.Token;
@@ -92,13 +92,14 @@ Events = events;
         await _sending.WaitAsync(cancellationToken);
         try
         {
-            string[] done, released;
+            string[] done,
+                released;
             Retry[] again;
             lock (_lock)
             {
                 done = [.. _done];
-again = [.. _failed];
-released = [.. _released];
+                again = [.. _failed];
+                released = [.. _released];
             }
 
             var verdicts = new Settlement(_id, OrNone(done), OrNone(again), OrNone(released));
@@ -140,8 +141,10 @@ released = [.. _released];
             lock (_lock)
             {
                 var hasFailed = _open.ToLookup(open => open.Value && !Stopping.IsCancellationRequested);
-                _failed.AddRange(hasFailed[true]
-                    .Select(open => new Retry(open.Key, After: null, "the worker left its loop at this event")));
+                _failed.AddRange(
+                    hasFailed[true]
+                        .Select(open => new Retry(open.Key, After: null, "the worker left its loop at this event"))
+                );
                 _released.AddRange(hasFailed[false].Select(open => open.Key));
                 _open.Clear();
             }

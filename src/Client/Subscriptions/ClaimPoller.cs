@@ -28,12 +28,17 @@ internal sealed class ClaimPoller
         }
 
         _calls = calls;
-_path = path;
-Max = options.Most;
-_timeout = Timeouts.Of(options.Patience);
+        _path = path;
+        Max = options.Most;
+        _timeout = Timeouts.Of(options.Patience);
         var machine = Environment.MachineName;
-        _worker = Uri.EscapeDataString(options.Worker ?? string.Create(
-            CultureInfo.InvariantCulture, $"{machine[..Math.Min(machine.Length, 50)]}-{Environment.ProcessId}"));
+        _worker = Uri.EscapeDataString(
+            options.Worker
+                ?? string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"{machine[..Math.Min(machine.Length, 50)]}-{Environment.ProcessId}"
+                )
+        );
     }
 
     internal int Max { get; }
@@ -48,9 +53,11 @@ _timeout = Timeouts.Of(options.Patience);
     internal async Task<Claim> TakeAsync(int max, CancellationToken cancellationToken)
     {
         var time = _calls.Dispatcher.Time;
-var options = _calls.Dispatcher.Options;
+        var options = _calls.Dispatcher.Options;
         var target = string.Create(
-            CultureInfo.InvariantCulture, $"{_path}/take?worker={_worker}&most={max}&wait={_wait.TotalSeconds}s");
+            CultureInfo.InvariantCulture,
+            $"{_path}/take?worker={_worker}&most={max}&wait={_wait.TotalSeconds}s"
+        );
 
         // A claim whose response was lost expires on its own, so a retry loses nothing.
         var call = SubscriptionCalls.Write("take", HttpMethod.Post, target) with
@@ -59,7 +66,7 @@ var options = _calls.Dispatcher.Options;
             Timeout = _wait + (_calls.Timeout < _wait ? _calls.Timeout : _wait),
         };
         var responded = time.GetTimestamp();
-var failures = 0;
+        var failures = 0;
         while (true)
         {
             try
@@ -71,7 +78,7 @@ var failures = 0;
                 }
 
                 responded = time.GetTimestamp();
-failures = 0;
+                failures = 0;
             }
             catch (RaftClusterException failed) when (IsOutage(failed) && time.GetElapsedTime(responded) < _timeout)
             {
@@ -89,7 +96,9 @@ failures = 0;
     private Claim? Read(JsonElement response)
     {
         List<SubscriptionEvent> events =
-            [.. response.GetProperty("events").EnumerateArray().Select(SubscriptionJson.EventOf)];
+        [
+            .. response.GetProperty("events").EnumerateArray().Select(SubscriptionJson.EventOf),
+        ];
         if (events.Count == 0)
         {
             return null;

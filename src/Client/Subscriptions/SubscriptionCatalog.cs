@@ -17,5 +17,6 @@ public sealed class SubscriptionCatalog
         _calls.SendAsync<IReadOnlyList<SubscriptionStatus>>(
             SubscriptionCalls.Read("list", SubscriptionCalls.Path),
             static json => [.. json.GetProperty("items").EnumerateArray().Select(SubscriptionJson.StatusOf)],
-            cancellationToken);
+            cancellationToken
+        );
 }

@@ -22,8 +22,9 @@ public sealed partial class SubscriptionClient
     /// The subscription is missing or lost, the token may not use it, or the cluster stays unreachable.
     /// </exception>
     public IAsyncEnumerable<TakenEvent> Take(
-        TakeOptions? options = null, CancellationToken cancellationToken = default) =>
-        TakeEachAsync(static (claim, taken) => new TakenEvent(claim, taken), options, cancellationToken);
+        TakeOptions? options = null,
+        CancellationToken cancellationToken = default
+    ) => TakeEachAsync(static (claim, taken) => new TakenEvent(claim, taken), options, cancellationToken);
 
     /// <summary>
     /// As <see cref="Take(TakeOptions?, CancellationToken)"/>, with the rows read as <typeparamref name="T"/>. An event
@@ -33,8 +34,10 @@ public sealed partial class SubscriptionClient
     /// <param name="options">The worker's name, and the size of its batches.</param>
     /// <param name="cancellationToken">Ends the loop with an <see cref="OperationCanceledException"/>.</param>
     public IAsyncEnumerable<TakenEvent<T>> Take<T>(
-        JsonTypeInfo<T> type, TakeOptions? options = null, CancellationToken cancellationToken = default) =>
-        TakeEachAsync(Reader(type, options), options, cancellationToken);
+        JsonTypeInfo<T> type,
+        TakeOptions? options = null,
+        CancellationToken cancellationToken = default
+    ) => TakeEachAsync(Reader(type, options), options, cancellationToken);
 
     /// <summary>Takes events, and reads their rows by reflection with the web's defaults for JSON.</summary>
     /// <param name="options">The worker's name, and the size of its batches.</param>
@@ -42,8 +45,9 @@ public sealed partial class SubscriptionClient
     [RequiresUnreferencedCode(UsesReflection)]
     [RequiresDynamicCode(UsesReflection)]
     public IAsyncEnumerable<TakenEvent<T>> Take<T>(
-        TakeOptions? options = null, CancellationToken cancellationToken = default) =>
-        Take(Reflected<T>(), options, cancellationToken);
+        TakeOptions? options = null,
+        CancellationToken cancellationToken = default
+    ) => Take(Reflected<T>(), options, cancellationToken);
 
     /// <summary>
     /// Receives events in batches of up to <see cref="TakeOptions.Most"/>. A batch is acknowledged when the loop
@@ -55,10 +59,11 @@ public sealed partial class SubscriptionClient
     public async IAsyncEnumerable<IReadOnlyList<TakenEvent<T>>> TakeBatches<T>(
         JsonTypeInfo<T> type,
         TakeOptions? options = null,
-        [EnumeratorCancellation] CancellationToken cancellationToken = default)
+        [EnumeratorCancellation] CancellationToken cancellationToken = default
+    )
     {
         var read = Reader(type, options);
-var taker = new ClaimPoller(_calls, _path, options ?? new());
+        var taker = new ClaimPoller(_calls, _path, options ?? new());
         while (true)
         {
             await using var claim = await taker.TakeAsync(taker.Max, cancellationToken);
@@ -78,8 +83,9 @@ var taker = new ClaimPoller(_calls, _path, options ?? new());
     [RequiresUnreferencedCode(UsesReflection)]
     [RequiresDynamicCode(UsesReflection)]
     public IAsyncEnumerable<IReadOnlyList<TakenEvent<T>>> TakeBatches<T>(
-        TakeOptions? options = null, CancellationToken cancellationToken = default) =>
-        TakeBatches(Reflected<T>(), options, cancellationToken);
+        TakeOptions? options = null,
+        CancellationToken cancellationToken = default
+    ) => TakeBatches(Reflected<T>(), options, cancellationToken);
 
     [RequiresUnreferencedCode(UsesReflection)]
     [RequiresDynamicCode(UsesReflection)]
@@ -111,16 +117,17 @@ var taker = new ClaimPoller(_calls, _path, options ?? new());
     private async IAsyncEnumerable<TEvent> TakeEachAsync<TEvent>(
         Func<Claim, SubscriptionEvent, TEvent?> read,
         TakeOptions? options,
-        [EnumeratorCancellation] CancellationToken cancellationToken)
+        [EnumeratorCancellation] CancellationToken cancellationToken
+    )
         where TEvent : TakenEvent
     {
         var taker = new ClaimPoller(_calls, _path, options ?? new());
-var time = _calls.Dispatcher.Time;
-        for (var max = 1; ;)
+        var time = _calls.Dispatcher.Time;
+        for (var max = 1; ; )
         {
             await using var claim = await taker.TakeAsync(max, cancellationToken);
             var begun = time.GetTimestamp();
-var count = 0;
+            var count = 0;
             foreach (var taken in claim.Events)
             {
                 cancellationToken.ThrowIfCancellationRequested();

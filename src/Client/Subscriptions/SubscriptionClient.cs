@@ -19,8 +19,8 @@ public sealed partial class SubscriptionClient
     {
         ArgumentException.ThrowIfNullOrEmpty(name);
         Name = name;
-_calls = calls;
-_path = $"{SubscriptionCalls.Path}/{Uri.EscapeDataString(name)}";
+        _calls = calls;
+        _path = $"{SubscriptionCalls.Path}/{Uri.EscapeDataString(name)}";
     }
 
     /// <summary>Its name.</summary>
@@ -30,7 +30,9 @@ _path = $"{SubscriptionCalls.Path}/{Uri.EscapeDataString(name)}";
     /// <param name="definition">Which changes it delivers, and how.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     public Task<DefinedSubscription> DefineAsync(
-        SubscriptionDefinition definition, CancellationToken cancellationToken = default)
+        SubscriptionDefinition definition,
+        CancellationToken cancellationToken = default
+    )
     {
         ArgumentNullException.ThrowIfNull(definition);
         var json = JsonSerializer.SerializeToUtf8Bytes(definition, SubscriptionJson.Default.SubscriptionDefinition);
@@ -41,8 +43,9 @@ _path = $"{SubscriptionCalls.Path}/{Uri.EscapeDataString(name)}";
     /// <param name="json">The definition.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     public Task<DefinedSubscription> DefineAsync(
-        ReadOnlyMemory<byte> json, CancellationToken cancellationToken = default) =>
-        StoreAsync(SubscriptionCalls.Write("define", HttpMethod.Put, _path, json), cancellationToken);
+        ReadOnlyMemory<byte> json,
+        CancellationToken cancellationToken = default
+    ) => StoreAsync(SubscriptionCalls.Write("define", HttpMethod.Put, _path, json), cancellationToken);
 
     /// <summary>Returns the subscription's status.</summary>
     /// <param name="cancellationToken">Cancels the call.</param>
@@ -95,23 +98,30 @@ _path = $"{SubscriptionCalls.Path}/{Uri.EscapeDataString(name)}";
     public Task<SubscriptionStatus> DiscardDeadLettersAsync(CancellationToken cancellationToken = default)
     {
         // A retry could discard dead letters that nobody has seen.
-        var call = SubscriptionCalls.Write("discard", HttpMethod.Delete, $"{_path}/dead") with { IsRepeatable = false };
+        var call = SubscriptionCalls.Write("discard", HttpMethod.Delete, $"{_path}/dead") with
+        {
+            IsRepeatable = false,
+        };
         return _calls.SendAsync(call, SubscriptionJson.StatusOf, cancellationToken);
     }
 
     /// <summary>Lists its dead letters, page by page.</summary>
     /// <param name="cancellationToken">Cancels the call.</param>
     public async IAsyncEnumerable<DeadLetter> ListDeadLettersAsync(
-        [EnumeratorCancellation] CancellationToken cancellationToken = default)
+        [EnumeratorCancellation] CancellationToken cancellationToken = default
+    )
     {
-        for (var query = ""; query is not null;)
+        for (var query = ""; query is not null; )
         {
             var (letters, next) = await _calls.SendAsync(
                 SubscriptionCalls.Read("dead", $"{_path}/dead{query}"),
-                static json => (
-                    json.GetProperty("items").EnumerateArray().Select(SubscriptionJson.DeadLetterOf).ToList(),
-                    json.TryGetProperty("next", out var next) ? next.GetString() : null),
-                cancellationToken);
+                static json =>
+                    (
+                        json.GetProperty("items").EnumerateArray().Select(SubscriptionJson.DeadLetterOf).ToList(),
+                        json.TryGetProperty("next", out var next) ? next.GetString() : null
+                    ),
+                cancellationToken
+            );
             foreach (var letter in letters)
             {
                 yield return letter;
@@ -139,10 +149,13 @@ _path = $"{SubscriptionCalls.Path}/{Uri.EscapeDataString(name)}";
     {
         var response = await _calls.Dispatcher.SendAsync(call, cancellationToken);
         return SubscriptionCalls.Body(
-            response, json => json.Deserialize(SubscriptionJson.Default.DefinedSubscription)! with
-            {
-                IsNew = response.Status is HttpStatusCode.Created,
-                Json = json.GetRawText(),
-            });
+            response,
+            json =>
+                json.Deserialize(SubscriptionJson.Default.DefinedSubscription)! with
+                {
+                    IsNew = response.Status is HttpStatusCode.Created,
+                    Json = json.GetRawText(),
+                }
+        );
     }
 }

@@ -7,35 +7,49 @@ namespace RaftCluster.Client;
 [JsonSourceGenerationOptions(
     PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
     DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull,
-    Converters =
-    [
-        typeof(WireTime), typeof(WireWord<ChangeKind>), typeof(WireWord<SubscriptionOrder>),
-        typeof(WireWord<SubscriptionOrigin>), typeof(WireWord<SubscriptionFailure>), typeof(WireWord<WebhookFormat>),
+    Converters = [
+        typeof(WireTime),
+        typeof(WireWord<ChangeKind>),
+        typeof(WireWord<SubscriptionOrder>),
+        typeof(WireWord<SubscriptionOrigin>),
+        typeof(WireWord<SubscriptionFailure>),
+        typeof(WireWord<WebhookFormat>),
         typeof(WireWord<SubscriptionState>),
-    ])]
+    ]
+)]
 [JsonSerializable(typeof(SubscriptionStatus))]
 [JsonSerializable(typeof(DefinedSubscription))]
 [JsonSerializable(typeof(Settlement))]
 internal sealed partial class SubscriptionJson : JsonSerializerContext
 {
     internal static SubscriptionStatus StatusOf(JsonElement json) =>
-        json.Deserialize(Default.SubscriptionStatus)! with { Json = json.GetRawText() };
+        json.Deserialize(Default.SubscriptionStatus)! with
+        {
+            Json = json.GetRawText(),
+        };
 
-    internal static SubscriptionEvent EventOf(JsonElement json) => new(
-        json.GetProperty("id").GetString()!,
-        json.GetProperty("revision").GetInt64(),
-        json.GetProperty("at").GetDateTimeOffset(),
-        json.TryGetProperty("attempt", out var attempt) ? attempt.GetInt32() : 1,
-        FeedLine.ChangeOf(json) with { RowRevision = null });
+    internal static SubscriptionEvent EventOf(JsonElement json) =>
+        new(
+            json.GetProperty("id").GetString()!,
+            json.GetProperty("revision").GetInt64(),
+            json.GetProperty("at").GetDateTimeOffset(),
+            json.TryGetProperty("attempt", out var attempt) ? attempt.GetInt32() : 1,
+            FeedLine.ChangeOf(json) with
+            {
+                RowRevision = null,
+            }
+        );
 
-    internal static DeadLetter DeadLetterOf(JsonElement json) => new(
-        EventOf(json.GetProperty("event")),
-        json.GetProperty("at").GetDateTimeOffset(),
-        json.GetProperty("attempts").GetInt32(),
-        json.TryGetProperty("why", out var why) ? why.GetString() : null)
-    {
-        Json = json.GetRawText(),
-    };
+    internal static DeadLetter DeadLetterOf(JsonElement json) =>
+        new(
+            EventOf(json.GetProperty("event")),
+            json.GetProperty("at").GetDateTimeOffset(),
+            json.GetProperty("attempts").GetInt32(),
+            json.TryGetProperty("why", out var why) ? why.GetString() : null
+        )
+        {
+            Json = json.GetRawText(),
+        };
 }
 
 /// <summary>Serializes an enum value as a camel-case string.</summary>
@@ -47,7 +61,8 @@ internal sealed record Settlement(
     long Claim,
     IReadOnlyList<string>? Done = null,
     IReadOnlyList<Retry>? Again = null,
-    IReadOnlyList<string>? Release = null);
+    IReadOnlyList<string>? Release = null
+);
 
 /// <summary>An event that failed.</summary>
 internal sealed record Retry(string Id, TimeSpan? After, string? Why);

@@ -19,11 +19,14 @@ public static class SubscriptionServices
     /// <param name="type">The JSON metadata for reading rows without reflection.</param>
     /// <param name="options">The concurrency, and the subscription's definition.</param>
     public static IServiceCollection AddSubscriptionWorker<
-        T, [DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] THandler>(
+        T,
+        [DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] THandler
+    >(
         this IServiceCollection services,
         string subscription,
         JsonTypeInfo<T> type,
-        SubscriptionWorkerOptions? options = null)
+        SubscriptionWorkerOptions? options = null
+    )
         where THandler : class, ISubscriptionHandler<T>
     {
         ArgumentNullException.ThrowIfNull(services);
@@ -34,8 +37,12 @@ public static class SubscriptionServices
         services.TryAddScoped<THandler>();
 
         // AddHostedService would drop a second worker with the same handler.
-        return services.AddSingleton<IHostedService>(
-            provider => new SubscriptionWorker<T, THandler>(provider, subscription, type, options));
+        return services.AddSingleton<IHostedService>(provider => new SubscriptionWorker<T, THandler>(
+            provider,
+            subscription,
+            type,
+            options
+        ));
     }
 
     /// <summary>Adds such a service, which reads rows by reflection with the web's defaults for JSON.</summary>
@@ -49,8 +56,9 @@ public static class SubscriptionServices
     [RequiresUnreferencedCode(SubscriptionClient.UsesReflection)]
     [RequiresDynamicCode(SubscriptionClient.UsesReflection)]
     public static IServiceCollection AddSubscriptionWorker<
-        T, [DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] THandler>(
-        this IServiceCollection services, string subscription, SubscriptionWorkerOptions? options = null)
+        T,
+        [DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] THandler
+    >(this IServiceCollection services, string subscription, SubscriptionWorkerOptions? options = null)
         where THandler : class, ISubscriptionHandler<T> =>
         services.AddSubscriptionWorker<T, THandler>(subscription, SubscriptionClient.Reflected<T>(), options);
 }

@@ -28,7 +28,8 @@ public sealed record SubscriptionStatus(
     SubscriptionDefinition Definition,
     SubscriptionState State,
     long Next,
-    SubscriptionLag Lag)
+    SubscriptionLag Lag
+)
 {
     /// <summary>The name of the token that owns it; null for none.</summary>
     public string? Owner { get; init; }

@@ -10,7 +10,11 @@ namespace RaftCluster.Client;
 /// Runs a handler for each event while the host runs. Neither a failing handler nor a cluster failure stops the host.
 /// </summary>
 internal sealed class SubscriptionWorker<T, THandler>(
-    IServiceProvider services, string name, JsonTypeInfo<T> type, SubscriptionWorkerOptions options) : BackgroundService
+    IServiceProvider services,
+    string name,
+    JsonTypeInfo<T> type,
+    SubscriptionWorkerOptions options
+) : BackgroundService
     where THandler : class, ISubscriptionHandler<T>
 {
     private static readonly TimeSpan _pause = TimeSpan.FromSeconds(5);
@@ -26,11 +30,19 @@ internal sealed class SubscriptionWorker<T, THandler>(
     {
         if (options.Definition is { } definition)
         {
-            await RetryUntilSuccessAsync(() => _client.Subscriptions[name].DefineAsync(definition, stoppingToken), stoppingToken);
+            await RetryUntilSuccessAsync(
+                () => _client.Subscriptions[name].DefineAsync(definition, stoppingToken),
+                stoppingToken
+            );
         }
 
-        await Task.WhenAll(Enumerable.Range(0, options.Concurrency).Select(_ =>
-            Task.Run(() => RetryUntilSuccessAsync(() => WorkAsync(stoppingToken), stoppingToken), stoppingToken)));
+        await Task.WhenAll(
+            Enumerable
+                .Range(0, options.Concurrency)
+                .Select(_ =>
+                    Task.Run(() => RetryUntilSuccessAsync(() => WorkAsync(stoppingToken), stoppingToken), stoppingToken)
+                )
+        );
     }
 
     private async Task RetryUntilSuccessAsync(Func<Task> step, CancellationToken stoppingToken)

@@ -8,11 +8,11 @@ public class TakenEvent
     private readonly Claim _claim;
     private readonly SubscriptionEvent _event;
 
-    internal TakenEvent(Claim claim, SubscriptionEvent taken) 
-{
-_claim = claim;
-_event = taken;
-}
+    internal TakenEvent(Claim claim, SubscriptionEvent taken)
+    {
+        _claim = claim;
+        _event = taken;
+    }
 
     /// <summary>
     /// The event's id. It is the same on every attempt, so use it to detect duplicates, or as a write's idempotency
@@ -67,7 +67,7 @@ public sealed class TakenEvent<T> : TakenEvent
     {
         var row = Change.After ?? Change.Before ?? throw new FormatException("The event has no row.");
         _type = type;
-Value = row.As(type);
+        Value = row.As(type);
     }
 
     /// <summary>The row after the change; for a delete, the row before it.</summary>

@@ -11,12 +11,14 @@ public sealed class CopyCountConverter : JsonConverter<int?>
 {
     /// <inheritdoc/>
     public override int? Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) =>
-        reader.TokenType != JsonTokenType.String ? reader.GetInt32() : reader.GetString()!.ToUpperInvariant() switch
-        {
-            "ALL" => LeaderlessOptions.All,
-            "MAJORITY" or "QUORUM" => null,
-            _ => throw new JsonException("A number of replicas, \"majority\" or \"all\" is expected."),
-        };
+        reader.TokenType != JsonTokenType.String
+            ? reader.GetInt32()
+            : reader.GetString()!.ToUpperInvariant() switch
+            {
+                "ALL" => LeaderlessOptions.All,
+                "MAJORITY" or "QUORUM" => null,
+                _ => throw new JsonException("A number of replicas, \"majority\" or \"all\" is expected."),
+            };
 
     /// <inheritdoc/>
     public override void Write(Utf8JsonWriter writer, int? value, JsonSerializerOptions options)

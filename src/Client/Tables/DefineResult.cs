@@ -3,9 +3,7 @@ namespace RaftCluster.Client;
 /// <summary>The result of defining a table.</summary>
 public abstract record DefineResult
 {
-    private DefineResult()
-    {
-    }
+    private DefineResult() { }
 
     /// <summary>Whether this is the stored response to an earlier attempt with the same idempotency key.</summary>
     public bool Replayed { get; init; }

@@ -19,8 +19,12 @@ internal static class DefinitionMerge
     {
         try
         {
-            return JsonNode.Parse(definition, documentOptions: new() { AllowDuplicateProperties = false }) is JsonObject read
-                && (read["columns"] is null || ColumnsOf(read) is not null) ? read : null;
+            return
+                JsonNode.Parse(definition, documentOptions: new() { AllowDuplicateProperties = false })
+                    is JsonObject read
+                && (read["columns"] is null || ColumnsOf(read) is not null)
+                ? read
+                : null;
         }
         catch (JsonException)
         {
@@ -42,7 +46,7 @@ internal static class DefinitionMerge
         }
 
         var existing = ColumnsOf(found) ?? [];
-var specified = ColumnsOf(requested);
+        var specified = ColumnsOf(requested);
         // A program that lacks some columns is an older build, so where both specify a value, the table's wins.
         var isOlder = existing.Keys.Any(name => specified?.ContainsKey(name) != true);
         var merged = (JsonObject)before.DeepClone();
@@ -50,9 +54,10 @@ var specified = ColumnsOf(requested);
         {
             if (value is not null && !TableDefinition.ReportedMembers.Contains(name))
             {
-                merged[name] = name == "columns"
-                    ? Columns(existing, specified!, isOlder)
-                    : Member(name, before[name], value, isOlder, onlyAdds).DeepClone();
+                merged[name] =
+                    name == "columns"
+                        ? Columns(existing, specified!, isOlder)
+                        : Member(name, before[name], value, isOlder, onlyAdds).DeepClone();
             }
         }
 
@@ -84,7 +89,8 @@ var specified = ColumnsOf(requested);
             kept.AddRange(
                 from setting in _leaderlessSettings
                 where !JsonNode.DeepEquals(SettingOf(existing, setting), SettingOf(specified, setting))
-                select $"leaderless.{setting}");
+                select $"leaderless.{setting}"
+            );
         }
 
         return kept;
@@ -133,13 +139,14 @@ var specified = ColumnsOf(requested);
     }
 
     /// <summary>Normalizes a setting of <c>leaderless</c> for comparison; null for its default.</summary>
-    private static JsonNode? SettingOf(JsonObject settings, string name) => settings[name] switch
-    {
-        { } value when value.GetValueKind() is JsonValueKind.False => null,
-        { } value when Is(value, "majority") || Is(value, "quorum") || Is(value, "never") => null,
-        { } value when name == "ttl" && TimeOf(value) is { } time => time.Ticks,
-        var value => value,
-    };
+    private static JsonNode? SettingOf(JsonObject settings, string name) =>
+        settings[name] switch
+        {
+            { } value when value.GetValueKind() is JsonValueKind.False => null,
+            { } value when Is(value, "majority") || Is(value, "quorum") || Is(value, "never") => null,
+            { } value when name == "ttl" && TimeOf(value) is { } time => time.Ticks,
+            var value => value,
+        };
 
     private static TimeSpan? TimeOf(JsonNode node)
     {
@@ -161,12 +168,17 @@ var specified = ColumnsOf(requested);
     }
 
     private static JsonArray Columns(
-        OrderedDictionary<string, JsonObject> found, OrderedDictionary<string, JsonObject> requested, bool isOlder)
+        OrderedDictionary<string, JsonObject> found,
+        OrderedDictionary<string, JsonObject> requested,
+        bool isOlder
+    )
     {
         var columns = new JsonArray();
         foreach (var (name, column) in found)
         {
-            columns.Add(requested.TryGetValue(name, out var other) ? Column(column, other, isOlder) : column.DeepClone());
+            columns.Add(
+                requested.TryGetValue(name, out var other) ? Column(column, other, isOlder) : column.DeepClone()
+            );
         }
 
         foreach (var (name, column) in requested)
@@ -213,8 +225,12 @@ var specified = ColumnsOf(requested);
         var columns = new OrderedDictionary<string, JsonObject>(StringComparer.Ordinal);
         foreach (var item in list)
         {
-            if (item is not JsonObject column || column["name"] is not JsonValue name || !name.TryGetValue<string>(out var text)
-                || !columns.TryAdd(text, column))
+            if (
+                item is not JsonObject column
+                || column["name"] is not JsonValue name
+                || !name.TryGetValue<string>(out var text)
+                || !columns.TryAdd(text, column)
+            )
             {
                 return null;
             }
@@ -226,5 +242,6 @@ var specified = ColumnsOf(requested);
     private static long? Number(JsonNode node) =>
         node is JsonValue value && value.TryGetValue<long>(out var number) ? number : null;
 
-    private static bool Is(JsonNode? node, string text) => node is JsonValue value && value.TryGetValue<string>(out var found) && found == text;
+    private static bool Is(JsonNode? node, string text) =>
+        node is JsonValue value && value.TryGetValue<string>(out var found) && found == text;
 }

@@ -70,11 +70,15 @@ public enum ConflictRule
     [JsonStringEnumMemberName("prompt")]
     Prompt,
 
-    /// <summary>Each row of a shared table is written by one cluster, its home, to which the others send their writes.</summary>
+    /// <summary>
+    /// Each row of a shared table is written by one cluster, its home, to which the others send their writes.
+    /// </summary>
     [JsonStringEnumMemberName("home")]
     Home,
 
-    /// <summary>Each column is merged by itself, as <see cref="Column.Merge"/> says. An update beats a delete.</summary>
+    /// <summary>
+    /// Each column is merged by itself, as <see cref="Column.Merge"/> says. An update beats a delete.
+    /// </summary>
     [JsonStringEnumMemberName("merge")]
     Merge,
 }
@@ -95,8 +99,15 @@ public sealed record TableCopies(string Table, IReadOnlyList<TableCopy> Copies);
 /// </param>
 /// <param name="Waiting">The number of hinted rows that the responding node holds for this replica.</param>
 /// <param name="Hash">A hash of all records. Equal replicas have equal hashes.</param>
-public sealed record TableCopy(string Node, bool Answers, long? Rows = null, long? Deleted = null,
-    bool? Complete = null, long Waiting = 0, string? Hash = null)
+public sealed record TableCopy(
+    string Node,
+    bool Answers,
+    long? Rows = null,
+    long? Deleted = null,
+    bool? Complete = null,
+    long Waiting = 0,
+    string? Hash = null
+)
 {
     /// <summary>
     /// For a placed table: the number of hinted rows, which belong to other members' partitions and are being handed

@@ -23,7 +23,9 @@ internal static class MergePatch
         {
             if (member is { Get: { } get, IsExtensionData: false } && !patch.ContainsKey(member.Name))
             {
-                patch[member.Name] = get(value!) is { } left ? JsonSerializer.SerializeToNode(left, type.Options.GetTypeInfo(member.PropertyType)) : null;
+                patch[member.Name] = get(value!) is { } left
+                    ? JsonSerializer.SerializeToNode(left, type.Options.GetTypeInfo(member.PropertyType))
+                    : null;
             }
         }
 
@@ -46,15 +48,21 @@ internal static class MergePatch
             if (!before.TryGetPropertyValue(name, out var old) || !JsonNode.DeepEquals(old, value))
             {
                 // A patch merges into the existing object, so removed properties must be named.
-                patch[name] = (old, value) is (JsonObject was, JsonObject wanted) ? Between(was, wanted) : value?.DeepClone();
+                patch[name] = (old, value) is (JsonObject was, JsonObject wanted)
+                    ? Between(was, wanted)
+                    : value?.DeepClone();
             }
         }
 
         return patch;
     }
 
-    private static JsonObject Object<T>(T value, JsonTypeInfo<T> type) => JsonSerializer.SerializeToNode(value, type) as JsonObject
-        ?? throw new ArgumentException($"A row is a JSON object, and {typeof(T).Name} is written as something else.", nameof(value));
+    private static JsonObject Object<T>(T value, JsonTypeInfo<T> type) =>
+        JsonSerializer.SerializeToNode(value, type) as JsonObject
+        ?? throw new ArgumentException(
+            $"A row is a JSON object, and {typeof(T).Name} is written as something else.",
+            nameof(value)
+        );
 
     private static byte[] Bytes(JsonObject patch) => System.Text.Encoding.UTF8.GetBytes(patch.ToJsonString());
 }

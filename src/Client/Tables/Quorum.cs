@@ -46,7 +46,8 @@ public readonly record struct CopyCount(int Having, int Total)
 
     internal static CopyCount? Read(string? header, long? standIns = null) =>
         header?.Split('/') is [var first, var second]
-        && int.TryParse(first, CultureInfo.InvariantCulture, out var having) && int.TryParse(second, CultureInfo.InvariantCulture, out var total)
+        && int.TryParse(first, CultureInfo.InvariantCulture, out var having)
+        && int.TryParse(second, CultureInfo.InvariantCulture, out var total)
             ? new CopyCount(having, total) { StandIns = int.CreateSaturating(standIns ?? 0) }
             : null;
 }

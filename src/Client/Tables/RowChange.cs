@@ -17,8 +17,8 @@ public sealed class RowChange
     {
         ArgumentException.ThrowIfNullOrEmpty(column);
         _operation = operation;
-_column = column;
-_writeValue = writeValue;
+        _column = column;
+        _writeValue = writeValue;
     }
 
     /// <summary>Adds to a <see cref="ColumnMerge.Sum"/> column.</summary>
@@ -69,9 +69,10 @@ _writeValue = writeValue;
         return bytes.WrittenMemory;
     }
 
-    private static Action<Utf8JsonWriter> Value(JsonElement element) => json =>
-    {
-        json.WritePropertyName("value");
-        element.WriteTo(json);
-    };
+    private static Action<Utf8JsonWriter> Value(JsonElement element) =>
+        json =>
+        {
+            json.WritePropertyName("value");
+            element.WriteTo(json);
+        };
 }

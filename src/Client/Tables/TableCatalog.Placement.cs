@@ -12,7 +12,11 @@ public partial class TableCatalog
     /// <exception cref="RaftClusterException">There is no such table, or it is not placed.</exception>
     public virtual Task<TablePlacement> GetPlacementAsync(string name, CancellationToken cancellation = default) =>
         ReadAsync(
-            "table.placement", $"{KeyPath.Encode(name)}/placement", ClientJson.Default.TablePlacement, cancellation);
+            "table.placement",
+            $"{KeyPath.Encode(name)}/placement",
+            ClientJson.Default.TablePlacement,
+            cancellation
+        );
 
     /// <summary>Returns the members that store a key of a placed table.</summary>
     /// <param name="name">The table's name.</param>
@@ -20,10 +24,16 @@ public partial class TableCatalog
     /// <param name="cancellation">Cancels the call.</param>
     /// <exception cref="RaftClusterException">There is no such table, or it is not placed.</exception>
     public virtual Task<RowHolders> GetHoldersAsync(
-        string name, string key, CancellationToken cancellation = default) =>
+        string name,
+        string key,
+        CancellationToken cancellation = default
+    ) =>
         ReadAsync(
-        "table.holders", $"{KeyPath.Encode(name)}/holders/{KeyPath.Encode(key)}", ClientJson.Default.RowHolders,
-        cancellation);
+            "table.holders",
+            $"{KeyPath.Encode(name)}/holders/{KeyPath.Encode(key)}",
+            ClientJson.Default.RowHolders,
+            cancellation
+        );
 
     /// <summary>Pauses new partition moves in all placed tables.</summary>
     /// <param name="cancellation">Cancels the call.</param>
@@ -52,9 +62,12 @@ public partial class TableCatalog
 
     private async Task PutMovesAsync(byte[] body, CancellationToken cancellation)
     {
-        var call = new Call(
-            HttpMethod.Put, "/v1/placement")
-        { Body = body, ContentType = "application/json", PrefersLeader = true };
+        var call = new Call(HttpMethod.Put, "/v1/placement")
+        {
+            Body = body,
+            ContentType = "application/json",
+            PrefersLeader = true,
+        };
         var response = await _dispatcher.SendAsync(call, cancellation);
         if (response.Status is not HttpStatusCode.OK)
         {
@@ -63,11 +76,17 @@ public partial class TableCatalog
     }
 
     private async Task<T> ReadAsync<T>(
-        string operation, string target, JsonTypeInfo<T> type, CancellationToken cancellation)
+        string operation,
+        string target,
+        JsonTypeInfo<T> type,
+        CancellationToken cancellation
+    )
         where T : class
     {
         var response = await _dispatcher.SendAsync(
-            _requests.Read(operation, $"{Path}/{target}", ReadOptions.Default), cancellation);
+            _requests.Read(operation, $"{Path}/{target}", ReadOptions.Default),
+            cancellation
+        );
         return response.Status is HttpStatusCode.NotFound
             ? throw new RaftClusterException(response.Failure, endpoint: null)
             : Requests.Body(response, type);

@@ -17,17 +17,17 @@ public partial class TableCatalog
     private readonly Requests _requests;
 
     /// <summary>Creates an instance for mocking. A test double must override the members that the test calls.</summary>
-    protected TableCatalog() 
-{
-_dispatcher = null!;
-_requests = null!;
-}
+    protected TableCatalog()
+    {
+        _dispatcher = null!;
+        _requests = null!;
+    }
 
-    internal TableCatalog(Dispatcher dispatcher, Requests requests) 
-{
-_dispatcher = dispatcher;
-_requests = requests;
-}
+    internal TableCatalog(Dispatcher dispatcher, Requests requests)
+    {
+        _dispatcher = dispatcher;
+        _requests = requests;
+    }
 
     /// <summary>
     /// Creates a table, or adds what its definition lacks. Call it when a service starts: instances of different
@@ -65,7 +65,11 @@ _requests = requests;
     /// </code>
     /// </example>
     public virtual Task<DefineResult> DefineAsync(
-        string name, TableDefinition definition, WriteOptions? options = null, CancellationToken cancellation = default)
+        string name,
+        TableDefinition definition,
+        WriteOptions? options = null,
+        CancellationToken cancellation = default
+    )
     {
         ArgumentNullException.ThrowIfNull(definition);
         return definition.Revision is null
@@ -79,8 +83,11 @@ _requests = requests;
     /// <param name="options">The precondition on the current definition.</param>
     /// <param name="cancellation">Cancels the call.</param>
     public virtual Task<DefineResult> DefineAsync(
-        string name, ReadOnlyMemory<byte> definition, WriteOptions? options = null, CancellationToken cancellation = default) =>
-        MergeAsync(name, definition, options, onlyAdds: false, cancellation);
+        string name,
+        ReadOnlyMemory<byte> definition,
+        WriteOptions? options = null,
+        CancellationToken cancellation = default
+    ) => MergeAsync(name, definition, options, onlyAdds: false, cancellation);
 
     /// <summary>
     /// Creates a table, or adds the columns, sites and quotas that it lacks. An existing table keeps all its
@@ -93,7 +100,10 @@ _requests = requests;
     /// <param name="cancellation">Cancels the call.</param>
     /// <exception cref="RaftClusterException"><c>table-conflict</c>: existing rows would not fit.</exception>
     public virtual Task<DefineResult> EnsureAsync(
-        string name, TableDefinition definition, CancellationToken cancellation = default)
+        string name,
+        TableDefinition definition,
+        CancellationToken cancellation = default
+    )
     {
         ArgumentNullException.ThrowIfNull(definition);
         return MergeAsync(name, Json(definition), options: null, onlyAdds: true, cancellation);
@@ -111,7 +121,11 @@ _requests = requests;
     /// <c>table-conflict</c>: existing rows would not fit the definition. The message names the column.
     /// </exception>
     public virtual Task<DefineResult> ReplaceAsync(
-        string name, TableDefinition definition, WriteOptions? options = null, CancellationToken cancellation = default)
+        string name,
+        TableDefinition definition,
+        WriteOptions? options = null,
+        CancellationToken cancellation = default
+    )
     {
         ArgumentNullException.ThrowIfNull(definition);
         return ReplaceAsync(name, Json(definition), options, cancellation);
@@ -123,23 +137,47 @@ _requests = requests;
     /// <param name="options">The precondition on the current definition.</param>
     /// <param name="cancellation">Cancels the call.</param>
     public virtual Task<DefineResult> ReplaceAsync(
-        string name, ReadOnlyMemory<byte> definition, WriteOptions? options = null, CancellationToken cancellation = default) =>
-        ReplaceAsync(name, definition, options, "", cancellation);
+        string name,
+        ReadOnlyMemory<byte> definition,
+        WriteOptions? options = null,
+        CancellationToken cancellation = default
+    ) => ReplaceAsync(name, definition, options, "", cancellation);
 
     /// <summary>Replaces a definition. With <paramref name="force"/>, it takes rows over from a lost site.</summary>
-    internal Task<DefineResult> ReplaceAsync(string name, TableDefinition definition, WriteOptions options, bool force, CancellationToken cancellation) =>
-        ReplaceAsync(name, Json(definition), options, force ? "?force=true" : "", cancellation);
+    internal Task<DefineResult> ReplaceAsync(
+        string name,
+        TableDefinition definition,
+        WriteOptions options,
+        bool force,
+        CancellationToken cancellation
+    ) => ReplaceAsync(name, Json(definition), options, force ? "?force=true" : "", cancellation);
 
     private async Task<DefineResult> ReplaceAsync(
-        string name, ReadOnlyMemory<byte> definition, WriteOptions? options, string query, CancellationToken cancellation)
+        string name,
+        ReadOnlyMemory<byte> definition,
+        WriteOptions? options,
+        string query,
+        CancellationToken cancellation
+    )
     {
         options = (options ?? WriteOptions.Default) with { ContentType = "application/json" };
         var response = await _dispatcher.SendAsync(
-            _requests.Write("table.define", HttpMethod.Put, $"{Path}/{KeyPath.Encode(name)}{query}", definition, options), cancellation);
+            _requests.Write(
+                "table.define",
+                HttpMethod.Put,
+                $"{Path}/{KeyPath.Encode(name)}{query}",
+                definition,
+                options
+            ),
+            cancellation
+        );
         var replayed = response.Headers.Replayed;
         return response.Status switch
         {
-            HttpStatusCode.PreconditionFailed => new DefineResult.Refused(response.Headers.ETag) { Replayed = replayed },
+            HttpStatusCode.PreconditionFailed => new DefineResult.Refused(response.Headers.ETag)
+            {
+                Replayed = replayed,
+            },
             HttpStatusCode.NotFound => throw new RaftClusterException(response.Failure, endpoint: null),
             _ => Defined(Requests.Body(response, ClientJson.Default.DefinedBody, Outcome.Applied)),
         };
@@ -158,27 +196,42 @@ _requests = requests;
     /// <param name="options">The consistency of the read.</param>
     /// <param name="cancellation">Cancels the call.</param>
     public virtual async Task<TableDefinition?> GetAsync(
-        string name, ReadOptions? options = null, CancellationToken cancellation = default)
+        string name,
+        ReadOptions? options = null,
+        CancellationToken cancellation = default
+    )
     {
         var response = await _dispatcher.SendAsync(
-            _requests.Read("table.get", $"{Path}/{KeyPath.Encode(name)}", options ?? ReadOptions.Default), cancellation);
+            _requests.Read("table.get", $"{Path}/{KeyPath.Encode(name)}", options ?? ReadOptions.Default),
+            cancellation
+        );
         if (response.Status is HttpStatusCode.NotFound)
         {
             return null;
         }
 
         var definition = Requests.Body(response, ClientJson.Default.TableDefinition);
-        return definition with { Name = definition.Name ?? name, Revision = definition.Revision ?? response.Headers.ETag };
+        return definition with
+        {
+            Name = definition.Name ?? name,
+            Revision = definition.Revision ?? response.Headers.ETag,
+        };
     }
 
     /// <summary>Lists all tables, including <c>kv</c>.</summary>
     /// <param name="options">The consistency of the read.</param>
     /// <param name="cancellation">Cancels the call.</param>
     public virtual async Task<IReadOnlyList<TableDefinition>> ListAsync(
-        ReadOptions? options = null, CancellationToken cancellation = default)
+        ReadOptions? options = null,
+        CancellationToken cancellation = default
+    )
     {
-        var response = await _dispatcher.SendAsync(_requests.Read("table.list", Path, options ?? ReadOptions.Default), cancellation);
-        return Requests.Body(response, ClientJson.Default.TablesBody).Items ?? throw Requests.Malformed("a list of tables");
+        var response = await _dispatcher.SendAsync(
+            _requests.Read("table.list", Path, options ?? ReadOptions.Default),
+            cancellation
+        );
+        return Requests.Body(response, ClientJson.Default.TablesBody).Items
+            ?? throw Requests.Malformed("a list of tables");
     }
 
     /// <summary>Returns the state of each replica of a table without a leader.</summary>
@@ -188,7 +241,9 @@ _requests = requests;
     public async Task<TableCopies> GetCopiesAsync(string name, CancellationToken cancellation = default)
     {
         var response = await _dispatcher.SendAsync(
-            _requests.Read("table.copies", $"{Path}/{KeyPath.Encode(name)}/copies", ReadOptions.Default), cancellation);
+            _requests.Read("table.copies", $"{Path}/{KeyPath.Encode(name)}/copies", ReadOptions.Default),
+            cancellation
+        );
         return response.Status is HttpStatusCode.NotFound
             ? throw new RaftClusterException(response.Failure, endpoint: null)
             : Requests.Body(response, ClientJson.Default.TableCopies);
@@ -200,19 +255,29 @@ _requests = requests;
     /// <param name="name">The table's name.</param>
     /// <param name="cancellation">Cancels the call.</param>
     /// <exception cref="RaftClusterException">There is no such table, or it has a leader.</exception>
-    public Task<ComparedCopies> CompareAsync(string name, CancellationToken cancellation = default) => CompareAsync(name, "", cancellation);
+    public Task<ComparedCopies> CompareAsync(string name, CancellationToken cancellation = default) =>
+        CompareAsync(name, "", cancellation);
 
     /// <summary>
     /// Synchronizes the reachable replicas and declares them complete. Use this when a table serves no reads because a
     /// majority of its disks were lost. Writes that only those disks had are gone.
     /// </summary>
     /// <inheritdoc cref="CompareAsync(string, CancellationToken)"/>
-    public Task<ComparedCopies> AcceptLossAsync(string name, CancellationToken cancellation = default) => CompareAsync(name, "?accept-loss=true", cancellation);
+    public Task<ComparedCopies> AcceptLossAsync(string name, CancellationToken cancellation = default) =>
+        CompareAsync(name, "?accept-loss=true", cancellation);
 
     private async Task<ComparedCopies> CompareAsync(string name, string query, CancellationToken cancellation)
     {
         var response = await _dispatcher.SendAsync(
-            _requests.Write("table.compare", HttpMethod.Post, $"{Path}/{KeyPath.Encode(name)}/copies{query}", default, new WriteOptions { Idempotency = Idempotency.None }), cancellation);
+            _requests.Write(
+                "table.compare",
+                HttpMethod.Post,
+                $"{Path}/{KeyPath.Encode(name)}/copies{query}",
+                default,
+                new WriteOptions { Idempotency = Idempotency.None }
+            ),
+            cancellation
+        );
         return response.Status is HttpStatusCode.NotFound
             ? throw new RaftClusterException(response.Failure, endpoint: null)
             : Requests.Body(response, ClientJson.Default.ComparedCopies);
@@ -223,11 +288,21 @@ _requests = requests;
     /// <param name="options">The precondition on the current definition.</param>
     /// <param name="cancellation">Cancels the call.</param>
     public virtual async Task<DeleteResult> DropAsync(
-        string name, WriteOptions? options = null, CancellationToken cancellation = default)
+        string name,
+        WriteOptions? options = null,
+        CancellationToken cancellation = default
+    )
     {
         var response = await _dispatcher.SendAsync(
-            _requests.Write("table.drop", HttpMethod.Delete, $"{Path}/{KeyPath.Encode(name)}", default, options ?? WriteOptions.Default),
-            cancellation);
+            _requests.Write(
+                "table.drop",
+                HttpMethod.Delete,
+                $"{Path}/{KeyPath.Encode(name)}",
+                default,
+                options ?? WriteOptions.Default
+            ),
+            cancellation
+        );
         var replayed = response.Headers.Replayed;
         if (response.Status is HttpStatusCode.NotFound)
         {
@@ -247,7 +322,12 @@ _requests = requests;
     /// Reads the definition, merges in what is missing, and writes it back if it is unchanged. Otherwise retries.
     /// </summary>
     private async Task<DefineResult> MergeAsync(
-        string name, ReadOnlyMemory<byte> definition, WriteOptions? options, bool onlyAdds, CancellationToken cancellation)
+        string name,
+        ReadOnlyMemory<byte> definition,
+        WriteOptions? options,
+        bool onlyAdds,
+        CancellationToken cancellation
+    )
     {
         options ??= WriteOptions.Default;
         var merges = options.When == Precondition.None || options.When == Precondition.Exists;
@@ -262,7 +342,10 @@ _requests = requests;
         var unchanged = options.Idempotency.IsGiven ? options with { Idempotency = Idempotency.Automatic } : options;
         for (var tries = 1; ; tries++)
         {
-            var response = await _dispatcher.SendAsync(_requests.Read("table.get", $"{Path}/{KeyPath.Encode(name)}", read), cancellation);
+            var response = await _dispatcher.SendAsync(
+                _requests.Read("table.get", $"{Path}/{KeyPath.Encode(name)}", read),
+                cancellation
+            );
             var exists = response.Status is not HttpStatusCode.NotFound;
             if (!exists && options.When == Precondition.Exists)
             {
@@ -285,7 +368,12 @@ _requests = requests;
             {
                 When = exists && revision is { } at ? Precondition.AtRevision(at) : Precondition.Absent,
             };
-            var result = await ReplaceAsync(name, Encoding.UTF8.GetBytes(missing.ToJsonString()), unchanged, cancellation);
+            var result = await ReplaceAsync(
+                name,
+                Encoding.UTF8.GetBytes(missing.ToJsonString()),
+                unchanged,
+                cancellation
+            );
             if (result is DefineResult.Defined defined)
             {
                 return defined with { Kept = [.. kept.Union(defined.Kept)] };
@@ -302,7 +390,16 @@ _requests = requests;
     /// Serializes a definition without the status that a node reports. The default key source is omitted, which kv
     /// requires.
     /// </summary>
-    private static byte[] Json(TableDefinition definition) => JsonSerializer.SerializeToUtf8Bytes(
-        definition with { Name = null, Revision = null, Rows = null, Bytes = null, Key = definition.Key is KeySource.Given ? null : definition.Key },
-        ClientJson.Default.TableDefinition);
+    private static byte[] Json(TableDefinition definition) =>
+        JsonSerializer.SerializeToUtf8Bytes(
+            definition with
+            {
+                Name = null,
+                Revision = null,
+                Rows = null,
+                Bytes = null,
+                Key = definition.Key is KeySource.Given ? null : definition.Key,
+            },
+            ClientJson.Default.TableDefinition
+        );
 }

@@ -6,11 +6,11 @@ public class TableClient
     private readonly RowCalls _rows;
 
     /// <summary>Creates an instance for mocking. A test double must override the members that the test calls.</summary>
-    protected TableClient() 
-{
-Name = null!;
-_rows = null!;
-}
+    protected TableClient()
+    {
+        Name = null!;
+        _rows = null!;
+    }
 
     internal TableClient(string name, Dispatcher dispatcher, Requests requests)
     {
@@ -26,8 +26,10 @@ _rows = null!;
     /// <param name="options">The consistency of the read, and the revision to read at.</param>
     /// <param name="cancellation">Cancels the call.</param>
     public virtual Task<GetResult> GetAsync(
-        string key, ReadOptions? options = null, CancellationToken cancellation = default) =>
-        _rows.GetAsync(key, options, cancellation);
+        string key,
+        ReadOptions? options = null,
+        CancellationToken cancellation = default
+    ) => _rows.GetAsync(key, options, cancellation);
 
     /// <summary>Writes a complete row.</summary>
     /// <param name="key">The row's key.</param>
@@ -35,8 +37,11 @@ _rows = null!;
     /// <param name="options">The precondition, durability and expiry.</param>
     /// <param name="cancellation">Cancels the call.</param>
     public virtual Task<PutResult> PutAsync(
-        string key, ReadOnlyMemory<byte> json, WriteOptions? options = null, CancellationToken cancellation = default) =>
-        _rows.PutAsync(key, json, AsJson(options), cancellation);
+        string key,
+        ReadOnlyMemory<byte> json,
+        WriteOptions? options = null,
+        CancellationToken cancellation = default
+    ) => _rows.PutAsync(key, json, AsJson(options), cancellation);
 
     /// <summary>
     /// Reads a row, changes it and writes it back, retrying if another client changed it in the meantime. The row keeps
@@ -50,9 +55,11 @@ _rows = null!;
     /// <param name="cancellationToken">Cancels the call.</param>
     /// <returns>The row as it was written.</returns>
     public virtual Task<Row> UpdateAsync(
-        string key, Func<Row?, ReadOnlyMemory<byte>> change, WriteOptions? options = null,
-        CancellationToken cancellationToken = default) =>
-        RowUpdate.RunAsync(GetAsync, PutAsync, key, change, options, cancellationToken);
+        string key,
+        Func<Row?, ReadOnlyMemory<byte>> change,
+        WriteOptions? options = null,
+        CancellationToken cancellationToken = default
+    ) => RowUpdate.RunAsync(GetAsync, PutAsync, key, change, options, cancellationToken);
 
     /// <summary>
     /// Changes some columns of a row with a JSON merge patch (RFC 7396): a value replaces, null removes, and columns
@@ -64,8 +71,11 @@ _rows = null!;
     /// <param name="cancellation">Cancels the call.</param>
     /// <returns><see cref="PutResult.NotFound"/> when there is no such row.</returns>
     public virtual Task<PutResult> PatchAsync(
-        string key, ReadOnlyMemory<byte> patch, WriteOptions? options = null, CancellationToken cancellation = default) =>
-        _rows.PatchAsync(key, patch, options, cancellation);
+        string key,
+        ReadOnlyMemory<byte> patch,
+        WriteOptions? options = null,
+        CancellationToken cancellation = default
+    ) => _rows.PatchAsync(key, patch, options, cancellation);
 
     /// <summary>
     /// Atomically changes sums and sets of a row in a merged table without a leader. Changes that add create a missing
@@ -78,8 +88,11 @@ _rows = null!;
     /// <param name="cancellation">Cancels the call.</param>
     /// <returns><see cref="PutResult.NotFound"/> when there is no such row, and none can be made.</returns>
     public virtual Task<PutResult> ChangeAsync(
-        string key, IEnumerable<RowChange> changes, WriteOptions? options = null,
-        CancellationToken cancellation = default)
+        string key,
+        IEnumerable<RowChange> changes,
+        WriteOptions? options = null,
+        CancellationToken cancellation = default
+    )
     {
         ArgumentNullException.ThrowIfNull(changes);
         options = (options ?? WriteOptions.Default) with { Idempotency = Idempotency.None };
@@ -98,34 +111,50 @@ _rows = null!;
     /// <param name="cancellation">Cancels the call.</param>
     /// <returns><see cref="PutResult.NotFound"/> when there is no such row, or no longer.</returns>
     public virtual Task<PutResult> TouchAsync(
-        string key, TimeSpan? timeToLive = null, WriteOptions? options = null,
-        CancellationToken cancellation = default) =>
-        _rows.PatchAsync(key, default,
-            (options ?? WriteOptions.Default) with { TimeToLive = timeToLive ?? options?.TimeToLive }, cancellation);
+        string key,
+        TimeSpan? timeToLive = null,
+        WriteOptions? options = null,
+        CancellationToken cancellation = default
+    ) =>
+        _rows.PatchAsync(
+            key,
+            default,
+            (options ?? WriteOptions.Default) with
+            {
+                TimeToLive = timeToLive ?? options?.TimeToLive,
+            },
+            cancellation
+        );
 
     /// <summary>Inserts a row under a key that the cluster generates.</summary>
     /// <param name="json">A JSON object of the table's columns.</param>
     /// <param name="options">The durability and the fences.</param>
     /// <param name="cancellation">Cancels the call.</param>
     public virtual Task<InsertResult> InsertAsync(
-        ReadOnlyMemory<byte> json, WriteOptions? options = null, CancellationToken cancellation = default) =>
-        _rows.InsertAsync(json, AsJson(options), cancellation);
+        ReadOnlyMemory<byte> json,
+        WriteOptions? options = null,
+        CancellationToken cancellation = default
+    ) => _rows.InsertAsync(json, AsJson(options), cancellation);
 
     /// <summary>Removes one row.</summary>
     /// <param name="key">The row's key.</param>
     /// <param name="options">The precondition and the durability.</param>
     /// <param name="cancellation">Cancels the call.</param>
     public virtual Task<DeleteResult> DeleteAsync(
-        string key, WriteOptions? options = null, CancellationToken cancellation = default) =>
-        _rows.DeleteAsync(key, options, cancellation);
+        string key,
+        WriteOptions? options = null,
+        CancellationToken cancellation = default
+    ) => _rows.DeleteAsync(key, options, cancellation);
 
     /// <summary>Lists rows in key order, page by page, all at the revision of the first page.</summary>
     /// <param name="query">The rows to select.</param>
     /// <param name="options">The consistency of the read, and the revision to read at.</param>
     /// <param name="cancellation">Cancels the call.</param>
     public virtual IAsyncEnumerable<Row> ListAsync(
-        RangeQuery query, ReadOptions? options = null, CancellationToken cancellation = default) =>
-        _rows.ListAsync(query, options, cancellation);
+        RangeQuery query,
+        ReadOptions? options = null,
+        CancellationToken cancellation = default
+    ) => _rows.ListAsync(query, options, cancellation);
 
     /// <summary>Returns one page of a listing.</summary>
     /// <param name="query">The rows to select. Must be the same for all pages.</param>
@@ -133,21 +162,29 @@ _rows = null!;
     /// <param name="options">The consistency of the read, and the revision to read at.</param>
     /// <param name="cancellation">Cancels the call.</param>
     public virtual Task<RangePage> ListPageAsync(
-        RangeQuery query, string? after = null, ReadOptions? options = null, CancellationToken cancellation = default) =>
-        _rows.ListPageAsync(query, after, options, cancellation);
+        RangeQuery query,
+        string? after = null,
+        ReadOptions? options = null,
+        CancellationToken cancellation = default
+    ) => _rows.ListPageAsync(query, after, options, cancellation);
 
     /// <summary>Counts the rows that match a query.</summary>
     /// <param name="query">The rows to select.</param>
     /// <param name="options">The consistency of the read, and the revision to read at.</param>
     /// <param name="cancellation">Cancels the call.</param>
     public virtual Task<long> CountAsync(
-        RangeQuery query, ReadOptions? options = null, CancellationToken cancellation = default) =>
-        _rows.CountAsync(query, options, cancellation);
+        RangeQuery query,
+        ReadOptions? options = null,
+        CancellationToken cancellation = default
+    ) => _rows.CountAsync(query, options, cancellation);
 
     /// <summary>Returns the address of a row of this table, for use in a transaction.</summary>
     /// <param name="key">The row's key.</param>
     public virtual RowAddress this[string key] => RowAddress.In(Name, key);
 
     private static WriteOptions AsJson(WriteOptions? options) =>
-        (options ?? WriteOptions.Default) with { ContentType = "application/json" };
+        (options ?? WriteOptions.Default) with
+        {
+            ContentType = "application/json",
+        };
 }

@@ -22,7 +22,9 @@ public sealed record TableDefinition : IJsonOnDeserialized
     /// <summary>The source of the rows' keys; null for the node's default, <see cref="KeySource.Given"/>.</summary>
     public KeySource? Key { get; init; }
 
-    /// <summary>How long the history of its rows is kept, as the node writes it; null for the cluster's own setting.</summary>
+    /// <summary>
+    /// How long the history of its rows is kept, as the node writes it; null for the cluster's own setting.
+    /// </summary>
     public string? History { get; init; }
 
     /// <summary>The maximum number of rows; null for no limit.</summary>
@@ -132,7 +134,9 @@ public sealed record Column(string Name, ColumnType Type)
     /// </summary>
     public JsonElement? Default { get; init; }
 
-    /// <summary>How it is merged, with <see cref="ConflictRule.Merge"/>; null for <see cref="ColumnMerge.Newest"/>.</summary>
+    /// <summary>
+    /// How it is merged, with <see cref="ConflictRule.Merge"/>; null for <see cref="ColumnMerge.Newest"/>.
+    /// </summary>
     public ColumnMerge? Merge { get; init; }
 
     /// <summary>

@@ -14,8 +14,17 @@ namespace RaftCluster.Client;
 /// <param name="Members">Each member's share.</param>
 /// <param name="Warnings">Warnings for operators, each with its cause.</param>
 public sealed record TablePlacement(
-    string Table, int N, int Partitions, bool Settled, int Moving, int Waiting, int Degraded, bool Paused,
-    IReadOnlyList<MemberShare> Members, IReadOnlyList<string> Warnings)
+    string Table,
+    int N,
+    int Partitions,
+    bool Settled,
+    int Moving,
+    int Waiting,
+    int Degraded,
+    bool Paused,
+    IReadOnlyList<MemberShare> Members,
+    IReadOnlyList<string> Warnings
+)
 {
     /// <summary>The members that hold up moves or a removal; null when the node is older than 0.4.0.</summary>
     public IReadOnlyList<string>? WaitsFor { get; init; }
@@ -38,7 +47,11 @@ public sealed record MemberShare(string Node, string Zone, int Weight, int Parti
 /// The members that accept sloppy writes for unreachable replicas, in order of preference.
 /// </param>
 public sealed record RowHolders(
-    int Partition, long Step, IReadOnlyList<string> Holders, IReadOnlyList<string> Next,
-    IReadOnlyList<string> StandIns);
+    int Partition,
+    long Step,
+    IReadOnlyList<string> Holders,
+    IReadOnlyList<string> Next,
+    IReadOnlyList<string> StandIns
+);
 
 internal sealed record LoadedBody(int Loaded);

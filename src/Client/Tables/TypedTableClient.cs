@@ -20,17 +20,17 @@ public class TableClient<T>
     private readonly JsonTypeInfo<T> _type;
 
     /// <summary>Creates an instance for mocking. A test double must override the members that the test calls.</summary>
-    protected TableClient() 
-{
-Rows = null!;
-_type = null!;
-}
+    protected TableClient()
+    {
+        Rows = null!;
+        _type = null!;
+    }
 
     internal TableClient(TableClient rows, JsonTypeInfo<T> type)
     {
         ArgumentNullException.ThrowIfNull(type);
         Rows = rows;
-_type = type;
+        _type = type;
     }
 
     /// <summary>The same rows as JSON.</summary>
@@ -41,7 +41,10 @@ _type = type;
     /// <param name="options">The consistency of the read, and the revision to read at.</param>
     /// <param name="cancellation">Cancels the call.</param>
     public virtual async Task<GetResult<T>> GetAsync(
-        string key, ReadOptions? options = null, CancellationToken cancellation = default)
+        string key,
+        ReadOptions? options = null,
+        CancellationToken cancellation = default
+    )
     {
         var read = await Rows.GetAsync(key, options, cancellation);
         return new GetResult<T>(read.Row?.Typed(_type), read.Source) { Context = read.Context };
@@ -57,8 +60,11 @@ _type = type;
     /// <param name="options">The precondition, durability and expiry.</param>
     /// <param name="cancellation">Cancels the call.</param>
     public virtual Task<PutResult> PutAsync(
-        string key, T value, WriteOptions? options = null, CancellationToken cancellation = default) =>
-        Rows.PutAsync(key, Json(value), options, cancellation);
+        string key,
+        T value,
+        WriteOptions? options = null,
+        CancellationToken cancellation = default
+    ) => Rows.PutAsync(key, Json(value), options, cancellation);
 
     /// <summary>
     /// Reads a row, changes it, and writes it back, retrying if another client changed it in the meantime. The row
@@ -72,7 +78,11 @@ _type = type;
     /// <param name="cancellationToken">Cancels the call.</param>
     /// <returns>The row as it was written.</returns>
     public virtual async Task<Row<T>> UpdateAsync(
-        string key, Func<T?, T> change, WriteOptions? options = null, CancellationToken cancellationToken = default)
+        string key,
+        Func<T?, T> change,
+        WriteOptions? options = null,
+        CancellationToken cancellationToken = default
+    )
     {
         ArgumentNullException.ThrowIfNull(change);
         var row = await Rows.UpdateAsync(key, read => RowUpdate.Typed(read, change, _type), options, cancellationToken);
@@ -103,7 +113,11 @@ _type = type;
     /// </code>
     /// </example>
     public virtual Task<PutResult> PatchAsync(
-        Row<T> read, T changed, WriteOptions? options = null, CancellationToken cancellation = default)
+        Row<T> read,
+        T changed,
+        WriteOptions? options = null,
+        CancellationToken cancellation = default
+    )
     {
         ArgumentNullException.ThrowIfNull(read);
         // If the caller mutated the object that was read, its original value is unknown.
@@ -122,48 +136,65 @@ _type = type;
     /// <param name="cancellation">Cancels the call.</param>
     /// <returns><see cref="PutResult.NotFound"/> when there is no such row.</returns>
     public virtual Task<PutResult> PatchAsync(
-        string key, T value, WriteOptions? options = null, CancellationToken cancellation = default) =>
-        Rows.PatchAsync(key, MergePatch.Full(value, _type), options, cancellation);
+        string key,
+        T value,
+        WriteOptions? options = null,
+        CancellationToken cancellation = default
+    ) => Rows.PatchAsync(key, MergePatch.Full(value, _type), options, cancellation);
 
     /// <inheritdoc cref="TableClient.ChangeAsync"/>
     public virtual Task<PutResult> ChangeAsync(
-        string key, IEnumerable<RowChange> changes, WriteOptions? options = null,
-        CancellationToken cancellation = default) =>
-        Rows.ChangeAsync(key, changes, options, cancellation);
+        string key,
+        IEnumerable<RowChange> changes,
+        WriteOptions? options = null,
+        CancellationToken cancellation = default
+    ) => Rows.ChangeAsync(key, changes, options, cancellation);
 
     /// <inheritdoc cref="TableClient.TouchAsync"/>
     public virtual Task<PutResult> TouchAsync(
-        string key, TimeSpan? timeToLive = null, WriteOptions? options = null,
-        CancellationToken cancellation = default) =>
-        Rows.TouchAsync(key, timeToLive, options, cancellation);
+        string key,
+        TimeSpan? timeToLive = null,
+        WriteOptions? options = null,
+        CancellationToken cancellation = default
+    ) => Rows.TouchAsync(key, timeToLive, options, cancellation);
 
     /// <summary>Inserts a row under a key that the cluster generates.</summary>
     /// <param name="value">The row's value.</param>
     /// <param name="options">The durability and the fences.</param>
     /// <param name="cancellation">Cancels the call.</param>
     public virtual Task<InsertResult> InsertAsync(
-        T value, WriteOptions? options = null, CancellationToken cancellation = default) =>
-        Rows.InsertAsync(Json(value), options, cancellation);
+        T value,
+        WriteOptions? options = null,
+        CancellationToken cancellation = default
+    ) => Rows.InsertAsync(Json(value), options, cancellation);
 
     /// <summary>Removes one row.</summary>
     /// <param name="key">The row's key.</param>
     /// <param name="options">The precondition and the durability.</param>
     /// <param name="cancellation">Cancels the call.</param>
     public virtual Task<DeleteResult> DeleteAsync(
-        string key, WriteOptions? options = null, CancellationToken cancellation = default) =>
-        Rows.DeleteAsync(key, options, cancellation);
+        string key,
+        WriteOptions? options = null,
+        CancellationToken cancellation = default
+    ) => Rows.DeleteAsync(key, options, cancellation);
 
     /// <summary>Lists rows in key order, page by page, all at the revision of the first page.</summary>
     /// <param name="query">The rows to select. <see cref="RangeQuery.KeysOnly"/> is not allowed.</param>
     /// <param name="options">The consistency of the read, and the revision to read at.</param>
     /// <param name="cancellation">Cancels the call.</param>
     public virtual async IAsyncEnumerable<Row<T>> ListAsync(
-        RangeQuery query, ReadOptions? options = null, [EnumeratorCancellation] CancellationToken cancellation = default)
+        RangeQuery query,
+        ReadOptions? options = null,
+        [EnumeratorCancellation] CancellationToken cancellation = default
+    )
     {
         ArgumentNullException.ThrowIfNull(query);
         if (query.KeysOnly)
         {
-            throw new ArgumentException("Without their values rows can't be read as a type: list the table's Rows.", nameof(query));
+            throw new ArgumentException(
+                "Without their values rows can't be read as a type: list the table's Rows.",
+                nameof(query)
+            );
         }
 
         await foreach (var row in Rows.ListAsync(query, options, cancellation))

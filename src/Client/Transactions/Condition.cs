@@ -13,13 +13,13 @@ public sealed class Condition
     private readonly Comparison _comparison;
     private readonly Action<Utf8JsonWriter> _operand;
 
-    internal Condition(RowAddress row, string subject, Comparison comparison, Action<Utf8JsonWriter> operand) 
-{
-_row = row;
-_subject = subject;
-_comparison = comparison;
-_operand = operand;
-}
+    internal Condition(RowAddress row, string subject, Comparison comparison, Action<Utf8JsonWriter> operand)
+    {
+        _row = row;
+        _subject = subject;
+        _comparison = comparison;
+        _operand = operand;
+    }
 
     internal string? ColumnName { get; init; }
 

@@ -11,11 +11,11 @@ public abstract class Operation
     private readonly string _name;
     private readonly Action<Utf8JsonWriter> _write;
 
-    private protected Operation(string name, Action<Utf8JsonWriter> write) 
-{
-_name = name;
-_write = write;
-}
+    private protected Operation(string name, Action<Utf8JsonWriter> write)
+    {
+        _name = name;
+        _write = write;
+    }
 
     /// <summary>Reads up to 1,000 rows, including the effects of earlier operations in the transaction.</summary>
     /// <param name="table">Their table.</param>
@@ -23,29 +23,33 @@ _write = write;
     public static Operation<RangeResult> Range(string table, RangeQuery query)
     {
         var write = Writing(table, query);
-        return new("range", writer =>
-        {
-            write(writer);
-            if (query.Limit is { } limit)
+        return new(
+            "range",
+            writer =>
             {
-                writer.WriteNumber("limit", limit);
-            }
+                write(writer);
+                if (query.Limit is { } limit)
+                {
+                    writer.WriteNumber("limit", limit);
+                }
 
-            if (query.KeysOnly)
-            {
-                writer.WriteBoolean("keys", true);
-            }
+                if (query.KeysOnly)
+                {
+                    writer.WriteBoolean("keys", true);
+                }
 
-            if (query.Descending)
+                if (query.Descending)
+                {
+                    writer.WriteString("order", "desc");
+                }
+            },
+            static result =>
             {
-                writer.WriteString("order", "desc");
+                var body = result.Deserialize(ClientJson.Default.RangeResultBody)!;
+                var rows = Array.ConvertAll(body.Items ?? [], item => item.ToRow());
+                return new RangeResult(rows, body.Count ?? rows.Length, body.More);
             }
-        }, static result =>
-        {
-            var body = result.Deserialize(ClientJson.Default.RangeResultBody)!;
-            var rows = Array.ConvertAll(body.Items ?? [], item => item.ToRow());
-            return new RangeResult(rows, body.Count ?? rows.Length, body.More);
-        });
+        );
     }
 
     /// <summary>Removes rows.</summary>
@@ -72,8 +76,10 @@ _write = write;
             : writer =>
             {
                 writer.WriteString("table", table);
-                foreach (var (name, value) in (ReadOnlySpan<(string, string?)>)
-                    [("prefix", query.Prefix), ("start", query.Start), ("end", query.End)])
+                foreach (
+                    var (name, value) in (ReadOnlySpan<(string, string?)>)
+                        [("prefix", query.Prefix), ("start", query.Start), ("end", query.End)]
+                )
                 {
                     if (value is not null)
                     {
@@ -111,8 +117,8 @@ public sealed record AddResult(string Text, long Revision, long Version)
 {
     /// <summary>The sum.</summary>
     /// <exception cref="OverflowException">It has more digits than a decimal: see <see cref="Text"/>.</exception>
-    public decimal Value => decimal.Parse(
-        Text, System.Globalization.NumberStyles.Float, System.Globalization.CultureInfo.InvariantCulture);
+    public decimal Value =>
+        decimal.Parse(Text, System.Globalization.NumberStyles.Float, System.Globalization.CultureInfo.InvariantCulture);
 
     /// <summary>Whether this is the stored response to an earlier attempt with the same idempotency key.</summary>
     public bool Replayed { get; init; }

@@ -10,11 +10,11 @@ namespace RaftCluster.Client;
 /// </summary>
 public readonly record struct RowAddress
 {
-    private RowAddress(string table, string key) 
-{
-Table = table;
-Key = key;
-}
+    private RowAddress(string table, string key)
+    {
+        Table = table;
+        Key = key;
+    }
 
     /// <summary>The table.</summary>
     public string Table { get; }
@@ -41,7 +41,8 @@ Key = key;
     public Condition Exists() => new(this, "exists", Comparison.Equal, static writer => writer.WriteBooleanValue(true));
 
     /// <summary>Creates a condition that the row does not exist.</summary>
-    public Condition Absent() => new(this, "exists", Comparison.Equal, static writer => writer.WriteBooleanValue(false));
+    public Condition Absent() =>
+        new(this, "exists", Comparison.Equal, static writer => writer.WriteBooleanValue(false));
 
     /// <summary>Creates a condition that the row last changed at a revision; 0 means that it does not exist.</summary>
     /// <param name="revision">The revision.</param>
@@ -76,7 +77,9 @@ Key = key;
     public Condition Amount(Comparison comparison, decimal amount) =>
         new(this, "value", comparison, writer => writer.WriteNumberValue(amount));
 
-    /// <summary>Compares a column of a table's row, numbers by their exact value; a column that is not there is null.</summary>
+    /// <summary>
+    /// Compares a column of a table's row, numbers by their exact value; a column that is not there is null.
+    /// </summary>
     /// <param name="column">The column.</param>
     /// <param name="comparison">The comparison operator.</param>
     /// <param name="value">The value to compare with: a string, a number, a Boolean or null.</param>
@@ -90,11 +93,11 @@ Key = key;
     /// <summary>Writes a row of <c>kv</c>, or the JSON object that is a table's row.</summary>
     /// <param name="value">Its bytes.</param>
     /// <param name="options">Only the content type, the time to live and the lease are used.</param>
-    public Operation<WrittenRow> Put(ReadOnlyMemory<byte> value, WriteOptions? options = null) => Put(
-        Table == "kv"
-            ? writer => writer.WriteBase64String("value64", value.Span)
-            : writer => Raw(writer, value),
-        options);
+    public Operation<WrittenRow> Put(ReadOnlyMemory<byte> value, WriteOptions? options = null) =>
+        Put(
+            Table == "kv" ? writer => writer.WriteBase64String("value64", value.Span) : writer => Raw(writer, value),
+            options
+        );
 
     /// <summary>Writes a row of <c>kv</c> as text.</summary>
     /// <param name="text">The row's value.</param>
@@ -110,15 +113,25 @@ Key = key;
         Put(JsonSerializer.SerializeToUtf8Bytes(value, type), options);
 
     /// <summary>Reads the row, including the effects of earlier operations in the transaction.</summary>
-    public Operation<Row?> Get() => new("get", Write, static result =>
-        result.TryGetProperty("row", out var row) && row.ValueKind is JsonValueKind.Object
-            ? row.Deserialize(ClientJson.Default.RangeItem)!.ToRow()
-            : null);
+    public Operation<Row?> Get() =>
+        new(
+            "get",
+            Write,
+            static result =>
+                result.TryGetProperty("row", out var row) && row.ValueKind is JsonValueKind.Object
+                    ? row.Deserialize(ClientJson.Default.RangeItem)!.ToRow()
+                    : null
+        );
 
     /// <summary>Removes the row.</summary>
     /// <returns>An operation whose result says whether the row existed.</returns>
-    public Operation<bool> Delete() => new("delete", Write, static result =>
-        result.TryGetProperty("deleted", out var deleted) && deleted.ValueKind is JsonValueKind.True);
+    public Operation<bool> Delete() =>
+        new(
+            "delete",
+            Write,
+            static result =>
+                result.TryGetProperty("deleted", out var deleted) && deleted.ValueKind is JsonValueKind.True
+        );
 
     /// <summary>Changes some members of a row that is a JSON object (RFC 7396).</summary>
     /// <param name="patch">A JSON object.</param>
@@ -126,13 +139,18 @@ Key = key;
     public Operation<WrittenRow?> Patch(ReadOnlyMemory<byte> patch)
     {
         var write = new Action<Utf8JsonWriter>(Write);
-        return new("patch", writer =>
-        {
-            write(writer);
-            Raw(writer, patch);
-        }, static result => result.TryGetProperty("found", out var found) && found.ValueKind is JsonValueKind.False
-            ? null
-            : result.Deserialize(ClientJson.Default.WrittenRow));
+        return new(
+            "patch",
+            writer =>
+            {
+                write(writer);
+                Raw(writer, patch);
+            },
+            static result =>
+                result.TryGetProperty("found", out var found) && found.ValueKind is JsonValueKind.False
+                    ? null
+                    : result.Deserialize(ClientJson.Default.WrittenRow)
+        );
     }
 
     /// <summary>
@@ -143,33 +161,47 @@ Key = key;
     public Operation<AddResult> Add(decimal by, string? column = null)
     {
         var write = new Action<Utf8JsonWriter>(Write);
-        return new("add", writer =>
-        {
-            write(writer);
-            writer.WriteNumber("by", by);
-            if (column is not null)
+        return new(
+            "add",
+            writer =>
             {
-                writer.WriteString("column", column);
-            }
-        }, static result => new AddResult(
-            result.GetProperty("value").ToString(), result.GetProperty("revision").GetInt64(), result.GetProperty("version").GetInt64()));
+                write(writer);
+                writer.WriteNumber("by", by);
+                if (column is not null)
+                {
+                    writer.WriteString("column", column);
+                }
+            },
+            static result => new AddResult(
+                result.GetProperty("value").ToString(),
+                result.GetProperty("revision").GetInt64(),
+                result.GetProperty("version").GetInt64()
+            )
+        );
     }
 
-    /// <summary>Adds bytes to the end of a row of <c>kv</c>, and makes a missing row. The row keeps its lease and its content type.</summary>
+    /// <summary>
+    /// Adds bytes to the end of a row of <c>kv</c>, and makes a missing row. The row keeps its lease and its content
+    /// type.
+    /// </summary>
     /// <param name="value">The bytes.</param>
     /// <param name="contentType">The media type of a row that is made; null for none.</param>
     public Operation<WrittenRow> Append(ReadOnlyMemory<byte> value, string? contentType = null)
     {
         var write = new Action<Utf8JsonWriter>(Write);
-        return new("append", writer =>
-        {
-            write(writer);
-            writer.WriteBase64String("value64", value.Span);
-            if (HeaderText.OrNone(contentType, "The content type") is { } type)
+        return new(
+            "append",
+            writer =>
             {
-                writer.WriteString("contentType", type);
-            }
-        }, static result => result.Deserialize(ClientJson.Default.WrittenRow)!);
+                write(writer);
+                writer.WriteBase64String("value64", value.Span);
+                if (HeaderText.OrNone(contentType, "The content type") is { } type)
+                {
+                    writer.WriteString("contentType", type);
+                }
+            },
+            static result => result.Deserialize(ClientJson.Default.WrittenRow)!
+        );
     }
 
     internal void Write(Utf8JsonWriter writer)
@@ -184,25 +216,29 @@ Key = key;
     private Operation<WrittenRow> Put(Action<Utf8JsonWriter> value, WriteOptions? options)
     {
         var write = new Action<Utf8JsonWriter>(Write);
-        return new("put", writer =>
-        {
-            write(writer);
-            value(writer);
-            if (HeaderText.OrNone(options?.ContentType, "The content type") is { } type)
+        return new(
+            "put",
+            writer =>
             {
-                writer.WriteString("contentType", type);
-            }
+                write(writer);
+                value(writer);
+                if (HeaderText.OrNone(options?.ContentType, "The content type") is { } type)
+                {
+                    writer.WriteString("contentType", type);
+                }
 
-            if (options?.TimeToLive is { } time)
-            {
-                writer.WriteString("ttl", WireNames.Of(time));
-            }
+                if (options?.TimeToLive is { } time)
+                {
+                    writer.WriteString("ttl", WireNames.Of(time));
+                }
 
-            if (options?.Lease is { } lease)
-            {
-                writer.WriteNumber("lease", lease);
-            }
-        }, static result => result.Deserialize(ClientJson.Default.WrittenRow)!);
+                if (options?.Lease is { } lease)
+                {
+                    writer.WriteNumber("lease", lease);
+                }
+            },
+            static result => result.Deserialize(ClientJson.Default.WrittenRow)!
+        );
     }
 
     private static void Raw(Utf8JsonWriter writer, ReadOnlyMemory<byte> json)

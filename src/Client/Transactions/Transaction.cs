@@ -29,17 +29,17 @@ public class Transaction
     private readonly List<Operation> _else = [];
 
     /// <summary>Creates an instance for mocking. A test double must override the members that the test calls.</summary>
-    protected Transaction() 
-{
-_dispatcher = null!;
-_requests = null!;
-}
+    protected Transaction()
+    {
+        _dispatcher = null!;
+        _requests = null!;
+    }
 
-    internal Transaction(Dispatcher dispatcher, Requests requests) 
-{
-_dispatcher = dispatcher;
-_requests = requests;
-}
+    internal Transaction(Dispatcher dispatcher, Requests requests)
+    {
+        _dispatcher = dispatcher;
+        _requests = requests;
+    }
 
     /// <summary>Adds conditions: all must hold.</summary>
     /// <param name="conditions">The conditions.</param>
@@ -72,10 +72,15 @@ _requests = requests;
     /// An operation is invalid, such as adding to a string. Nothing was changed.
     /// </exception>
     public virtual Task<TransactionResult> CommitAsync(
-        WriteOptions? options = null, CancellationToken cancellation = default) =>
-        SendAsync(_dispatcher, _requests, Json(), _then, _else, options, cancellation);
+        WriteOptions? options = null,
+        CancellationToken cancellation = default
+    ) => SendAsync(_dispatcher, _requests, Json(), _then, _else, options, cancellation);
 
-    internal async Task<AddResult> AddAsync(Operation<AddResult> operation, WriteOptions? options, CancellationToken cancellation)
+    internal async Task<AddResult> AddAsync(
+        Operation<AddResult> operation,
+        WriteOptions? options,
+        CancellationToken cancellation
+    )
     {
         var result = await Then(operation).CommitAsync(options, cancellation);
         return result.Of(operation) with { Replayed = result.Replayed };
@@ -88,16 +93,28 @@ _requests = requests;
         IReadOnlyList<Operation> then,
         IReadOnlyList<Operation> otherwise,
         WriteOptions? options,
-        CancellationToken cancellation)
+        CancellationToken cancellation
+    )
     {
         options ??= WriteOptions.Default;
         if (options.When != Precondition.None || options is not { TimeToLive: null, Lease: null })
         {
             throw new ArgumentException(
-                "A transaction's conditions are its If, and its puts have times to live and leases of their own.", nameof(options));
+                "A transaction's conditions are its If, and its puts have times to live and leases of their own.",
+                nameof(options)
+            );
         }
 
-        var call = requests.Write("txn", HttpMethod.Post, "/v1/txn", json, options with { ContentType = "application/json" });
+        var call = requests.Write(
+            "txn",
+            HttpMethod.Post,
+            "/v1/txn",
+            json,
+            options with
+            {
+                ContentType = "application/json",
+            }
+        );
         var response = await dispatcher.SendAsync(call, cancellation);
         if (response.Status is HttpStatusCode.NotFound or HttpStatusCode.PreconditionFailed)
         {
@@ -112,7 +129,11 @@ _requests = requests;
         }
 
         var done = body.Succeeded ? then : otherwise;
-        return new TransactionResult(response.Body, body, done) { Replayed = response.Headers.Replayed, Accepted = response.Status is HttpStatusCode.Accepted };
+        return new TransactionResult(response.Body, body, done)
+        {
+            Replayed = response.Headers.Replayed,
+            Accepted = response.Status is HttpStatusCode.Accepted,
+        };
     }
 
     private byte[] Json()

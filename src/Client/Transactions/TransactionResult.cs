@@ -12,17 +12,15 @@ public sealed class TransactionResult
     /// <param name="succeeded">Whether the conditions held.</param>
     /// <param name="revision">The revision.</param>
     public TransactionResult(bool succeeded, long revision)
-        : this([], new TransactionBody(succeeded, revision, Results: null), [])
-    {
-    }
+        : this([], new TransactionBody(succeeded, revision, Results: null), []) { }
 
     internal TransactionResult(byte[] json, TransactionBody body, IReadOnlyList<Operation> done)
     {
         Json = json;
-Succeeded = body.Succeeded;
-Revision = body.Revision;
+        Succeeded = body.Succeeded;
+        Revision = body.Revision;
         _results = body.Results ?? [];
-_done = done;
+        _done = done;
     }
 
     /// <summary>Whether all conditions held, so that <c>Then</c> was done and not <c>Else</c>.</summary>
@@ -58,9 +56,11 @@ _done = done;
             }
         }
 
-        throw new InvalidOperationException(Accepted
-            ? "The leader accepted the transaction and has not decided it yet: with Durability.Leader there are no results."
-            : $"The operation was not done: the transaction's conditions {(Succeeded ? "held" : "did not hold")}, and it is not among what is done then.");
+        throw new InvalidOperationException(
+            Accepted
+                ? "The leader accepted the transaction and has not decided it yet: with Durability.Leader there are no results."
+                : $"The operation was not done: the transaction's conditions {(Succeeded ? "held" : "did not hold")}, and it is not among what is done then."
+        );
     }
 }
 

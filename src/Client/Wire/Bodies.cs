@@ -10,21 +10,33 @@ internal sealed record PutBody(long Revision, long Version, JsonElement[]? Sums 
 /// <summary><c>deleted</c> is <c>true</c> for one row and a count for a prefix.</summary>
 internal sealed record DeleteBody(long Revision, JsonElement Deleted)
 {
-    internal long Count => Deleted.ValueKind switch
-    {
-        JsonValueKind.Number => Deleted.GetInt64(),
-        JsonValueKind.True => 1,
-        _ => 0,
-    };
+    internal long Count =>
+        Deleted.ValueKind switch
+        {
+            JsonValueKind.Number => Deleted.GetInt64(),
+            JsonValueKind.True => 1,
+            _ => 0,
+        };
 }
 
 internal sealed record RangeBody(long Revision, RangeItem[]? Items, string? Next, long? Count);
 
-/// <summary>A row in a list: <c>value</c> is text of a row of <c>kv</c>, and the JSON itself of a table's row.</summary>
+/// <summary>
+/// A row in a list: <c>value</c> is text of a row of <c>kv</c>, and the JSON itself of a table's row.
+/// </summary>
 internal sealed record RangeItem(
-    string? Key, byte[]? Key64, JsonElement? Value, string? Value64, string? ContentType, long Revision, long? Created,
-    long Version, long? Lease,
-    long? TtlMs, int? Conflicts = null)
+    string? Key,
+    byte[]? Key64,
+    JsonElement? Value,
+    string? Value64,
+    string? ContentType,
+    long Revision,
+    long? Created,
+    long Version,
+    long? Lease,
+    long? TtlMs,
+    int? Conflicts = null
+)
 {
     internal Row ToRow() =>
         new(Key64 is null ? Key! : KeyText.Of(Key64), Bytes(), ContentType, Revision, Version, Created)
@@ -34,13 +46,14 @@ internal sealed record RangeItem(
             TimeLeft = TtlMs is { } left ? TimeSpan.FromMilliseconds(left) : null,
         };
 
-    private byte[] Bytes() => (Value, Value64) switch
-    {
-        ({ ValueKind: JsonValueKind.String } text, _) => Encoding.UTF8.GetBytes(text.GetString()!),
-        ({ } json, _) => JsonMarshal.GetRawUtf8Value(json).ToArray(),
-        (_, { } base64) => Convert.FromBase64String(base64),
-        _ => [],
-    };
+    private byte[] Bytes() =>
+        (Value, Value64) switch
+        {
+            ({ ValueKind: JsonValueKind.String } text, _) => Encoding.UTF8.GetBytes(text.GetString()!),
+            ({ } json, _) => JsonMarshal.GetRawUtf8Value(json).ToArray(),
+            (_, { } base64) => Convert.FromBase64String(base64),
+            _ => [],
+        };
 }
 
 /// <summary>The response to an insert: the key that was made.</summary>
@@ -51,7 +64,12 @@ internal sealed record TablesBody(TableDefinition[]? Items);
 internal sealed record LeaseRequest(string Ttl, string? Owner);
 
 internal sealed record LeaseBody(
-    long Id, [property: JsonConverter(typeof(WireTime))] TimeSpan Ttl, double? RemainingMs, string? Owner, LeaseRowBody[]? Rows);
+    long Id,
+    [property: JsonConverter(typeof(WireTime))] TimeSpan Ttl,
+    double? RemainingMs,
+    string? Owner,
+    LeaseRowBody[]? Rows
+);
 
 internal sealed record LeasesBody(LeaseBody[]? Items, string? Next);
 
@@ -61,6 +79,13 @@ internal sealed record LeaseRowBody(string Table, string? Key, byte[]? Key64)
 }
 
 internal sealed record LockBody(
-    string Name, string? Owner, long Fence, long? Lease, DateTimeOffset? Since, LockGuard[]? Guard, LockWaiter[]? Waiters);
+    string Name,
+    string? Owner,
+    long Fence,
+    long? Lease,
+    DateTimeOffset? Since,
+    LockGuard[]? Guard,
+    LockWaiter[]? Waiters
+);
 
 internal sealed record LocksBody(ListedLock[]? Items, string? Next);

@@ -4,7 +4,9 @@ namespace RaftCluster.Client;
 
 /// <summary>How everything on the wire is read and written: without reflection.</summary>
 [JsonSourceGenerationOptions(
-    PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull)]
+    PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
+    DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull
+)]
 [JsonSerializable(typeof(ClusterStatus))]
 [JsonSerializable(typeof(Problem))]
 [JsonSerializable(typeof(DefinedBody))]

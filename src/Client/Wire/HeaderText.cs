@@ -20,32 +20,35 @@ internal static class HeaderText
         var trimmed = text.AsSpan().Trim().Trim('\uFEFF').Trim();
         var wrong = trimmed.IndexOfAnyExceptInRange(' ', '~');
         if (wrong < 0)
-{
-return trimmed.Length == text.Length ? text : trimmed.ToString();
-}
+        {
+            return trimmed.Length == text.Length ? text : trimmed.ToString();
+        }
 
-throw new ArgumentException($"{what} has {Named(trimmed[wrong..])} as character {wrong + 1}: a header carries printable ASCII alone.");
+        throw new ArgumentException(
+            $"{what} has {Named(trimmed[wrong..])} as character {wrong + 1}: a header carries printable ASCII alone."
+        );
     }
 
     /// <summary>As <see cref="Of"/>; null for no text, or none but spaces.</summary>
-    internal static string? OrNone(string? text, string what) 
-{
-if (text is null)
-{
-return null;
-}
+    internal static string? OrNone(string? text, string what)
+    {
+        if (text is null)
+        {
+            return null;
+        }
 
-if (Of(text, what) is { Length: > 0 } some)
-{
-return some;
-}
+        if (Of(text, what) is { Length: > 0 } some)
+        {
+            return some;
+        }
 
-return null;
-}
+        return null;
+    }
 
     /// <summary>Adds a header to a request, or to its body.</summary>
     /// <exception cref="ArgumentException">It can't carry the text.</exception>
-    internal static void Put(this HttpHeaders headers, string name, string text) => _ = headers.TryAddWithoutValidation(name, Of(text, name));
+    internal static void Put(this HttpHeaders headers, string name, string text) =>
+        _ = headers.TryAddWithoutValidation(name, Of(text, name));
 
     /// <summary>Like <see cref="Put"/>, for optional headers: an invalid value is skipped.</summary>
     internal static void PutIfValid(this HttpHeaders headers, string name, string? text)
@@ -56,19 +59,22 @@ return null;
         }
     }
 
-    private static string Named(ReadOnlySpan<char> rest) => rest[0] switch
-    {
-        '\n' => "a line end",
-        '\r' => "a carriage return",
-        '\t' => "a tab",
-        '\uFFFD' => "a byte that is not UTF-8",
-        var letter when char.IsControl(letter) => $"the control character U+{(int)letter:X4}",
-        _ when System.Text.Rune.DecodeFromUtf16(rest, out var letter, out _) is System.Buffers.OperationStatus.Done => $"'{letter}' (U+{letter.Value:X4})",
-        var half => $"half a surrogate pair (U+{(int)half:X4})",
-    };
+    private static string Named(ReadOnlySpan<char> rest) =>
+        rest[0] switch
+        {
+            '\n' => "a line end",
+            '\r' => "a carriage return",
+            '\t' => "a tab",
+            '\uFFFD' => "a byte that is not UTF-8",
+            var letter when char.IsControl(letter) => $"the control character U+{(int)letter:X4}",
+            _ when System.Text.Rune.DecodeFromUtf16(rest, out var letter, out _)
+                    is System.Buffers.OperationStatus.Done => $"'{letter}' (U+{letter.Value:X4})",
+            var half => $"half a surrogate pair (U+{(int)half:X4})",
+        };
 
     /// <summary>Adds a received header to a response, without validation.</summary>
     internal static void PutReceived(this HttpResponseMessage response, string name, string value) =>
-        _ = response.Headers.TryAddWithoutValidation(name, value)
+        _ =
+            response.Headers.TryAddWithoutValidation(name, value)
             || response.Content.Headers.TryAddWithoutValidation(name, value);
 }

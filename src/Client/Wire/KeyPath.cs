@@ -12,13 +12,18 @@ internal static class KeyPath
     /// <summary>The longest key of <c>kv</c>, in bytes.</summary>
     private const int MaxKeyLength = 3 << 19;
 
-    private static readonly SearchValues<char> _plain =
-        SearchValues.Create("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~/");
+    private static readonly SearchValues<char> _plain = SearchValues.Create(
+        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~/"
+    );
 
     /// <summary>Encodes a key.</summary>
-    /// <exception cref="ArgumentException">The key is empty, too long, or has a NUL or half a surrogate pair.</exception>
+    /// <exception cref="ArgumentException">
+    /// The key is empty, too long, or has a NUL or half a surrogate pair.
+    /// </exception>
     /// <param name="key">The key.</param>
-    /// <param name="isOpaque">Whether it is one of <c>kv</c>, which may be long, and any bytes (see <see cref="KeyText"/>).</param>
+    /// <param name="isOpaque">
+    /// Whether it is one of <c>kv</c>, which may be long, and any bytes (see <see cref="KeyText"/>).
+    /// </param>
     internal static string Encode(string key, bool isOpaque = false)
     {
         ArgumentNullException.ThrowIfNull(key);
@@ -61,7 +66,10 @@ internal static class KeyPath
         var bytes = KeyText.ToBytes(key);
         return bytes.Length <= maxLength
             ? bytes
-            : throw new ArgumentException($"A key has at most {maxLength} bytes of UTF-8: this one has {bytes.Length}.", nameof(key));
+            : throw new ArgumentException(
+                $"A key has at most {maxLength} bytes of UTF-8: this one has {bytes.Length}.",
+                nameof(key)
+            );
     }
 
     private static bool HasFoldableSegment(string key)

@@ -14,7 +14,10 @@ internal static class Prefixes
     {
         ArgumentNullException.ThrowIfNull(prefix);
         return prefix.EndsWith('*')
-            ? throw new ArgumentException($"{what} is a key prefix, not a pattern: write '{prefix.TrimEnd('*')}' instead of '{prefix}'.", parameter)
+            ? throw new ArgumentException(
+                $"{what} is a key prefix, not a pattern: write '{prefix.TrimEnd('*')}' instead of '{prefix}'.",
+                parameter
+            )
             : prefix;
     }
 }

@@ -67,8 +67,11 @@ internal static class RangeTarget
     {
         if (value is not null)
         {
-            _ = target.Append(target.ToString().Contains('?', StringComparison.Ordinal) ? '&' : '?')
-                .Append(name).Append('=').Append(KeyText.Escape(value));
+            _ = target
+                .Append(target.ToString().Contains('?', StringComparison.Ordinal) ? '&' : '?')
+                .Append(name)
+                .Append('=')
+                .Append(KeyText.Escape(value));
         }
     }
 }

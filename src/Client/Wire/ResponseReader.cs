@@ -21,24 +21,31 @@ internal static class ResponseReader
         TimeProvider time,
         AttemptTimer? timer,
         int? max,
-        CancellationToken cancellation)
+        CancellationToken cancellation
+    )
     {
         timer?.Received();
         var content = response.Content;
-        var body = max is null && content.Headers.ContentLength <= ShortBody
-            ? await content.ReadAsByteArrayAsync(cancellation)
-            : await ReadLongAsync(content, max ?? Array.MaxLength, timer, cancellation);
+        var body =
+            max is null && content.Headers.ContentLength <= ShortBody
+                ? await content.ReadAsByteArrayAsync(cancellation)
+                : await ReadLongAsync(content, max ?? Array.MaxLength, timer, cancellation);
         return new Attempt.Answered(
             response.StatusCode,
             Headers(response),
             body,
             (int)response.StatusCode >= 400 ? ProblemIn(response, body) : null,
-            RetryAfter(response.Headers.RetryAfter, time));
+            RetryAfter(response.Headers.RetryAfter, time)
+        );
     }
 
     /// <exception cref="ResponseTooLongException">The body exceeds the limit.</exception>
     private static async Task<byte[]> ReadLongAsync(
-        HttpContent content, int maxLength, AttemptTimer? timer, CancellationToken cancellation)
+        HttpContent content,
+        int maxLength,
+        AttemptTimer? timer,
+        CancellationToken cancellation
+    )
     {
         var contentLength = content.Headers.ContentLength;
         await using var body = await content.ReadAsStreamAsync(cancellation);
@@ -81,7 +88,8 @@ internal static class ResponseReader
             Number(First(headers, "Raft-Staleness")) is { } ms ? TimeSpan.FromMilliseconds(ms) : null,
             Number(First(headers, "ETag")?.Trim('"')),
             Number(First(headers, "Raft-Version")),
-            response.Content.Headers.NonValidated.TryGetValues("Content-Type", out var type) ? type.ToString() : null)
+            response.Content.Headers.NonValidated.TryGetValues("Content-Type", out var type) ? type.ToString() : null
+        )
         {
             Replayed = First(headers, "Raft-Replayed") == "true",
             Lease = Number(First(headers, "Raft-Lease")),
@@ -95,7 +103,10 @@ internal static class ResponseReader
 
     private static Problem? ProblemIn(HttpResponseMessage response, byte[] body)
     {
-        if (body.Length == 0 || response.Content.Headers.ContentType?.MediaType is not ("application/problem+json" or "application/json"))
+        if (
+            body.Length == 0
+            || response.Content.Headers.ContentType?.MediaType is not ("application/problem+json" or "application/json")
+        )
         {
             return null;
         }
@@ -112,12 +123,13 @@ internal static class ResponseReader
         }
     }
 
-    private static TimeSpan? RetryAfter(RetryConditionHeaderValue? header, TimeProvider time) => header switch
-    {
-        { Delta: { } delta } => delta,
-        { Date: { } date } when date > time.GetUtcNow() => date - time.GetUtcNow(),
-        _ => null,
-    };
+    private static TimeSpan? RetryAfter(RetryConditionHeaderValue? header, TimeProvider time) =>
+        header switch
+        {
+            { Delta: { } delta } => delta,
+            { Date: { } date } when date > time.GetUtcNow() => date - time.GetUtcNow(),
+            _ => null,
+        };
 
     private static string? First(HttpResponseHeaders headers, string name) =>
         headers.NonValidated.TryGetValues(name, out var values) ? values.ToString() : null;

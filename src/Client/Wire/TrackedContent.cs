@@ -22,7 +22,10 @@ internal sealed class TrackedContent(ReadOnlyMemory<byte> body, AttemptTimer tim
         SerializeToStreamAsync(stream, context, CancellationToken.None);
 
     protected override Task SerializeToStreamAsync(
-        Stream stream, TransportContext? context, CancellationToken cancellationToken)
+        Stream stream,
+        TransportContext? context,
+        CancellationToken cancellationToken
+    )
     {
         _hasStarted = true;
         return body.Length <= PartLength
@@ -31,7 +34,10 @@ internal sealed class TrackedContent(ReadOnlyMemory<byte> body, AttemptTimer tim
     }
 
     protected override void SerializeToStream(
-        Stream stream, TransportContext? context, CancellationToken cancellationToken)
+        Stream stream,
+        TransportContext? context,
+        CancellationToken cancellationToken
+    )
     {
         _hasStarted = true;
         for (var at = 0; at < body.Length; at += PartLength)

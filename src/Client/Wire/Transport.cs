@@ -37,7 +37,8 @@ internal sealed class Transport : IDisposable
         Http = new HttpMessageInvoker(WithToken(handler), disposeHandler: options.Handler is null);
         _blocking = blocking is null ? null : new HttpMessageInvoker(WithToken(blocking));
 
-        HttpMessageHandler WithToken(HttpMessageHandler inner) => token is null ? inner : new TokenRefreshHandler(inner, token);
+        HttpMessageHandler WithToken(HttpMessageHandler inner) =>
+            token is null ? inner : new TokenRefreshHandler(inner, token);
     }
 
     internal HttpMessageInvoker Http { get; }
@@ -90,7 +91,9 @@ internal sealed class Transport : IDisposable
     }
 
     private static async ValueTask<Stream> ConnectAsync(
-        SocketsHttpConnectionContext context, CancellationToken cancellation)
+        SocketsHttpConnectionContext context,
+        CancellationToken cancellation
+    )
     {
         var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
         try
@@ -132,20 +135,23 @@ internal sealed class Transport : IDisposable
         return files.Newest;
     }
 
-    private static SocketsHttpHandler Sockets(RaftClusterOptions options) => new()
-    {
-        SslOptions = new SslClientAuthenticationOptions
+    private static SocketsHttpHandler Sockets(RaftClusterOptions options) =>
+        new()
         {
-            RemoteCertificateValidationCallback = new ServerTrust(Authorities(options)).Check,
-            LocalCertificateSelectionCallback = Certificate(options) is { } newest ? (_, _, _, _, _) => newest() : null,
-        },
-        Proxy = new OutsideProxy(),
-        AllowAutoRedirect = false,
-        UseCookies = false,
-        AutomaticDecompression = DecompressionMethods.None,
-        ConnectTimeout = options.ConnectTimeout,
-        EnableMultipleHttp2Connections = true,
-        ConnectCallback = ConnectAsync,
-        PooledConnectionLifetime = ConnectionLifetime,
-    };
+            SslOptions = new SslClientAuthenticationOptions
+            {
+                RemoteCertificateValidationCallback = new ServerTrust(Authorities(options)).Check,
+                LocalCertificateSelectionCallback = Certificate(options) is { } newest
+                    ? (_, _, _, _, _) => newest()
+                    : null,
+            },
+            Proxy = new OutsideProxy(),
+            AllowAutoRedirect = false,
+            UseCookies = false,
+            AutomaticDecompression = DecompressionMethods.None,
+            ConnectTimeout = options.ConnectTimeout,
+            EnableMultipleHttp2Connections = true,
+            ConnectCallback = ConnectAsync,
+            PooledConnectionLifetime = ConnectionLifetime,
+        };
 }

@@ -5,7 +5,9 @@ using System.Text.Json.Serialization;
 
 namespace RaftCluster.Client;
 
-/// <summary>A time as the API writes it: <c>500ms</c>, <c>10s</c>, <c>2m</c>, <c>1h</c>; or a number of milliseconds.</summary>
+/// <summary>
+/// A time as the API writes it: <c>500ms</c>, <c>10s</c>, <c>2m</c>, <c>1h</c>; or a number of milliseconds.
+/// </summary>
 /// <remarks>It is public because other assemblies generate JSON code for types that name it.</remarks>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class WireTime : JsonConverter<TimeSpan>
@@ -38,7 +40,9 @@ public sealed class WireTime : JsonConverter<TimeSpan>
             "d" => 86_400_000,
             _ => null,
         };
-        return unit is { } milliseconds && double.TryParse(digits, NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture, out var number)
+        return
+            unit is { } milliseconds
+            && double.TryParse(digits, NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture, out var number)
             ? TimeSpan.FromMilliseconds(number * milliseconds)
             : throw new JsonException($"'{text}' is no time.");
     }

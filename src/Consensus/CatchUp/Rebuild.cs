@@ -25,7 +25,8 @@ internal sealed partial class Rebuild(
     ConsensusOptions options,
     TimeProvider time,
     Action<int, string> stop,
-    ILogger logger) : IAsyncDisposable
+    ILogger logger
+) : IAsyncDisposable
 {
     private readonly TaskCompletionSource _termKnown = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly CancellationTokenSource _stopping = new();
@@ -43,20 +44,22 @@ internal sealed partial class Rebuild(
     public bool IsNew => _isNew;
 
     /// <summary><see cref="IsComplete"/> and <see cref="IsNew"/> combined, for elections.</summary>
-    public DiskState Disk => (_isComplete, _isNew) switch
-    {
-        (false, _) => DiskState.Rebuilding,
-        (_, true) => DiskState.New,
-        _ => DiskState.Whole,
-    };
+    public DiskState Disk =>
+        (_isComplete, _isNew) switch
+        {
+            (false, _) => DiskState.Rebuilding,
+            (_, true) => DiskState.New,
+            _ => DiskState.Whole,
+        };
 
     /// <summary>The stage of the rebuild, as reported to leaders.</summary>
-    public RecoveryStage Stage => Disk switch
-    {
-        DiskState.Whole => RecoveryStage.Done,
-        _ when _termKnown.Task.IsCompleted => RecoveryStage.CatchingUp,
-        _ => RecoveryStage.TermUnknown,
-    };
+    public RecoveryStage Stage =>
+        Disk switch
+        {
+            DiskState.Whole => RecoveryStage.Done,
+            _ when _termKnown.Task.IsCompleted => RecoveryStage.CatchingUp,
+            _ => RecoveryStage.TermUnknown,
+        };
 
     /// <summary>Completes when a node that had lost its term has learned the current one.</summary>
     public Task TermKnown => _termKnown.Task;
@@ -79,12 +82,18 @@ internal sealed partial class Rebuild(
         {
             Log.Begun(logger, storage.RebuildReason!);
             _running = BackgroundTasks.WatchAsync(
-                "rebuild", OnFailure.EndNode, RunAsync(RebuildAsync, _stopping.Token));
+                "rebuild",
+                OnFailure.EndNode,
+                RunAsync(RebuildAsync, _stopping.Token)
+            );
         }
         else if (_isNew)
         {
             _running = BackgroundTasks.WatchAsync(
-                "rebuild", OnFailure.EndNode, RunAsync(CatchUpAsNewNodeAsync, _stopping.Token));
+                "rebuild",
+                OnFailure.EndNode,
+                RunAsync(CatchUpAsNewNodeAsync, _stopping.Token)
+            );
         }
     }
 
@@ -133,9 +142,7 @@ internal sealed partial class Rebuild(
 
     private async Task RebuildAsync(CancellationToken token)
     {
-        while (!await HasCaughtUpAsync(token).ConfigureAwait(false))
-        {
-        }
+        while (!await HasCaughtUpAsync(token).ConfigureAwait(false)) { }
 
         Volatile.Write(ref _lostUpTo, storage.Applied.Revision);
         storage.EndRebuild();
@@ -146,9 +153,7 @@ internal sealed partial class Rebuild(
 
     private async Task CatchUpAsNewNodeAsync(CancellationToken token)
     {
-        while (_isNew && !await HasCaughtUpAsync(token).ConfigureAwait(false))
-        {
-        }
+        while (_isNew && !await HasCaughtUpAsync(token).ConfigureAwait(false)) { }
 
         if (_isNew)
         {
@@ -160,9 +165,11 @@ internal sealed partial class Rebuild(
     private async Task<bool> HasCaughtUpAsync(CancellationToken token)
     {
         var leader = await leaders.WaitAsync(token).ConfigureAwait(false);
-        if (peers.Find(leader.Id) is not { Link: { } link } peer
+        if (
+            peers.Find(leader.Id) is not { Link: { } link } peer
             || await FollowerReadIndex.GetAsync(link, token).ConfigureAwait(false) is not { } readIndex
-            || !await LearnTermAsync(peer, token).ConfigureAwait(false))
+            || !await LearnTermAsync(peer, token).ConfigureAwait(false)
+        )
         {
             await leaders.WaitForChangeAsync(leader, options.HeartbeatInterval, token).ConfigureAwait(false);
             return false;
@@ -208,13 +215,21 @@ internal sealed partial class Rebuild(
 
     private static partial class Log
     {
-        [LoggerMessage(1241, LogLevel.Warning, "is being rebuilt from the other nodes, and gives no vote and no read until then: {Reason}")]
+        [LoggerMessage(
+            1241,
+            LogLevel.Warning,
+            "is being rebuilt from the other nodes, and gives no vote and no read until then: {Reason}"
+        )]
         public static partial void Begun(ILogger logger, string reason);
 
         [LoggerMessage(1242, LogLevel.Information, "is rebuilt, up to entry {Index}, and counts again")]
         public static partial void Ended(ILogger logger, long index);
 
-        [LoggerMessage(1243, LogLevel.Information, "is new, has caught up with the others to entry {Index}, and counts from now on")]
+        [LoggerMessage(
+            1243,
+            LogLevel.Information,
+            "is new, has caught up with the others to entry {Index}, and counts from now on"
+        )]
         public static partial void Grown(ILogger logger, long index);
     }
 }

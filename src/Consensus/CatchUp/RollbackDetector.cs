@@ -16,7 +16,13 @@ namespace RaftCluster.Node.Consensus.CatchUp;
 /// <param name="enterTerm">Moves the node to a later term.</param>
 /// <param name="logger">Where it logs.</param>
 internal sealed partial class RollbackDetector(
-    IRaftLog log, IVoteStore votes, CommitProgress progress, Func<bool> isComplete, Action<long> enterTerm, ILogger logger)
+    IRaftLog log,
+    IVoteStore votes,
+    CommitProgress progress,
+    Func<bool> isComplete,
+    Action<long> enterTerm,
+    ILogger logger
+)
 {
     private readonly Lock _gate = new();
     private volatile VoteFloor _floor = VoteFloor.None;
@@ -52,7 +58,8 @@ internal sealed partial class RollbackDetector(
             _floor = _floor with { ForgottenTerm = Math.Max(_floor.ForgottenTerm, seen.Term) };
             if (_loss is null || _loss.Index < seen.Index)
             {
-                var why = $"its folder is an old copy: {witness} saw it in term {seen.Term} with entry {seen.Index}, "
+                var why =
+                    $"its folder is an old copy: {witness} saw it in term {seen.Term} with entry {seen.Index}, "
                     + $"and it is in term {votes.Term} with entry {log.LastIndex}";
                 _loss = new Loss(seen.Index, why);
                 Log.SetBack(logger, why);

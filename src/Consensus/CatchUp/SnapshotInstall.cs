@@ -14,13 +14,23 @@ namespace RaftCluster.Node.Consensus.CatchUp;
 /// crash before it leaves the old rows in use; after it, the next start finishes the remaining steps.
 /// </summary>
 internal sealed partial class SnapshotInstall(
-    StoreFolders folders, IStateMachine machine, IRaftLog log, CommitProgress progress, ProgressGate revisions, ApplyLoop applying,
-    ConfigurationStore configurations, RaftNode raft, Action<int, string> stop, ILogger logger)
+    StoreFolders folders,
+    IStateMachine machine,
+    IRaftLog log,
+    CommitProgress progress,
+    ProgressGate revisions,
+    ApplyLoop applying,
+    ConfigurationStore configurations,
+    RaftNode raft,
+    Action<int, string> stop,
+    ILogger logger
+)
 {
     /// <summary>
     /// Whether this node has already applied this position, or has its entry in the log, and so needs no snapshot.
     /// </summary>
-    public bool Has(LogPlace position) => machine.Applied.Index >= position.Index || log.TermAt(position.Index) == position.Term;
+    public bool Has(LogPlace position) =>
+        machine.Applied.Index >= position.Index || log.TermAt(position.Index) == position.Term;
 
     /// <summary>Verifies and installs the snapshot.</summary>
     /// <returns>Why the snapshot can't be installed; null when this node has reached its position.</returns>
@@ -73,7 +83,9 @@ internal sealed partial class SnapshotInstall(
         catch (Exception failed) when (failed is StorageException or DiskException)
         {
             // The pointer may already name the new rows. Only a restart from the disk gives a known state.
-            var code = failed is StorageException store ? StorageFaults.ExitCodeOf(store.Fault) : LogFaults.CodeOf(failed);
+            var code = failed is StorageException store
+                ? StorageFaults.ExitCodeOf(store.Fault)
+                : LogFaults.CodeOf(failed);
             stop(code, $"installing a snapshot: {failed.Message}");
             throw;
         }
@@ -117,7 +129,11 @@ internal sealed partial class SnapshotInstall(
         [LoggerMessage(1221, LogLevel.Information, "stands at entry {Index}, revision {Revision}, by a snapshot")]
         public static partial void Installed(ILogger logger, long index, long revision);
 
-        [LoggerMessage(1222, LogLevel.Warning, "the rows before the snapshot in {Folder} stay until the next start: {Why}")]
+        [LoggerMessage(
+            1222,
+            LogLevel.Warning,
+            "the rows before the snapshot in {Folder} stay until the next start: {Why}"
+        )]
         public static partial void OldRowsLeft(ILogger logger, string folder, string why);
     }
 }

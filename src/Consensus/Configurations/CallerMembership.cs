@@ -36,25 +36,23 @@ internal sealed class CallerMembership(ConfigurationStore configurations, IRaftL
         // Only a committed configuration proves a removal, because the newest one may still be truncated.
         var committed = Committed;
         if (committed.Configuration.Find(caller) is not null)
-{
-return new CallerStanding.Answered();
-}
+        {
+            return new CallerStanding.Answered();
+        }
 
-if (committed.Index > 0 && knownIndex <= committed.Index)
-{
-return new CallerStanding.Removed(committed);
-}
+        if (committed.Index > 0 && knownIndex <= committed.Index)
+        {
+            return new CallerStanding.Removed(committed);
+        }
 
-return new CallerStanding.Stranger();
+        return new CallerStanding.Stranger();
     }
 }
 
 /// <summary>The membership status of a calling node.</summary>
 internal abstract record CallerStanding
 {
-    private CallerStanding()
-    {
-    }
+    private CallerStanding() { }
 
     /// <summary>A member, or one that knows a newer configuration.</summary>
     public sealed record Answered : CallerStanding;

@@ -48,7 +48,8 @@ internal static class ConfigurationCodec
     }
 
     /// <summary>The format, when only a newer version of this code knows it; null otherwise.</summary>
-    public static byte? NewerFormat(ReadOnlySpan<byte> bytes) => bytes.Length > 0 && bytes[0] > Format ? bytes[0] : null;
+    public static byte? NewerFormat(ReadOnlySpan<byte> bytes) =>
+        bytes.Length > 0 && bytes[0] > Format ? bytes[0] : null;
 
     /// <exception cref="InvalidDataException">The bytes are not a configuration that this version can read.</exception>
     public static ClusterConfiguration Decode(ReadOnlySpan<byte> bytes)
@@ -56,7 +57,9 @@ internal static class ConfigurationCodec
         var reader = new FrameReader(bytes);
         if (reader.Byte() is var format && format is < FormatOfMembersAlone or > Format)
         {
-            throw new InvalidDataException($"a configuration of format {format}; this version reads {FormatOfMembersAlone} to {Format}");
+            throw new InvalidDataException(
+                $"a configuration of format {format}; this version reads {FormatOfMembersAlone} to {Format}"
+            );
         }
 
         var stateVersion = format == FormatOfMembersAlone ? 0 : reader.UInt16();
@@ -67,34 +70,47 @@ internal static class ConfigurationCodec
             members.Add(ReadMember(ref reader));
         }
 
-        if (reader.Remaining > 0 || members.Count is 0 or > ClusterConfiguration.MaximumMembers
-            || members.Select(member => member.Id).Distinct(StringComparer.Ordinal).Count() != members.Count)
+        if (
+            reader.Remaining > 0
+            || members.Count is 0 or > ClusterConfiguration.MaximumMembers
+            || members.Select(member => member.Id).Distinct(StringComparer.Ordinal).Count() != members.Count
+        )
         {
-            throw new InvalidDataException($"a configuration of {members.Count} members with {reader.Remaining} bytes behind it");
+            throw new InvalidDataException(
+                $"a configuration of {members.Count} members with {reader.Remaining} bytes behind it"
+            );
         }
 
         return new ClusterConfiguration(members, stateVersion) { Origin = origin };
     }
 
     /// <summary>The oldest format that holds the configuration, so that older nodes read all that they can.</summary>
-    private static byte FormatOf(ClusterConfiguration configuration) => configuration switch
-    {
-        { Origin: not 0 } => Format,
-        { HasNames: true } => FormatOfNames,
-        _ => FormatOfIpAddresses,
-    };
+    private static byte FormatOf(ClusterConfiguration configuration) =>
+        configuration switch
+        {
+            { Origin: not 0 } => Format,
+            { HasNames: true } => FormatOfNames,
+            _ => FormatOfIpAddresses,
+        };
 
     private static ConfiguredMember ReadMember(ref FrameReader reader)
     {
         var role = (MemberRole)reader.Byte();
-var promotion = (Promotion)reader.Byte();
+        var promotion = (Promotion)reader.Byte();
         var id = reader.Text();
-var url = reader.Text();
-var peer = reader.Text();
-        if (!Enum.IsDefined(role) || !Enum.IsDefined(promotion) || !NodeName.IsValid(id)
-            || Addresses.ReadUrl(url, out var readUrl) is not null || Addresses.ReadPeer(peer, out PeerAddress readPeer) is not null)
+        var url = reader.Text();
+        var peer = reader.Text();
+        if (
+            !Enum.IsDefined(role)
+            || !Enum.IsDefined(promotion)
+            || !NodeName.IsValid(id)
+            || Addresses.ReadUrl(url, out var readUrl) is not null
+            || Addresses.ReadPeer(peer, out PeerAddress readPeer) is not null
+        )
         {
-            throw new InvalidDataException($"a configuration with a member '{id}' at '{url}' and '{peer}', role {role}, promotion {promotion}");
+            throw new InvalidDataException(
+                $"a configuration with a member '{id}' at '{url}' and '{peer}', role {role}, promotion {promotion}"
+            );
         }
 
         return new ConfiguredMember(new Member(id, readUrl, readPeer), role, promotion);

@@ -27,13 +27,13 @@ internal sealed class ConfigurationStore
     // replaced under the lock, so that readers (every request and commit) do not wait for the disk during a write.
     private volatile ConfigurationAt[] _known;
 
-    private ConfigurationStore(IDisk disk, string path, ConfigurationAt[] known, Action<int, string> stop) 
-{
-_disk = disk;
-_path = path;
-_known = known;
-_stop = stop;
-}
+    private ConfigurationStore(IDisk disk, string path, ConfigurationAt[] known, Action<int, string> stop)
+    {
+        _disk = disk;
+        _path = path;
+        _known = known;
+        _stop = stop;
+    }
 
     private static ReadOnlySpan<byte> Magic => "RAFTCONF"u8;
 
@@ -49,10 +49,11 @@ _stop = stop;
     public static ConfigurationStore Open(IDisk disk, string data, Action<int, string> stop)
     {
         var path = Path.Combine(data, FileName);
-        ConfigurationAt[] known = SmallFile.Read(disk, path) is not { } bytes
-            ? []
+        ConfigurationAt[] known =
+            SmallFile.Read(disk, path) is not { } bytes ? []
             : NewerFormat(bytes) is { } newer ? throw new NewerFormatException(path, 0, newer)
-            : Decode(bytes) ?? throw new LogDamageException(path, 0, index: null, "it does not say who the members are");
+            : Decode(bytes)
+                ?? throw new LogDamageException(path, 0, index: null, "it does not say who the members are");
         return new ConfigurationStore(disk, path, known, stop);
     }
 
@@ -60,7 +61,9 @@ _stop = stop;
     public static ConfigurationStore Of(ConfigurationAt only) =>
         new(LocalDisk.Instance, "", [only], static (_, why) => throw new InvalidOperationException(why));
 
-    /// <summary>Makes a configuration the only one that the node of a data folder knows, while no node uses the folder.</summary>
+    /// <summary>
+    /// Makes a configuration the only one that the node of a data folder knows, while no node uses the folder.
+    /// </summary>
     /// <exception cref="DiskException">The disk failed.</exception>
     public static void Replace(IDisk disk, string data, ConfigurationAt only) =>
         SmallFile.Replace(disk, Path.Combine(data, FileName), Encode([only]));
@@ -105,7 +108,10 @@ _stop = stop;
         lock (_gate)
         {
             // A node that received a later configuration when it joined is also sent the earlier ones as it catches up.
-            if (pending.Index > _known[0].Index && !_known.Any(other => other.Index == pending.Index && other.Term == pending.Term))
+            if (
+                pending.Index > _known[0].Index
+                && !_known.Any(other => other.Index == pending.Index && other.Term == pending.Term)
+            )
             {
                 Write([.. _known.Append(pending).OrderBy(other => other.Index).ThenBy(other => other.Term)]);
             }
@@ -179,7 +185,8 @@ _stop = stop;
     }
 
     private static bool IsIntact(ReadOnlySpan<byte> bytes) =>
-        bytes.Length >= 24 && bytes[..8].SequenceEqual(Magic)
+        bytes.Length >= 24
+        && bytes[..8].SequenceEqual(Magic)
         && XxHash3.HashToUInt64(bytes[..^8]) == BinaryPrimitives.ReadUInt64LittleEndian(bytes[^8..]);
 
     /// <summary>
@@ -232,7 +239,7 @@ _stop = stop;
             for (var left = BinaryPrimitives.ReadInt32LittleEndian(bytes[12..]); left > 0; left--)
             {
                 var index = reader.Int64();
-var term = reader.Int64();
+                var term = reader.Int64();
                 known.Add(new ConfigurationAt(index, term, ConfigurationCodec.Decode(reader.Bytes(reader.Length()))));
             }
 

@@ -20,7 +20,8 @@ internal sealed partial class Elector(
     Func<DiskState> disk,
     ConsensusMeasures measures,
     TimeProvider time,
-    ILogger logger) : ICandidate, IAsyncDisposable
+    ILogger logger
+) : ICandidate, IAsyncDisposable
 {
     /// <summary>
     /// A vote is retried, because a leader's own heartbeat round may confirm its leadership just as it is asked to step
@@ -83,7 +84,9 @@ internal sealed partial class Elector(
     /// <summary>Starts to monitor the leader.</summary>
     public void Start()
     {
-        Locked(() => _timer = time.CreateTimer(_ => Evaluate(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan));
+        Locked(() =>
+            _timer = time.CreateTimer(_ => Evaluate(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan)
+        );
         Evaluate();
     }
 
@@ -290,9 +293,12 @@ internal sealed partial class Elector(
         try
         {
             // Requests must not pile up for a voter that hangs, so a later poll replaces them.
-            if (peers.Find(voter) is { } peer
+            if (
+                peers.Find(voter) is { } peer
                 && await peer.RequestVoteAsync(poll.Request, () => Locked(() => _currentPoll == poll), _stopping.Token)
-                    .ConfigureAwait(false) is { } reply)
+                    .ConfigureAwait(false)
+                    is { } reply
+            )
             {
                 ballot = reply.Response == (byte)PreVoteResult.Accepted ? Ballot.Yes : Ballot.No;
                 if (poll.Request.Kind != VoteKind.Before && reply.Term > poll.Request.Term)
@@ -350,11 +356,17 @@ internal sealed partial class Elector(
     private static partial class Log
     {
         [LoggerMessage(
-            1251, LogLevel.Information, "stands for election: {Leader} is {State}, last contact {Silence} ms ago")]
+            1251,
+            LogLevel.Information,
+            "stands for election: {Leader} is {State}, last contact {Silence} ms ago"
+        )]
         public static partial void Stands(ILogger logger, string leader, string state, long silence);
 
         [LoggerMessage(
-            1253, LogLevel.Information, "stands for election: no leader made contact in the {Silence} ms since the start")]
+            1253,
+            LogLevel.Information,
+            "stands for election: no leader made contact in the {Silence} ms since the start"
+        )]
         public static partial void StandsFirst(ILogger logger, long silence);
     }
 }

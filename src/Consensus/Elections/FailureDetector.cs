@@ -9,9 +9,13 @@ namespace RaftCluster.Node.Consensus.Elections;
 /// connection can break for many reasons, and a silent address may still have a leader behind it.
 /// </summary>
 internal sealed partial class FailureDetector(
-    LeaderContact contact, PeerTable peers, ConsensusOptions options, Action<string> onLeaderGone, TimeProvider time,
-    ILogger logger)
-    : IDisposable
+    LeaderContact contact,
+    PeerTable peers,
+    ConsensusOptions options,
+    Action<string> onLeaderGone,
+    TimeProvider time,
+    ILogger logger
+) : IDisposable
 {
     /// <summary>The pause between probes. A process that is exiting still accepts connections for a moment.</summary>
     private static readonly TimeSpan _probeInterval = TimeSpan.FromMilliseconds(10);

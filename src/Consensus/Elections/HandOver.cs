@@ -21,7 +21,14 @@ namespace RaftCluster.Node.Consensus.Elections;
 /// <param name="leaderTerm">The term that this node leads, or led, in.</param>
 /// <param name="options">The time limits.</param>
 internal sealed class HandOver(
-    RaftNode raft, IRaftLog log, IReadOnlyList<PeerMember> peers, Proposer proposer, LeaderWatch leaders, Func<long> leaderTerm, ConsensusOptions options)
+    RaftNode raft,
+    IRaftLog log,
+    IReadOnlyList<PeerMember> peers,
+    Proposer proposer,
+    LeaderWatch leaders,
+    Func<long> leaderTerm,
+    ConsensusOptions options
+)
 {
     private readonly AsyncLock _transferLock = new();
     private readonly ConditionalWeakTable<PeerMember, VoterMatches> _matches = [];
@@ -34,22 +41,23 @@ internal sealed class HandOver(
         if (peers.FirstOrDefault(peer => peer.Member.Id == id) is not { } successor)
         {
             return new LeadershipResult.Refused(
-                $"{id} is no voter of this cluster: {string.Join(", ", peers.Select(peer => peer.Member.Id))} are");
+                $"{id} is no voter of this cluster: {string.Join(", ", peers.Select(peer => peer.Member.Id))} are"
+            );
         }
 
         using (await _transferLock.AcquireAsync(cancellation).ConfigureAwait(false))
         {
             if (!raft.LeadsWithCommit)
-{
-return new LeadershipResult.NotLeader();
-}
+            {
+                return new LeadershipResult.NotLeader();
+            }
 
-if (successor.IsRemote)
-{
-return await ToAsync(successor, cancellation).ConfigureAwait(false);
-}
+            if (successor.IsRemote)
+            {
+                return await ToAsync(successor, cancellation).ConfigureAwait(false);
+            }
 
-return new LeadershipResult.Done(successor.Member);
+            return new LeadershipResult.Done(successor.Member);
         }
     }
 
@@ -60,7 +68,11 @@ return new LeadershipResult.Done(successor.Member);
         {
             var rejections = new List<string>();
             var term = leaderTerm();
-            foreach (var successor in peers.Where(peer => peer.IsRemote).OrderByDescending(peer => IsReachable(peer) ? peer.MatchIndex(term) : -1))
+            foreach (
+                var successor in peers
+                    .Where(peer => peer.IsRemote)
+                    .OrderByDescending(peer => IsReachable(peer) ? peer.MatchIndex(term) : -1)
+            )
             {
                 if (!raft.LeadsWithCommit)
                 {
@@ -76,20 +88,25 @@ return new LeadershipResult.Done(successor.Member);
                 rejections.Add(rejected.Why);
             }
 
-            return new LeadershipResult.Refused(rejections.Count == 0 ? "there is no other node" : string.Join("; ", rejections));
+            return new LeadershipResult.Refused(
+                rejections.Count == 0 ? "there is no other node" : string.Join("; ", rejections)
+            );
         }
     }
 
     private async ValueTask<LeadershipResult> ToAsync(PeerMember successor, CancellationToken cancellation)
     {
         var id = successor.Member.Id;
-var term = leaderTerm();
+        var term = leaderTerm();
         if (!IsReachable(successor))
         {
             return new LeadershipResult.Refused($"{id} can't be reached");
         }
 
-        if (!await WaitForMatchAsync(successor, term, log.LastIndex, options.ElectionTimeout * 2, cancellation).ConfigureAwait(false))
+        if (
+            !await WaitForMatchAsync(successor, term, log.LastIndex, options.ElectionTimeout * 2, cancellation)
+                .ConfigureAwait(false)
+        )
         {
             return new LeadershipResult.Refused(TooFarBehind(successor, term));
         }
@@ -121,14 +138,19 @@ var term = leaderTerm();
             return new LeadershipResult.Refused("writes that are under way are not committed in time");
         }
 
-        if (!await WaitForMatchAsync(successor, term, log.LastIndex, options.ElectionTimeout, limit.Token).ConfigureAwait(false))
+        if (
+            !await WaitForMatchAsync(successor, term, log.LastIndex, options.ElectionTimeout, limit.Token)
+                .ConfigureAwait(false)
+        )
         {
             return new LeadershipResult.Refused(TooFarBehind(successor, term));
         }
 
         try
         {
-            if (await successor.Link!.TakeOverAsync(term, CancellationToken.None).ConfigureAwait(false) is { } rejection)
+            if (
+                await successor.Link!.TakeOverAsync(term, CancellationToken.None).ConfigureAwait(false) is { } rejection
+            )
             {
                 return new LeadershipResult.Refused($"{id} {rejection}");
             }
@@ -180,11 +202,20 @@ var term = leaderTerm();
         }
     }
 
-    private async ValueTask<bool> WaitForMatchAsync(PeerMember successor, long term, long index, TimeSpan timeout, CancellationToken cancellation)
+    private async ValueTask<bool> WaitForMatchAsync(
+        PeerMember successor,
+        long term,
+        long index,
+        TimeSpan timeout,
+        CancellationToken cancellation
+    )
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         limit.CancelAfter(timeout);
-        return await _matches.GetValue(successor, peer => new VoterMatches([peer], leaderTerm)).WaitAsync(term, index, limit.Token).ConfigureAwait(false);
+        return await _matches
+            .GetValue(successor, peer => new VoterMatches([peer], leaderTerm))
+            .WaitAsync(term, index, limit.Token)
+            .ConfigureAwait(false);
     }
 
     private string TooFarBehind(PeerMember successor, long term) =>

@@ -15,7 +15,8 @@ internal sealed partial class LeaderReachability(
     LeaderContact contact,
     LeadershipChanges changes,
     TimeProvider time,
-    ILogger logger) : Background("reach of the leader")
+    ILogger logger
+) : Background("reach of the leader")
 {
     private const int FailuresInARow = 3;
 
@@ -66,7 +67,8 @@ internal sealed partial class LeaderReachability(
         }
         catch (PeerUnavailableException lost)
         {
-            // A request that was sent may only be slow. Its connection is closed now, and the next probe needs a new one.
+            // A request that was sent may only be slow. Its connection is closed now, and the next probe needs a new
+            // one.
             var counts = !lost.IsSent && contact.SinceLastContact < options.ElectionTimeout;
             var why = $"it receives the leader's messages, but can't connect to it: {lost.Message}";
             _failure = new Failure(leader, counts ? count + 1 : count, why);
@@ -84,8 +86,11 @@ internal sealed partial class LeaderReachability(
     private async Task YieldIfUnreachableAsync(CancellationToken token)
     {
         var cutOff = peers.Others.Where(peer => peer.CannotCall && peer.LastContact < options.ElectionTimeout).ToList();
-        if (options.Failover == FailoverMode.Manual || 2 * cutOff.Count <= peers.Voters.Length
-            || (_handedOverAt != 0 && time.GetElapsedTime(_handedOverAt) < _betweenHandOvers))
+        if (
+            options.Failover == FailoverMode.Manual
+            || 2 * cutOff.Count <= peers.Voters.Length
+            || (_handedOverAt != 0 && time.GetElapsedTime(_handedOverAt) < _betweenHandOvers)
+        )
         {
             return;
         }

@@ -23,7 +23,8 @@ internal sealed partial class LeadershipChanges(
     Elector elector,
     ICoreStorage storage,
     TimeProvider time,
-    ILogger logger) : IAsyncDisposable
+    ILogger logger
+) : IAsyncDisposable
 {
     private readonly AsyncLock _drains = new();
     private readonly CancellationTokenSource _disposing = new();
@@ -74,7 +75,8 @@ internal sealed partial class LeadershipChanges(
             while (true)
             {
                 elector.RequestCampaign(true);
-                await known.Watch.WaitForChangeAsync(null, ElectionRules.SlotOf(options.ElectionTimeout), cancellation)
+                await known
+                    .Watch.WaitForChangeAsync(null, ElectionRules.SlotOf(options.ElectionTimeout), cancellation)
                     .ConfigureAwait(false);
                 if (known.Leader is { } leader)
                 {
@@ -88,7 +90,8 @@ internal sealed partial class LeadershipChanges(
         {
             var responses = elector.LastResponses;
             return new LeadershipResult.Refused(
-                $"{options.Self.Id} was not elected{(responses.Length > 0 ? $": {responses}" : "")}");
+                $"{options.Self.Id} was not elected{(responses.Length > 0 ? $": {responses}" : "")}"
+            );
         }
         finally
         {
@@ -110,7 +113,10 @@ internal sealed partial class LeadershipChanges(
                 Log.Drained(logger, drained ? "drained: it avoids leadership" : "no longer drained");
             }
 
-            if (drained && await HandOverAsync(null, cancellation).ConfigureAwait(false) is LeadershipResult.Refused rejected)
+            if (
+                drained
+                && await HandOverAsync(null, cancellation).ConfigureAwait(false) is LeadershipResult.Refused rejected
+            )
             {
                 elector.IsDrained = false;
                 storage.IsDrained = false;
@@ -170,7 +176,10 @@ internal sealed partial class LeadershipChanges(
         if (elector.IsDrained)
         {
             _leaving = BackgroundTasks.WatchAsync(
-                "drain", OnFailure.EndNode, HandOverWhileDrainedAsync(_leaving, _disposing.Token));
+                "drain",
+                OnFailure.EndNode,
+                HandOverWhileDrainedAsync(_leaving, _disposing.Token)
+            );
         }
     }
 
@@ -196,7 +205,9 @@ internal sealed partial class LeadershipChanges(
                 await known.WaitWhileElectedAsync(token).ConfigureAwait(false);
                 if (await HandOverAsync(null, token).ConfigureAwait(false) is not LeadershipResult.Done)
                 {
-                    await known.Watch.WaitForChangeAsync(known.Leader, options.ElectionTimeout, token).ConfigureAwait(false);
+                    await known
+                        .Watch.WaitForChangeAsync(known.Leader, options.ElectionTimeout, token)
+                        .ConfigureAwait(false);
                 }
             }
         }
@@ -216,7 +227,9 @@ internal sealed partial class LeadershipChanges(
 
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         limit.CancelAfter(options.ElectionTimeout);
-        return await readIndex.ConfirmLeadershipAsync(limit.Token).ConfigureAwait(false) is not null ? known.Leader ?? leader : null;
+        return await readIndex.ConfirmLeadershipAsync(limit.Token).ConfigureAwait(false) is not null
+            ? known.Leader ?? leader
+            : null;
     }
 
     private static partial class Log

@@ -13,15 +13,23 @@ internal static class ForwardedProposals
     /// <returns>
     /// For each batch, the outcomes of its transactions; null for a batch of which nothing was accepted.
     /// </returns>
-    public static async ValueTask<Proposal[]?[]> ProposeAsync(Proposer proposer, ProposalBatch[] batches, TimeProvider time)
+    public static async ValueTask<Proposal[]?[]> ProposeAsync(
+        Proposer proposer,
+        ProposalBatch[] batches,
+        TimeProvider time
+    )
     {
         using var timeouts = new Timeouts(time);
         var proposals = new Task<Proposal[]>[batches.Length];
         for (var at = 0; at < batches.Length; at++)
         {
             var timeout = timeouts.Of(batches[at].Wait);
-            proposals[at] = Task.WhenAll(batches[at].Transactions.Select(
-                transaction => proposer.ProposeAsync(transaction, Durability.Quorum, timeout, deferred: true).AsTask()));
+            proposals[at] = Task.WhenAll(
+                batches[at]
+                    .Transactions.Select(transaction =>
+                        proposer.ProposeAsync(transaction, Durability.Quorum, timeout, deferred: true).AsTask()
+                    )
+            );
         }
 
         proposer.ProposeWaiting();

@@ -53,8 +53,9 @@ internal sealed class ForwardingQueue(IPeerLink to, long maxWaitingBytes)
         }
 
         Send();
-        await using var registration = cancellation.UnsafeRegister(
-            static state => ((PendingBatch)state!).Cancel(), pending).ConfigureAwait(false);
+        await using var registration = cancellation
+            .UnsafeRegister(static state => ((PendingBatch)state!).Cancel(), pending)
+            .ConfigureAwait(false);
         return await pending.Task.ConfigureAwait(false);
     }
 

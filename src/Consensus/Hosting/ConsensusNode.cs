@@ -15,21 +15,33 @@ public sealed class ConsensusNode : IConsensus, IRowSnapshots, IAsyncDisposable
     private readonly ConsensusOptions _options;
     private readonly ConsensusParts _parts;
 
-    private ConsensusNode(ConsensusOptions options, NodeStorage storage, Action<int, string> stop, ILoggerFactory loggers, TimeProvider time) 
-{
-_options = options;
-_parts = new ConsensusParts(options, storage, stop, loggers, time);
-}
+    private ConsensusNode(
+        ConsensusOptions options,
+        NodeStorage storage,
+        Action<int, string> stop,
+        ILoggerFactory loggers,
+        TimeProvider time
+    )
+    {
+        _options = options;
+        _parts = new ConsensusParts(options, storage, stop, loggers, time);
+    }
 
     /// <summary>Creates a node from its storage.</summary>
     /// <param name="options">The settings.</param>
     /// <param name="storage">The node's rows, log, term and vote; the caller disposes them after the node.</param>
     /// <param name="loggers">For the node's log lines.</param>
     /// <param name="time">The clock; the system's when null.</param>
-    /// <param name="stop">Ends the process with an <see cref="ExitCode"/> and a line; <see cref="FailStop.Now"/> when null.</param>
+    /// <param name="stop">
+    /// Ends the process with an <see cref="ExitCode"/> and a line; <see cref="FailStop.Now"/> when null.
+    /// </param>
     public static ConsensusNode Open(
-        ConsensusOptions options, NodeStorage storage, ILoggerFactory loggers, TimeProvider? time = null, Action<int, string>? stop = null) =>
-        new(options, storage, stop ?? FailStop.Now, loggers, time ?? TimeProvider.System);
+        ConsensusOptions options,
+        NodeStorage storage,
+        ILoggerFactory loggers,
+        TimeProvider? time = null,
+        Action<int, string>? stop = null
+    ) => new(options, storage, stop ?? FailStop.Now, loggers, time ?? TimeProvider.System);
 
     /// <inheritdoc/>
     TimeProvider IClusterStatus.Clock => Clock;
@@ -96,8 +108,11 @@ _parts = new ConsensusParts(options, storage, stop, loggers, time);
 
     /// <inheritdoc/>
     public ValueTask<Proposal> ProposeAsync(
-        ReadOnlyMemory<byte> transaction, Durability durability, CancellationToken cancellation, bool deferred = false) =>
-        Core.Proposer.ProposeAsync(transaction, durability, cancellation, deferred);
+        ReadOnlyMemory<byte> transaction,
+        Durability durability,
+        CancellationToken cancellation,
+        bool deferred = false
+    ) => Core.Proposer.ProposeAsync(transaction, durability, cancellation, deferred);
 
     /// <inheritdoc/>
     public void ProposeDeferred() => Core.Proposer.ProposeWaiting();
@@ -107,7 +122,8 @@ _parts = new ConsensusParts(options, storage, stop, loggers, time);
         Core.Progress.Applied.WaitAsync(index, cancellation);
 
     /// <inheritdoc/>
-    public ValueTask WaitForRevisionAsync(long revision, CancellationToken cancellation) => _parts.Revisions.WaitAsync(revision, cancellation);
+    public ValueTask WaitForRevisionAsync(long revision, CancellationToken cancellation) =>
+        _parts.Revisions.WaitAsync(revision, cancellation);
 
     /// <inheritdoc/>
     public ValueTask<Member> WaitForLeaderAsync(CancellationToken cancellation) =>
@@ -118,7 +134,8 @@ _parts = new ConsensusParts(options, storage, stop, loggers, time);
         Core.Known.Watch.WaitForTermAsync(() => LedTerm, known, _options.HeartbeatInterval, cancellation);
 
     /// <inheritdoc/>
-    public void Fail(StorageException failed) => _parts.StopOnStoreFailure(StorageFaults.ExitCodeOf(failed.Fault), failed.Message);
+    public void Fail(StorageException failed) =>
+        _parts.StopOnStoreFailure(StorageFaults.ExitCodeOf(failed.Fault), failed.Message);
 
     /// <inheritdoc/>
     public TokenBucket? CopyRate => _parts.SnapshotRate;
@@ -126,13 +143,15 @@ _parts = new ConsensusParts(options, storage, stop, loggers, time);
     /// <inheritdoc/>
     public async ValueTask<RowSnapshot> TakeCopyAsync(CancellationToken token)
     {
-        var copy = await _parts.Snapshots.AcquireAsync(Core.Progress.Applied.Reached, resumable: null, token)
+        var copy = await _parts
+            .Snapshots.AcquireAsync(Core.Progress.Applied.Reached, resumable: null, token)
             .ConfigureAwait(false);
         return new RowSnapshot(
             copy.Folder,
             copy.Manifest.Position,
             [.. copy.Manifest.Files.Select(file => (file.Name, file.Length))],
-            () => _parts.Snapshots.Return(copy));
+            () => _parts.Snapshots.Return(copy)
+        );
     }
 
     /// <inheritdoc/>
@@ -141,8 +160,11 @@ _parts = new ConsensusParts(options, storage, stop, loggers, time);
 
     /// <inheritdoc/>
     public ValueTask<Proposal[]?> ProposeToAsync(
-        Member leader, IReadOnlyList<ReadOnlyMemory<byte>> transactions, TimeSpan wait, CancellationToken cancellation) =>
-        _parts.Forwarder.ProposeAsync(leader, new ProposalBatch(transactions, wait), cancellation);
+        Member leader,
+        IReadOnlyList<ReadOnlyMemory<byte>> transactions,
+        TimeSpan wait,
+        CancellationToken cancellation
+    ) => _parts.Forwarder.ProposeAsync(leader, new ProposalBatch(transactions, wait), cancellation);
 
     /// <inheritdoc/>
     public ValueTask<ReadIndex?> ConfirmLeadershipAsync(CancellationToken cancellation) =>

@@ -19,14 +19,21 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
     private readonly LogCompactor _compactor;
     private readonly PeerService _service;
 
-    public ConsensusParts(ConsensusOptions options, NodeStorage storage, Action<int, string> stop, ILoggerFactory loggers, TimeProvider machineTime)
+    public ConsensusParts(
+        ConsensusOptions options,
+        NodeStorage storage,
+        Action<int, string> stop,
+        ILoggerFactory loggers,
+        TimeProvider machineTime
+    )
     {
         var log = storage.Log;
-var votes = storage.Votes;
-var configurations = storage.Configurations;
-var rows = storage.Rows;
+        var votes = storage.Votes;
+        var configurations = storage.Configurations;
+        var rows = storage.Rows;
         var logger = loggers.CreateLogger("RaftCluster.Consensus");
-        var stopOnStoreFailure = StopOnStoreFailure = (code, why) => stop(code, code == ExitCode.Corrupt ? storage.RecordDamage(why) : why);
+        var stopOnStoreFailure = StopOnStoreFailure = (code, why) =>
+            stop(code, code == ExitCode.Corrupt ? storage.RecordDamage(why) : why);
         var time = Clock = new ClusterClock(machineTime, options.MaximumClockSkew)
         {
             History = () => UnixTime.FromMicroseconds(rows.Applied.Time),
@@ -36,27 +43,50 @@ var rows = storage.Rows;
         // The core, on connections to the other nodes.
         var clocks = new PeerClocks(time, options.MaximumClockSkew, logger);
         var identity = new PeerIdentity(
-            options.ClusterId, options.Self.Id, options.Protocols, options.StateVersion,
+            options.ClusterId,
+            options.Self.Id,
+            options.Protocols,
+            options.StateVersion,
             () => configurations.Newest(log).Index,
-            (index, message) => Core!.Configurations.OnRemovalReported(index, message))
+            (index, message) => Core!.Configurations.OnRemovalReported(index, message)
+        )
         {
             Lineage = () => LineageOf(options, storage),
             Testify = other => new Testimony(MarkOf(rows.Applied), Core!.Peers.Find(other)?.Watermark.Mark ?? default),
-            Testified = (other, lineage, testimony) => Core!.RollbackDetector.Receive(
-                other, testimony, sharesHistory: LineageOf(options, storage).IsSharedWith(lineage)),
+            Testified = (other, lineage, testimony) =>
+                Core!.RollbackDetector.Receive(
+                    other,
+                    testimony,
+                    sharesHistory: LineageOf(options, storage).IsSharedWith(lineage)
+                ),
             LacksWritesOf = other => storage.FirstWrite.IsMissing(other, rows.Applied),
             Inherit = sender => storage.FirstWrite.Inherit(sender.Began),
         };
         var core = Core = new RaftCore(
-            options, storage, to => new PeerLink(to, identity, options, clocks, logger), time, Random.Shared.NextDouble,
-            stop, loggers);
+            options,
+            storage,
+            to => new PeerLink(to, identity, options, clocks, logger),
+            time,
+            Random.Shared.NextDouble,
+            stop,
+            loggers
+        );
         var raft = core.Raft;
-var progress = core.Progress;
+        var progress = core.Progress;
 
         // The rows.
         var revisions = Revisions = new ProgressGate(rows.Applied.Revision);
         var applying = _applying = new ApplyLoop(
-            log, rows, progress, revisions, core.Proposer, core.States, options.Measures, time, stopOnStoreFailure)
+            log,
+            rows,
+            progress,
+            revisions,
+            core.Proposer,
+            core.States,
+            options.Measures,
+            time,
+            stopOnStoreFailure
+        )
         {
             Leads = () => raft.LeadsWithCommit,
             TermApplied = core.Proposer.TermApplied,
@@ -71,32 +101,97 @@ var progress = core.Progress;
         {
             var diskSpaceNow = options.DiskSpaceNow ?? diskSpace;
             core.Proposer.Admission = new DiskAdmission(
-                options.Self.Id, rows, refresh => refresh ? diskSpaceNow() : diskSpace(), core.Peers.DiskSpaceOfMajority);
+                options.Self.Id,
+                rows,
+                refresh => refresh ? diskSpaceNow() : diskSpace(),
+                core.Peers.DiskSpaceOfMajority
+            );
         }
 
         // Snapshots.
         var snapshotRate = SnapshotRate = TokenBucket.PerSecond(
-            options.SnapshotBytesPerSecond, Math.Max(128 << 10, options.SnapshotBurstBytes), TimeProvider.System);
+            options.SnapshotBytesPerSecond,
+            Math.Max(128 << 10, options.SnapshotBurstBytes),
+            TimeProvider.System
+        );
         var snapshots = Snapshots = new SnapshotCache(
-            rows, storage.Folders, index => configurations.NewestUpTo(log, index), machineTime, (folder, why) => Log.CopyLeft(logger, folder, why));
-        var install = new SnapshotInstall(storage.Folders, rows, log, progress, revisions, applying, configurations, raft, stopOnStoreFailure, logger);
+            rows,
+            storage.Folders,
+            index => configurations.NewestUpTo(log, index),
+            machineTime,
+            (folder, why) => Log.CopyLeft(logger, folder, why)
+        );
+        var install = new SnapshotInstall(
+            storage.Folders,
+            rows,
+            log,
+            progress,
+            revisions,
+            applying,
+            configurations,
+            raft,
+            stopOnStoreFailure,
+            logger
+        );
         var receiver = _receiver = new SnapshotReceiver(
-            storage.Folders, () => votes.Term, install.Has, install.RunAsync, stop, options.Measures, logger)
+            storage.Folders,
+            () => votes.Term,
+            install.Has,
+            install.RunAsync,
+            stop,
+            options.Measures,
+            logger
+        )
         {
             DiskSpace = options.DiskSpaceNow ?? options.DiskSpace,
         };
         _compactor = new LogCompactor(
-            rows, log, storage.CommitMarker, configurations, snapshots, options, stopOnStoreFailure, time, logger);
-        core.SnapshotSenderFactory = (member, link) => new SnapshotSender(
-            member, link, log, snapshots, snapshotRate, () => votes.Term,
-            failed => core.Changes.FailAsync(failed, stopOnStoreFailure),
-            stopOnStoreFailure, options.Measures, time, logger);
+            rows,
+            log,
+            storage.CommitMarker,
+            configurations,
+            snapshots,
+            options,
+            stopOnStoreFailure,
+            time,
+            logger
+        );
+        core.SnapshotSenderFactory = (member, link) =>
+            new SnapshotSender(
+                member,
+                link,
+                log,
+                snapshots,
+                snapshotRate,
+                () => votes.Term,
+                failed => core.Changes.FailAsync(failed, stopOnStoreFailure),
+                stopOnStoreFailure,
+                options.Measures,
+                time,
+                logger
+            );
 
         // The components that serve this node and its peers.
         Replicas = new VoterReplicas(options, core.Callers, core.Peers, core.Rebuild, core.Membership);
         Report = new StatusReport(
-            options, log, votes, progress, configurations, core.Peers, core.Known, core.Proposer, core.Elector,
-            core.Contact, core.States, receiver, core.Rebuild, core.RollbackDetector, core.Reachability, storage.FirstWrite, time);
+            options,
+            log,
+            votes,
+            progress,
+            configurations,
+            core.Peers,
+            core.Known,
+            core.Proposer,
+            core.Elector,
+            core.Contact,
+            core.States,
+            receiver,
+            core.Rebuild,
+            core.RollbackDetector,
+            core.Reachability,
+            storage.FirstWrite,
+            time
+        );
         _service = new PeerService(options, core, receiver, Report, Replicas, time);
         Server = new PeerServer(identity, core.Callers, clocks, options, logger);
         raft.LeaderChanged += (_, leader) =>
@@ -166,7 +261,11 @@ var progress = core.Progress;
 
     private static partial class Log
     {
-        [LoggerMessage(1003, LogLevel.Warning, "{Folder} could not be removed, and stays until the next start: {Reason}")]
+        [LoggerMessage(
+            1003,
+            LogLevel.Warning,
+            "{Folder} could not be removed, and stays until the next start: {Reason}"
+        )]
         public static partial void CopyLeft(ILogger logger, string folder, string reason);
     }
 }

@@ -16,7 +16,12 @@ namespace RaftCluster.Node.Consensus.Hosting;
 /// channel, only the newest is served, so that frames delayed in a broken connection can't arrive after newer ones.
 /// </summary>
 internal sealed partial class PeerServer(
-    PeerIdentity identity, CallerMembership callers, PeerClocks clocks, ConsensusOptions options, ILogger logger)
+    PeerIdentity identity,
+    CallerMembership callers,
+    PeerClocks clocks,
+    ConsensusOptions options,
+    ILogger logger
+)
 {
     /// <summary>
     /// The maximum number of rejected callers to remember. Beyond it the names are probably made up, and every
@@ -28,7 +33,9 @@ internal sealed partial class PeerServer(
     private readonly ConcurrentDictionary<string, string> _rejected = new();
 #if CHAOS
     // These mutants disable the log's check against old requests, so this check is disabled too.
-    private readonly bool _hearsOld = StateMachine.Mutant.Is(StateMachine.Mutant.TruncateOnRepeat) || StateMachine.Mutant.Is(StateMachine.Mutant.AcceptFrameFromThePast);
+    private readonly bool _hearsOld =
+        StateMachine.Mutant.Is(StateMachine.Mutant.TruncateOnRepeat)
+        || StateMachine.Mutant.Is(StateMachine.Mutant.AcceptFrameFromThePast);
 #endif
     private volatile IPeerHandler? _handler;
 
@@ -52,7 +59,13 @@ internal sealed partial class PeerServer(
         {
             await ServeFramesAsync(connection).ConfigureAwait(false);
         }
-        catch (Exception lost) when (lost is IOException or OperationCanceledException or ConnectionAbortedException or InvalidDataException)
+        catch (Exception lost)
+            when (lost
+                    is IOException
+                        or OperationCanceledException
+                        or ConnectionAbortedException
+                        or InvalidDataException
+            )
         {
             Log.Lost(logger, connection.RemoteEndPoint?.ToString(), lost.Message);
         }
@@ -90,25 +103,34 @@ internal sealed partial class PeerServer(
         connection.Features.Get<IPeerAdmission>()?.Admit();
         _rejected.TryRemove(hello.From, out _);
         var key = (hello.From, hello.Channel);
-        _newest.AddOrUpdate(key, connection, (_, older) =>
-        {
-#if CHAOS
-            if (_hearsOld)
+        _newest.AddOrUpdate(
+            key,
+            connection,
+            (_, older) =>
             {
-                return connection;
-            }
+#if CHAOS
+                if (_hearsOld)
+                {
+                    return connection;
+                }
 
 #endif
-            older.Abort(new ConnectionAbortedException("superseded by a newer connection"));
-            return connection;
-        });
+                older.Abort(new ConnectionAbortedException("superseded by a newer connection"));
+                return connection;
+            }
+        );
         try
         {
             var protocol = identity.Protocols.NewestCommon(hello.Protocols)!.Value;
             identity.Testified?.Invoke(hello.From, hello.Lineage, hello.Testimony);
             var welcome = new Frame.WelcomeBody(
-                clocks.Now, protocol, identity.StateVersion, identity.Lineage(), clocks.Confirmed,
-                identity.Testify(hello.From));
+                clocks.Now,
+                protocol,
+                identity.StateVersion,
+                identity.Lineage(),
+                clocks.Confirmed,
+                identity.Testify(hello.From)
+            );
             await output.WriteAsync(Frame.Welcome(welcome)).ConfigureAwait(false);
             while (await ReadAsync(input, connection.ConnectionClosed).ConfigureAwait(false) is { } frame)
             {
@@ -121,8 +143,10 @@ internal sealed partial class PeerServer(
                     throw new ConnectionAbortedException("superseded by a newer connection");
                 }
 
-                if (callers.Of(hello.From, hello.Configuration) is not CallerStanding.Answered
-                    || hello.Lineage.Contradicts(identity.Lineage()))
+                if (
+                    callers.Of(hello.From, hello.Configuration) is not CallerStanding.Answered
+                    || hello.Lineage.Contradicts(identity.Lineage())
+                )
                 {
                     throw new ConnectionAbortedException("it is rejected now, and is told why when it connects again");
                 }
@@ -132,7 +156,13 @@ internal sealed partial class PeerServer(
                     identity.Inherit?.Invoke(hello.Lineage);
                 }
 
-                var response = await RespondAsync(hello.From, hello.Channel, protocol, frame, connection.ConnectionClosed)
+                var response = await RespondAsync(
+                        hello.From,
+                        hello.Channel,
+                        protocol,
+                        frame,
+                        connection.ConnectionClosed
+                    )
                     .ConfigureAwait(false);
                 PeerTraffic.Received.Add(Frame.HeadLength + frame.Body.Length);
                 PeerTraffic.Sent.Add(response.Length);
@@ -143,8 +173,10 @@ internal sealed partial class PeerServer(
         {
             // Report the disconnection only if no newer connection replaced this one. A newer one proves that the node
             // is alive.
-            if (_newest.TryRemove(new KeyValuePair<(string, PeerChannel), ConnectionContext>(key, connection))
-                && hello.Channel == PeerChannel.Entries)
+            if (
+                _newest.TryRemove(new KeyValuePair<(string, PeerChannel), ConnectionContext>(key, connection))
+                && hello.Channel == PeerChannel.Entries
+            )
             {
                 _handler?.Disconnected(hello.From);
             }
@@ -179,8 +211,14 @@ internal sealed partial class PeerServer(
         }
 
         hello = Frame.ReadHello(frame.Body.Span);
-        if (options.Protection?.CheckCaller(
-            connection.Features.Get<ITlsConnectionFeature>()?.ClientCertificate, hello.From, callers.Find(hello.From)) is { } certificateError)
+        if (
+            options.Protection?.CheckCaller(
+                connection.Features.Get<ITlsConnectionFeature>()?.ClientCertificate,
+                hello.From,
+                callers.Find(hello.From)
+            ) is
+            { } certificateError
+        )
         {
             return certificateError;
         }
@@ -189,13 +227,16 @@ internal sealed partial class PeerServer(
         {
             _ when identity.Protocols.NewestCommon(hello.Protocols) is null =>
                 $"{identity.NodeId} speaks {identity.Protocols}, and {hello.From} {hello.Protocols}: "
-                + "nodes of two neighbouring versions work together, docs/operate/upgrade.md",
+                    + "nodes of two neighbouring versions work together, docs/operate/upgrade.md",
             _ when hello.ClusterId != identity.ClusterId =>
                 $"{identity.NodeId} is of cluster {identity.ClusterId:x16}, not {hello.ClusterId:x16}",
             _ when hello.To != identity.NodeId => $"this address is {identity.NodeId}'s, not {hello.To}'s",
-            _ when hello.Lineage.Contradicts(identity.Lineage()) =>
-                ExclusionMessages.TwoHistories(identity.NodeId, hello.From),
-            _ when hello.From == identity.NodeId || callers.Of(hello.From, hello.Configuration) is CallerStanding.Stranger =>
+            _ when hello.Lineage.Contradicts(identity.Lineage()) => ExclusionMessages.TwoHistories(
+                identity.NodeId,
+                hello.From
+            ),
+            _ when hello.From == identity.NodeId
+                    || callers.Of(hello.From, hello.Configuration) is CallerStanding.Stranger =>
                 $"{hello.From} is not another member of this cluster",
             _ when _handler is null => $"{identity.NodeId} {HelloRejection.NotNow}",
             _ => null,
@@ -203,37 +244,56 @@ internal sealed partial class PeerServer(
     }
 
     private async ValueTask<byte[]> RespondAsync(
-        string caller, PeerChannel channel, ushort protocol, ReceivedFrame frame, CancellationToken token)
+        string caller,
+        PeerChannel channel,
+        ushort protocol,
+        ReceivedFrame frame,
+        CancellationToken token
+    )
     {
         var handler = _handler ?? throw new ConnectionAbortedException("this node is stopping");
         switch (channel, frame.Kind)
         {
             case (PeerChannel.Entries, FrameKind.Append):
                 var (append, entries) = Frame.ReadAppend(frame.Body);
-                var reply = await handler.AppendAsync(
-                    caller, append, entries, protocol >= Frame.FirstWithRecovery, token)
+                var reply = await handler
+                    .AppendAsync(caller, append, entries, protocol >= Frame.FirstWithRecovery, token)
                     .ConfigureAwait(false);
                 var diskSpace = options.DiskSpace?.Invoke();
                 return Frame.AppendReply(
-                    reply with { Free = diskSpace?.Free ?? -1, IsLow = diskSpace?.IsLow ?? false, Clock = clocks.Now });
+                    reply with
+                    {
+                        Free = diskSpace?.Free ?? -1,
+                        IsLow = diskSpace?.IsLow ?? false,
+                        Clock = clocks.Now,
+                    }
+                );
 
             case (PeerChannel.Votes, FrameKind.Vote):
                 return Frame.VoteReply(
-                    await handler.VoteAsync(caller, Frame.ReadVote(frame.Body.Span), token).ConfigureAwait(false));
+                    await handler.VoteAsync(caller, Frame.ReadVote(frame.Body.Span), token).ConfigureAwait(false)
+                );
 
             case (PeerChannel.Questions, FrameKind.Confirm):
                 var readIndex = await handler.ReadIndexAsync(token).ConfigureAwait(false) ?? default;
                 return Frame.Numbers(
-                    FrameKind.ConfirmReply, readIndex.Index, readIndex.LastIndex, clocks.Now, clocks.Confirmed);
+                    FrameKind.ConfirmReply,
+                    readIndex.Index,
+                    readIndex.LastIndex,
+                    clocks.Now,
+                    clocks.Confirmed
+                );
 
             case (PeerChannel.Orders, FrameKind.TakeOver):
-                var rejection = await handler.TakeOverAsync(new FrameReader(frame.Body.Span).Int64(), token)
+                var rejection = await handler
+                    .TakeOverAsync(new FrameReader(frame.Body.Span).Int64(), token)
                     .ConfigureAwait(false);
                 return Frame.Text(FrameKind.TakeOverReply, rejection ?? "");
 
             case (PeerChannel.Proposals, FrameKind.Propose):
                 return ForwardingFrames.ProposeReply(
-                    await handler.ProposeAsync(ForwardingFrames.ReadPropose(frame.Body), token).ConfigureAwait(false));
+                    await handler.ProposeAsync(ForwardingFrames.ReadPropose(frame.Body), token).ConfigureAwait(false)
+                );
 
             case (PeerChannel.CopyWrites or PeerChannel.CopyReads or PeerChannel.CopyComparisons, FrameKind.Copies):
                 return await handler.HandleReplicaRequestAsync(channel, frame.Body, token).ConfigureAwait(false);

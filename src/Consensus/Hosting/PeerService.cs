@@ -16,11 +16,16 @@ internal sealed class PeerService(
     SnapshotReceiver receiver,
     StatusReport report,
     VoterReplicas replicas,
-    TimeProvider time) : IPeerHandler
+    TimeProvider time
+) : IPeerHandler
 {
     ValueTask<AppendReply> IPeerHandler.AppendAsync(
-        string leader, AppendRequest request, LogEntry[] entries, bool knowsRecovery, CancellationToken token) =>
-        core.AppendAsync(leader, request, entries, knowsRecovery, token);
+        string leader,
+        AppendRequest request,
+        LogEntry[] entries,
+        bool knowsRecovery,
+        CancellationToken token
+    ) => core.AppendAsync(leader, request, entries, knowsRecovery, token);
 
     void IPeerHandler.Disconnected(string other) => core.Detector.OnDisconnected(other);
 
@@ -42,9 +47,15 @@ internal sealed class PeerService(
             : await ForwardedProposals.ProposeAsync(core.Proposer, batches, time).ConfigureAwait(false);
     }
 
-    ValueTask<byte[]> IPeerHandler.ReceiveSnapshotAsync(FrameKind kind, ReadOnlyMemory<byte> body, CancellationToken token) =>
-        receiver.RespondAsync(kind, body, token);
+    ValueTask<byte[]> IPeerHandler.ReceiveSnapshotAsync(
+        FrameKind kind,
+        ReadOnlyMemory<byte> body,
+        CancellationToken token
+    ) => receiver.RespondAsync(kind, body, token);
 
-    ValueTask<byte[]> IPeerHandler.HandleReplicaRequestAsync(PeerChannel channel, ReadOnlyMemory<byte> body, CancellationToken token) =>
-        replicas.HandleReplicaRequestAsync(channel, body, token);
+    ValueTask<byte[]> IPeerHandler.HandleReplicaRequestAsync(
+        PeerChannel channel,
+        ReadOnlyMemory<byte> body,
+        CancellationToken token
+    ) => replicas.HandleReplicaRequestAsync(channel, body, token);
 }

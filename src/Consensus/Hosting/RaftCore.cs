@@ -43,16 +43,17 @@ internal sealed partial class RaftCore : IAsyncDisposable
         TimeProvider time,
         Func<double> random,
         Action<int, string> stop,
-        ILoggerFactory loggers)
+        ILoggerFactory loggers
+    )
     {
         _options = options;
-_storage = storage;
+        _storage = storage;
         var self = options.Self.Id;
-var log = storage.Log;
-var votes = storage.Votes;
-var configurations = storage.Configurations;
+        var log = storage.Log;
+        var votes = storage.Votes;
+        var configurations = storage.Configurations;
         var logger = loggers.CreateLogger("RaftCluster.Consensus");
-var timeout = options.ElectionTimeout;
+        var timeout = options.ElectionTimeout;
 
         // The library's Raft on our log.
         var progress = Progress = new CommitProgress(storage.Applied.Index);
@@ -60,7 +61,12 @@ var timeout = options.ElectionTimeout;
         var quorum = new QuorumRules(self, log, configurations, peers);
         var persistent = Persistent = PersistentLog.Create(self, log, votes, progress, configurations, quorum);
         var raft = Raft = new RaftNode(
-            options, peers, storage.RebuildReason is null, stop, loggers.CreateLogger("RaftCluster.Raft"))
+            options,
+            peers,
+            storage.RebuildReason is null,
+            stop,
+            loggers.CreateLogger("RaftCluster.Raft")
+        )
         {
             AuditTrail = persistent,
         };
@@ -73,11 +79,25 @@ var timeout = options.ElectionTimeout;
         var followerIndex = new FollowerReadIndex(peers, known.Watch.Replacement);
         ReadIndex = new ClusterReadIndex(options, known, LeaderIndex, followerIndex, time);
         Versions = new StateVersionGate(
-            options, log, progress, configurations, () => raft.LeadsWithCommit, () => storage.Applied.Revision, time);
+            options,
+            log,
+            progress,
+            configurations,
+            () => raft.LeadsWithCommit,
+            () => storage.Applied.Revision,
+            time
+        );
         var matches = new VoterMatches(peers, () => votes.Term);
         Proposer = new Proposer(
-            raft, log, () => persistent.LeaderTerm, () => storage.Applied.Index >= progress.Committed, Versions,
-            matches, options, time);
+            raft,
+            log,
+            () => persistent.LeaderTerm,
+            () => storage.Applied.Index >= progress.Committed,
+            Versions,
+            matches,
+            options,
+            time
+        );
         var states = States = new StateComparison(() => storage.Applied, options.Measures, stop);
 
         // Elections.
@@ -91,21 +111,62 @@ var timeout = options.ElectionTimeout;
         Detector = new FailureDetector(Contact, peers, options, Elector.LeaderGone, time, logger);
         HandOver = new HandOver(raft, log, peers, Proposer, known.Watch, () => persistent.LeaderTerm, options);
         Changes = new LeadershipChanges(
-            options, persistent, peers, raft, known, ReadIndex, Proposer, HandOver, Elector, storage, time, logger);
+            options,
+            persistent,
+            peers,
+            raft,
+            known,
+            ReadIndex,
+            Proposer,
+            HandOver,
+            Elector,
+            storage,
+            time,
+            logger
+        );
         _linkWarmer = new PeerLinkWarmer(peers, options);
         Reachability = new LeaderReachability(options, known, peers, Contact, Changes, time, logger);
-        RollbackDetector = new RollbackDetector(log, votes, progress, () => rebuild.Disk == DiskState.Whole, Elector.OnLaterTerm, logger);
+        RollbackDetector = new RollbackDetector(
+            log,
+            votes,
+            progress,
+            () => rebuild.Disk == DiskState.Whole,
+            Elector.OnLaterTerm,
+            logger
+        );
 
         // Members.
         Callers = new CallerMembership(configurations, log, progress);
         Configurations = new ConfigurationWatch(options, log, configurations, Callers, raft, rebuild, stop);
         var limits = new MembershipRules(timeout * 2, options.CaughtUpWithin);
         Membership = new MembershipChanges(
-            self, raft, persistent, log, progress, configurations, peers, limits, Configurations.AdoptAsync,
-            cancellation => Changes.HandOverAsync(null, cancellation), options.StateVersion, timeout * 2, time, logger);
+            self,
+            raft,
+            persistent,
+            log,
+            progress,
+            configurations,
+            peers,
+            limits,
+            Configurations.AdoptAsync,
+            cancellation => Changes.HandOverAsync(null, cancellation),
+            options.StateVersion,
+            timeout * 2,
+            time,
+            logger
+        );
         _feeds = new LearnerFeeds(raft, persistent, log, progress, configurations, peers, options, time);
         _membershipManager = new MembershipManager(
-            Membership, limits, _feeds, () => raft.LeadsWithCommit, options, time, Versions, progress, logger);
+            Membership,
+            limits,
+            _feeds,
+            () => raft.LeadsWithCommit,
+            options,
+            time,
+            Versions,
+            progress,
+            logger
+        );
 
         peers.Factory = member =>
         {
@@ -179,8 +240,10 @@ var timeout = options.ElectionTimeout;
     public async ValueTask<MembershipAnswer> ChangeMembersAsync(MemberChange change, CancellationToken cancellation)
     {
         // Otherwise the first change would collide with the one that gives a new cluster its state version.
-        if ((Versions.MayBeNew || Versions.IsUndecided)
-            && !await Versions.InitializeAsync(cancellation).ConfigureAwait(false))
+        if (
+            (Versions.MayBeNew || Versions.IsUndecided)
+            && !await Versions.InitializeAsync(cancellation).ConfigureAwait(false)
+        )
         {
             return new MembershipAnswer.NotLeader();
         }
@@ -190,7 +253,12 @@ var timeout = options.ElectionTimeout;
 
     /// <inheritdoc cref="IPeerHandler.AppendAsync"/>
     public async ValueTask<AppendReply> AppendAsync(
-        string leader, AppendRequest request, LogEntry[] entries, bool knowsRecovery, CancellationToken token)
+        string leader,
+        AppendRequest request,
+        LogEntry[] entries,
+        bool knowsRecovery,
+        CancellationToken token
+    )
     {
         while (true)
         {
@@ -201,9 +269,10 @@ var timeout = options.ElectionTimeout;
             {
                 return new AppendReply(result.Term, result.Value.LastIndex, (byte)result.Value.Result)
                 {
-                    Recovery = recovery == RecoveryStage.Done && RollbackDetector.Reason is not null
-                        ? RecoveryStage.CatchingUp
-                        : recovery,
+                    Recovery =
+                        recovery == RecoveryStage.Done && RollbackDetector.Reason is not null
+                            ? RecoveryStage.CatchingUp
+                            : recovery,
                     CannotCall = Reachability.UnreachableReason(leader) is not null,
                 };
             }
@@ -270,11 +339,15 @@ var timeout = options.ElectionTimeout;
     }
 
     private async ValueTask<Result<ReplicationStatus>> ReceiveAppendAsync(
-        string leader, AppendRequest request, LogEntry[] entries, CancellationToken token)
+        string leader,
+        AppendRequest request,
+        LogEntry[] entries,
+        CancellationToken token
+    )
     {
         // A deposed leader's request must not count as leader contact while it waits to be rejected.
         var isCurrent = request.Term >= _storage.Votes.Term;
-var isAccepted = false;
+        var isAccepted = false;
         if (isCurrent)
         {
             Contact.BeginRequest();
@@ -284,7 +357,14 @@ var isAccepted = false;
         try
         {
             var result = await Raft.OnAppendAsync(
-                leader, request.Term, entries, request.PreviousIndex, request.PreviousTerm, request.Committed, token)
+                    leader,
+                    request.Term,
+                    entries,
+                    request.PreviousIndex,
+                    request.PreviousTerm,
+                    request.Committed,
+                    token
+                )
                 .ConfigureAwait(false);
             isAccepted = result.Term <= request.Term;
             return result;

@@ -29,7 +29,8 @@ internal sealed class StatusReport(
     RollbackDetector rollback,
     LeaderReachability reach,
     FirstWrite firstWrite,
-    TimeProvider time)
+    TimeProvider time
+)
 {
     private string? _lastLeader;
     private LeadershipInfo? _leadership;
@@ -51,7 +52,8 @@ internal sealed class StatusReport(
                 log.LastIndex,
                 progress.Committed,
                 progress.Applied.Reached,
-                [.. configuration.Configuration.Members.Select(member => StatusOf(member, leads, leader, term))])
+                [.. configuration.Configuration.Members.Select(member => StatusOf(member, leads, leader, term))]
+            )
             {
                 Configuration = configuration.Index,
                 ConfigurationTerm = configuration.Term,
@@ -81,10 +83,15 @@ internal sealed class StatusReport(
             var term = votes.Term;
             var leader = known.LeaderIn(term);
             var role = known.RoleUnder(leader);
-var rebuilding = !rebuild.IsComplete || rollback.Reason is not null;
+            var rebuilding = !rebuild.IsComplete || rollback.Reason is not null;
             var cached = Volatile.Read(ref _leadership);
-            if (cached is null || cached.Role != role || !ReferenceEquals(cached.Leader, leader) || cached.Term != term
-                || cached.IsRebuilding != rebuilding)
+            if (
+                cached is null
+                || cached.Role != role
+                || !ReferenceEquals(cached.Leader, leader)
+                || cached.Term != term
+                || cached.IsRebuilding != rebuilding
+            )
             {
                 cached = new LeadershipInfo(role, leader, term, rebuilding);
                 Volatile.Write(ref _leadership, cached);
@@ -95,9 +102,10 @@ var rebuilding = !rebuild.IsComplete || rollback.Reason is not null;
     }
 
     /// <inheritdoc cref="IProposer.VotersLowOnSpace"/>
-    public IReadOnlyList<MemberStatus> VotersLowOnSpace => peers.DiskSpaceOfMajority() is { Room.IsLow: true }
-        ? [.. Status.Members.Where(static member => member is { Configured.IsVoter: true, DiskSpace.IsLow: true })]
-        : [];
+    public IReadOnlyList<MemberStatus> VotersLowOnSpace =>
+        peers.DiskSpaceOfMajority() is { Room.IsLow: true }
+            ? [.. Status.Members.Where(static member => member is { Configured.IsVoter: true, DiskSpace.IsLow: true })]
+            : [];
 
     /// <inheritdoc cref="IClusterStatus.Figures"/>
     public ConsensusFigures Figures
@@ -116,11 +124,15 @@ var rebuilding = !rebuild.IsComplete || rollback.Reason is not null;
                 StateCheckHash = (long)(state.Hash.High >> 16),
             };
             var status = Status;
-            return status.Role != Role.Leader ? figures : figures with
-            {
-                Lags = [.. LagsOf(status)],
-                VotersInContact = status.Members.Count(member => member.Configured.IsVoter && member.LastContact <= options.ElectionTimeout),
-            };
+            return status.Role != Role.Leader
+                ? figures
+                : figures with
+                {
+                    Lags = [.. LagsOf(status)],
+                    VotersInContact = status.Members.Count(member =>
+                        member.Configured.IsVoter && member.LastContact <= options.ElectionTimeout
+                    ),
+                };
         }
     }
 
@@ -136,8 +148,8 @@ var rebuilding = !rebuild.IsComplete || rollback.Reason is not null;
     private IEnumerable<FollowerLag> LagsOf(ConsensusStatus status)
     {
         var now = time.GetUtcNow();
-        return status.Members
-            .Where(member => member.Member.Id != options.Self.Id)
+        return status
+            .Members.Where(member => member.Member.Id != options.Self.Id)
             .Select(member => FollowerLags.Of(member.Member.Id, member.MatchIndex ?? 0, log, now));
     }
 
@@ -146,7 +158,10 @@ var rebuilding = !rebuild.IsComplete || rollback.Reason is not null;
         var member = configured.Member;
         if (member.Id == options.Self.Id)
         {
-            return new MemberStatus(configured, log.SyncedIndex, TimeSpan.Zero, receiver.Progress) { StateVersion = options.StateVersion };
+            return new MemberStatus(configured, log.SyncedIndex, TimeSpan.Zero, receiver.Progress)
+            {
+                StateVersion = options.StateVersion,
+            };
         }
 
         var peer = peers.Find(member.Id);

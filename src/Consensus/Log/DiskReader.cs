@@ -15,19 +15,31 @@ internal static class DiskReader
     /// <param name="into">Receives the entries; when it is empty, the first one is read whatever its size.</param>
     /// <returns>Whether all of them were read.</returns>
     /// <exception cref="LogDamageException">A record is not what was written.</exception>
-    public static bool Read(Segment segment, long first, ReadOnlySpan<uint> offsets, long end, ref long budget, List<LogEntry> into)
+    public static bool Read(
+        Segment segment,
+        long first,
+        ReadOnlySpan<uint> offsets,
+        long end,
+        ref long budget,
+        List<LogEntry> into
+    )
     {
         var window = Memory<byte>.Empty;
         var start = 0L;
         for (var i = 0; i < offsets.Length; i++)
         {
             var at = (long)offsets[i];
-var index = first + i;
+            var index = first + i;
             Load(segment, at, LogRecord.HeaderBytes, end, ref window, ref start);
             var bytes = window.Span[(int)(at - start)..];
             if (!LogRecord.TryReadHeader(bytes, segment.Salt, at, out var record))
             {
-                throw new LogDamageException(segment.File.Path, at, index, "the header of a record that was intact before can't be read");
+                throw new LogDamageException(
+                    segment.File.Path,
+                    at,
+                    index,
+                    "the header of a record that was intact before can't be read"
+                );
             }
 
             if (record.Length > budget && into.Count > 0)
@@ -37,15 +49,29 @@ var index = first + i;
 
             Load(segment, at, record.Size, end, ref window, ref start);
             var position = (int)(at - start);
-            if (window.Length - position < record.Size
+            if (
+                window.Length - position < record.Size
                 || !LogRecord.IsIntact(window.Span.Slice(position, record.Size), segment.Salt, at)
-                || record.Index != index)
+                || record.Index != index
+            )
             {
-                throw new LogDamageException(segment.File.Path, at, index, "a record that was intact before can't be read");
+                throw new LogDamageException(
+                    segment.File.Path,
+                    at,
+                    index,
+                    "a record that was intact before can't be read"
+                );
             }
 
             budget -= record.Length;
-            into.Add(new LogEntry(index, record.Term, (LogEntryKind)record.Kind, window.Slice(position + LogRecord.HeaderBytes, record.Length)));
+            into.Add(
+                new LogEntry(
+                    index,
+                    record.Term,
+                    (LogEntryKind)record.Kind,
+                    window.Slice(position + LogRecord.HeaderBytes, record.Length)
+                )
+            );
         }
 
         return true;

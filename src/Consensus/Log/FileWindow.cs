@@ -11,7 +11,10 @@ internal sealed class FileWindow(IDiskFile file)
     private long _start;
     private int _length;
 
-    /// <summary>The bytes from <paramref name="offset"/> on, <paramref name="count"/> of them, or fewer at the end of the file. Valid until the next call.</summary>
+    /// <summary>
+    /// The bytes from <paramref name="offset"/> on, <paramref name="count"/> of them, or fewer at the end of the file.
+    /// Valid until the next call.
+    /// </summary>
     public ReadOnlySpan<byte> Peek(long offset, int count)
     {
         if (offset < _start || offset + count > _start + _length)
@@ -29,7 +32,9 @@ internal sealed class FileWindow(IDiskFile file)
         return _buffer.AsSpan(skipped, Math.Min(count, _length - skipped));
     }
 
-    /// <summary>The first offset at or after <paramref name="offset"/> with a byte that is not zero; null when there is none.</summary>
+    /// <summary>
+    /// The first offset at or after <paramref name="offset"/> with a byte that is not zero; null when there is none.
+    /// </summary>
     public long? FirstNonZero(long offset)
     {
         while (true)

@@ -36,7 +36,9 @@ public interface IRaftLog : IAsyncDisposable
     /// <summary>The last index that is on the disk: everything up to it survives a power loss.</summary>
     long SyncedIndex { get; }
 
-    /// <summary>The term of the entry at <paramref name="index"/>: 0 for index 0, null when the log does not hold it.</summary>
+    /// <summary>
+    /// The term of the entry at <paramref name="index"/>: 0 for index 0, null when the log does not hold it.
+    /// </summary>
     long? TermAt(long index);
 
     /// <summary>Appends a leader's own entry.</summary>
@@ -53,13 +55,21 @@ public interface IRaftLog : IAsyncDisposable
     /// caller's thread writes, and blocks for as long as the disk takes. Otherwise the continuation runs on the
     /// writer's thread. Keep it short.
     /// </summary>
-    /// <param name="entries">Entries with consecutive indexes, the first at most <see cref="LastIndex"/> + 1. Payloads are kept without copying.</param>
+    /// <param name="entries">
+    /// Entries with consecutive indexes, the first at most <see cref="LastIndex"/> + 1. Payloads are kept without
+    /// copying.
+    /// </param>
     /// <param name="last">The last index that must be on disk.</param>
-    /// <param name="committed">The commit index: a conflict at or below it breaks an invariant and ends the process.</param>
+    /// <param name="committed">
+    /// The commit index: a conflict at or below it breaks an invariant and ends the process.
+    /// </param>
     /// <returns>As <see cref="SyncAsync"/>.</returns>
     ValueTask<bool> StoreAsync(ReadOnlySpan<LogEntry> entries, long last, long committed);
 
-    /// <summary>Completes when everything appended so far up to <paramref name="index"/> is on the disk. Many callers share one sync.</summary>
+    /// <summary>
+    /// Completes when everything appended so far up to <paramref name="index"/> is on the disk. Many callers share one
+    /// sync.
+    /// </summary>
     /// <param name="index">The last index that must be on disk.</param>
     /// <returns>
     /// False when the entry at <paramref name="index"/> was truncated before it was synced, or had already been
@@ -84,8 +94,8 @@ public interface IRaftLog : IAsyncDisposable
     void DropBefore(long index);
 
     /// <summary>
-    /// The highest index to give to <see cref="DropBefore"/> so that at least <paramref name="bytes"/> of records are left;
-    /// 0 when there are not more than that.
+    /// The highest index to give to <see cref="DropBefore"/> so that at least <paramref name="bytes"/> of records are
+    /// left; 0 when there are not more than that.
     /// </summary>
     long FirstIndexRetaining(long bytes);
 

@@ -9,17 +9,21 @@ internal class LogDamageException : Exception
     /// <param name="index">The first index that can't be trusted; null when the damage is not to an entry.</param>
     /// <param name="what">What is wrong, in a few words.</param>
     public LogDamageException(string path, long offset, long? index, string what)
-        : this(path, offset, index is { } at
-            ? $"{path} is damaged at offset {offset}: {what}; the log can't be trusted from index {at} on"
-            : $"{path} is damaged at offset {offset}: {what}") => Index = index;
+        : this(
+            path,
+            offset,
+            index is { } at
+                ? $"{path} is damaged at offset {offset}: {what}; the log can't be trusted from index {at} on"
+                : $"{path} is damaged at offset {offset}: {what}"
+        ) => Index = index;
 
     /// <summary>Describes something that can't be read.</summary>
     protected LogDamageException(string path, long offset, string message)
-        : base(message) 
-{
-Path = path;
-Offset = offset;
-}
+        : base(message)
+    {
+        Path = path;
+        Offset = offset;
+    }
 
     public string Path { get; }
 
@@ -30,10 +34,12 @@ Offset = offset;
 
 /// <summary>There is no log in the data folder of a node that had one.</summary>
 /// <param name="data">The data folder.</param>
-internal sealed class LogGoneException(string data) : LogDamageException(
-    System.IO.Path.Combine(data, LogFolder.Name),
-    0,
-    $"{Describe(data)}. No other node has what was in it: bring it back, or restore a backup into a new folder")
+internal sealed class LogGoneException(string data)
+    : LogDamageException(
+        System.IO.Path.Combine(data, LogFolder.Name),
+        0,
+        $"{Describe(data)}. No other node has what was in it: bring it back, or restore a backup into a new folder"
+    )
 {
     /// <summary>The message for a missing log.</summary>
     public static string Describe(string data) =>
@@ -46,7 +52,9 @@ internal sealed class LogGoneException(string data) : LogDamageException(
 /// <param name="path">The file.</param>
 /// <param name="offset">Where in it, in bytes.</param>
 /// <param name="what">The content that this version can't read, in a few words.</param>
-internal sealed class NewerFormatException(string path, long offset, string what) : LogDamageException(
-    path,
-    offset,
-    $"{path} has {what}: a newer version wrote it, and this one must not touch it (docs/operate/upgrade.md)");
+internal sealed class NewerFormatException(string path, long offset, string what)
+    : LogDamageException(
+        path,
+        offset,
+        $"{path} has {what}: a newer version wrote it, and this one must not touch it (docs/operate/upgrade.md)"
+    );

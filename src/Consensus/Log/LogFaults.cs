@@ -5,24 +5,29 @@ namespace RaftCluster.Node.Consensus.Log;
 /// <summary>Maps an exception of the log to an exit code and a message.</summary>
 internal static class LogFaults
 {
-    public static int CodeOf(Exception thrown) => thrown switch
-    {
-        DiskException { IsFull: true } => ExitCode.DiskFull,
-        DiskException { IsOutOfFileHandles: true } => ExitCode.OpenFiles,
-        DiskException => ExitCode.Disk,
-        NewerFormatException => ExitCode.DataFolder,
-        LogDamageException => ExitCode.Corrupt,
-        _ => ExitCode.Internal,
-    };
+    public static int CodeOf(Exception thrown) =>
+        thrown switch
+        {
+            DiskException { IsFull: true } => ExitCode.DiskFull,
+            DiskException { IsOutOfFileHandles: true } => ExitCode.OpenFiles,
+            DiskException => ExitCode.Disk,
+            NewerFormatException => ExitCode.DataFolder,
+            LogDamageException => ExitCode.Corrupt,
+            _ => ExitCode.Internal,
+        };
 
-    public static string MessageOf(Exception thrown)
-        => thrown is DiskException or LogDamageException ? thrown.Message : $"the log broke: {thrown.GetType().Name}: {thrown.Message}";
+    public static string MessageOf(Exception thrown) =>
+        thrown is DiskException or LogDamageException
+            ? thrown.Message
+            : $"the log broke: {thrown.GetType().Name}: {thrown.Message}";
 
-    /// <summary>Ends the process; or, when a test's delegate returns, makes the exception that callers get instead.</summary>
+    /// <summary>
+    /// Ends the process; or, when a test's delegate returns, makes the exception that callers get instead.
+    /// </summary>
     public static LogFailedException Stop(Action<int, string> fatal, Exception thrown)
     {
         var code = CodeOf(thrown);
-var message = MessageOf(thrown);
+        var message = MessageOf(thrown);
         fatal(code, message);
         return new LogFailedException(code, message);
     }

@@ -21,13 +21,15 @@ internal static class LogFolder
     private const string Extension = ".log";
     private const int Digits = 16;
 
-    public static string SegmentName(long sequence) => sequence.ToString("x16", CultureInfo.InvariantCulture) + Extension;
+    public static string SegmentName(long sequence) =>
+        sequence.ToString("x16", CultureInfo.InvariantCulture) + Extension;
 
     /// <summary>Whether a data folder's log is not there: neither entries nor a vote.</summary>
     public static bool IsGone(IDisk disk, string data)
     {
         var folder = Path.Combine(data, Name);
-        return !disk.ListFolders(data).Contains(Name) || (!disk.List(folder).Contains(Vote) && Segments(disk, folder).Count == 0);
+        return !disk.ListFolders(data).Contains(Name)
+            || (!disk.List(folder).Contains(Vote) && Segments(disk, folder).Count == 0);
     }
 
     /// <summary>The salt of a segment; null when its header can't be read.</summary>
@@ -45,9 +47,16 @@ internal static class LogFolder
         var found = new List<long>();
         foreach (var name in disk.List(folder))
         {
-            if (name.Length == Digits + Extension.Length
+            if (
+                name.Length == Digits + Extension.Length
                 && name.EndsWith(Extension, StringComparison.Ordinal)
-                && long.TryParse(name.AsSpan(0, Digits), NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var sequence))
+                && long.TryParse(
+                    name.AsSpan(0, Digits),
+                    NumberStyles.AllowHexSpecifier,
+                    CultureInfo.InvariantCulture,
+                    out var sequence
+                )
+            )
             {
                 found.Add(sequence);
             }

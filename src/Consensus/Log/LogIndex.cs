@@ -49,7 +49,7 @@ internal sealed class LogIndex
     public Segment? Find(long index)
     {
         var low = 0;
-var high = _segments.Count - 1;
+        var high = _segments.Count - 1;
         while (low <= high)
         {
             var middle = (low + high) >>> 1;

@@ -15,7 +15,8 @@ public abstract record LogFinding(string File, long Offset)
     /// <param name="IsReset">
     /// Whether the log was reset here after a snapshot, which makes all earlier segments void.
     /// </param>
-    public sealed record SegmentBegins(string File, long Sequence, long BaseIndex, long BaseTerm, bool IsReset) : LogFinding(File, 0);
+    public sealed record SegmentBegins(string File, long Sequence, long BaseIndex, long BaseTerm, bool IsReset)
+        : LogFinding(File, 0);
 
     /// <summary>
     /// A segment that is void because the log was reset in a later one. The next start removes it, whatever it
@@ -30,8 +31,11 @@ public abstract record LogFinding(string File, long Offset)
     /// <param name="Offset">Where it begins.</param>
     /// <param name="Entry">The entry, which replaces all entries at and after its index.</param>
     /// <param name="PreviousTerm">The term of the entry before it.</param>
-    /// <param name="Synced">Everything in this file before this offset was on the disk when the record was written.</param>
-    public sealed record Written(string File, long Offset, LogEntry Entry, long PreviousTerm, long Synced) : LogFinding(File, Offset);
+    /// <param name="Synced">
+    /// Everything in this file before this offset was on the disk when the record was written.
+    /// </param>
+    public sealed record Written(string File, long Offset, LogEntry Entry, long PreviousTerm, long Synced)
+        : LogFinding(File, Offset);
 
     /// <summary>A marker that says that everything before it was synced.</summary>
     /// <param name="File">The file's name.</param>
@@ -50,7 +54,10 @@ public abstract record LogFinding(string File, long Offset)
     public sealed record Damaged(string File, long Offset, string What) : LogFinding(File, Offset);
 }
 
-/// <summary>Reads a log's folder record by record, in the order of writing, and changes nothing: for tools, while no node uses the folder.</summary>
+/// <summary>
+/// Reads a log's folder record by record, in the order of writing, and changes nothing: for tools, while no node uses
+/// the folder.
+/// </summary>
 public static class LogInspector
 {
     /// <summary>Everything in <paramref name="folder"/>'s segments.</summary>
@@ -69,14 +76,22 @@ public static class LogInspector
             var name = LogFolder.SegmentName(sequence);
             var error = ReadHeader(disk, Path.Combine(folder, name), out var header);
             error ??= header.Sequence == sequence ? null : $"its header is that of segment {header.Sequence:x16}";
-            error ??= waiting is { } before && before.Header.Sequence != sequence - 1 ? "the segment before it is missing" : null;
-            error ??= waiting is { } previous && previous.Header.Salt != header.PreviousSalt ? "it does not continue the segment before it" : null;
+            error ??=
+                waiting is { } before && before.Header.Sequence != sequence - 1
+                    ? "the segment before it is missing"
+                    : null;
+            error ??=
+                waiting is { } previous && previous.Header.Salt != header.PreviousSalt
+                    ? "it does not continue the segment before it"
+                    : null;
             if (error is not null)
             {
                 yield return new LogFinding.Damaged(name, 0, error);
             }
 
-            foreach (var finding in ReadSegment(disk, folder, waiting, error is null ? header.PreviousEnd : null, begin))
+            foreach (
+                var finding in ReadSegment(disk, folder, waiting, error is null ? header.PreviousEnd : null, begin)
+            )
             {
                 yield return finding;
             }
@@ -91,7 +106,8 @@ public static class LogInspector
     }
 
     private static bool IsReset(IDisk disk, string folder, long sequence) =>
-        ReadHeader(disk, Path.Combine(folder, LogFolder.SegmentName(sequence)), out var header) is null && header.IsReset;
+        ReadHeader(disk, Path.Combine(folder, LogFolder.SegmentName(sequence)), out var header) is null
+        && header.IsReset;
 
     private static string? ReadHeader(IDisk disk, string path, out SegmentHeader header)
     {
@@ -101,7 +117,12 @@ public static class LogInspector
     }
 
     private static IEnumerable<LogFinding> ReadSegment(
-        IDisk disk, string folder, (string Name, SegmentHeader Header)? segment, long? end, long begin)
+        IDisk disk,
+        string folder,
+        (string Name, SegmentHeader Header)? segment,
+        long? end,
+        long begin
+    )
     {
         if (segment is not { } found)
         {
@@ -115,7 +136,13 @@ public static class LogInspector
             yield break;
         }
 
-        yield return new LogFinding.SegmentBegins(name, header.Sequence, header.BaseIndex, header.BaseTerm, header.IsReset);
+        yield return new LogFinding.SegmentBegins(
+            name,
+            header.Sequence,
+            header.BaseIndex,
+            header.BaseTerm,
+            header.IsReset
+        );
         using var file = disk.Open(Path.Combine(folder, name), DiskOpen.Read);
         var scan = new SegmentScan(file, header.Salt);
         var at = (long)SegmentHeader.RecordsBegin;
@@ -128,7 +155,12 @@ public static class LogInspector
                 break;
             }
 
-            var entry = new LogEntry(record.Index, record.Term, (LogEntryKind)record.Kind, scan.Payload(at, record).ToArray());
+            var entry = new LogEntry(
+                record.Index,
+                record.Term,
+                (LogEntryKind)record.Kind,
+                scan.Payload(at, record).ToArray()
+            );
             yield return new LogFinding.Written(name, at, entry, record.PreviousTerm, record.Synced);
             at += record.Size;
         }
@@ -149,7 +181,11 @@ public static class LogInspector
                 yield return new LogFinding.Torn(name, at);
                 break;
             case TailKind.Damaged:
-                yield return new LogFinding.Damaged(name, at, "an unreadable record before others that were written after it was synced");
+                yield return new LogFinding.Damaged(
+                    name,
+                    at,
+                    "an unreadable record before others that were written after it was synced"
+                );
                 break;
             default:
                 break;

@@ -13,11 +13,20 @@ internal static class LogOpening
     /// <param name="recovered">What was read.</param>
     /// <param name="factory">Makes segments.</param>
     /// <param name="options">How the log is used.</param>
-    /// <param name="mayBeGone">Whether a log without segments is expected although this node has voted: it was set aside.</param>
-    public static SegmentWriter Prepare(IDisk disk, string folder, LogRecovery recovered, SegmentFactory factory, SegmentedLogOptions options, bool mayBeGone)
+    /// <param name="mayBeGone">
+    /// Whether a log without segments is expected although this node has voted: it was set aside.
+    /// </param>
+    public static SegmentWriter Prepare(
+        IDisk disk,
+        string folder,
+        LogRecovery recovered,
+        SegmentFactory factory,
+        SegmentedLogOptions options,
+        bool mayBeGone
+    )
     {
         var index = recovered.Index;
-var terms = recovered.Terms;
+        var terms = recovered.Terms;
         foreach (var segment in recovered.Void)
         {
             factory.Remove(segment);

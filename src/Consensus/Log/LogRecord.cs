@@ -9,7 +9,9 @@ namespace RaftCluster.Node.Consensus.Log;
 /// copy of a record inside someone's payload, nor a misdirected write is ever mistaken for a record.
 /// </summary>
 /// <param name="Length">The payload's length in bytes.</param>
-/// <param name="Synced">Everything in this segment before this offset was on the disk when this record was written.</param>
+/// <param name="Synced">
+/// Everything in this segment before this offset was on the disk when this record was written.
+/// </param>
 /// <param name="Kind">A <see cref="LogEntryKind"/>, or <see cref="Mark"/>.</param>
 /// <param name="Index">The entry's index. The entry replaces all entries at and after it.</param>
 /// <param name="Term">The entry's term.</param>
@@ -35,7 +37,9 @@ internal readonly record struct LogRecord(int Length, uint Synced, byte Kind, lo
 
     public static int SizeOf(int length) => (HeaderBytes + length + 7) & ~7;
 
-    /// <summary>Writes the record to the beginning of <paramref name="target"/>, which is at least <see cref="Size"/> long.</summary>
+    /// <summary>
+    /// Writes the record to the beginning of <paramref name="target"/>, which is at least <see cref="Size"/> long.
+    /// </summary>
     public void Write(Span<byte> target, ReadOnlySpan<byte> payload, ulong salt, long offset)
     {
         var seed = Seed(salt, offset);
@@ -45,18 +49,26 @@ internal readonly record struct LogRecord(int Length, uint Synced, byte Kind, lo
         BinaryPrimitives.WriteInt64LittleEndian(target[24..], Index);
         BinaryPrimitives.WriteInt64LittleEndian(target[32..], Term);
         BinaryPrimitives.WriteInt64LittleEndian(target[40..], PreviousTerm);
-        BinaryPrimitives.WriteUInt32LittleEndian(target[8..], (uint)XxHash3.HashToUInt64(target[12..HeaderBytes], seed));
+        BinaryPrimitives.WriteUInt32LittleEndian(
+            target[8..],
+            (uint)XxHash3.HashToUInt64(target[12..HeaderBytes], seed)
+        );
         payload.CopyTo(target[HeaderBytes..]);
         target[(HeaderBytes + Length)..Size].Clear();
         BinaryPrimitives.WriteUInt64LittleEndian(target, XxHash3.HashToUInt64(target[8..Size], seed));
     }
 
-    /// <summary>Reads a record's header, whose own checksum lets the length be trusted before the payload is there.</summary>
+    /// <summary>
+    /// Reads a record's header, whose own checksum lets the length be trusted before the payload is there.
+    /// </summary>
     public static bool TryReadHeader(ReadOnlySpan<byte> source, ulong salt, long offset, out LogRecord record)
     {
         record = default;
-        if (source.Length < HeaderBytes
-            || (uint)XxHash3.HashToUInt64(source[12..HeaderBytes], Seed(salt, offset)) != BinaryPrimitives.ReadUInt32LittleEndian(source[8..]))
+        if (
+            source.Length < HeaderBytes
+            || (uint)XxHash3.HashToUInt64(source[12..HeaderBytes], Seed(salt, offset))
+                != BinaryPrimitives.ReadUInt32LittleEndian(source[8..])
+        )
         {
             return false;
         }
@@ -67,14 +79,19 @@ internal readonly record struct LogRecord(int Length, uint Synced, byte Kind, lo
             source[KindAt],
             BinaryPrimitives.ReadInt64LittleEndian(source[24..]),
             BinaryPrimitives.ReadInt64LittleEndian(source[32..]),
-            BinaryPrimitives.ReadInt64LittleEndian(source[40..]));
+            BinaryPrimitives.ReadInt64LittleEndian(source[40..])
+        );
         // Values that the writer never produces mean that this is not a record, even if the 32-bit checksum matches.
-        return record.Length is >= 0 and <= MaximumLength && record.Synced <= offset && source[21] == 0 && source[22] == 0 && source[23] == 0;
+        return record.Length is >= 0 and <= MaximumLength
+            && record.Synced <= offset
+            && source[21] == 0
+            && source[22] == 0
+            && source[23] == 0;
     }
 
     /// <summary>Whether all of the record, header, payload and padding, is as it was written.</summary>
-    public static bool IsIntact(ReadOnlySpan<byte> record, ulong salt, long offset)
-        => XxHash3.HashToUInt64(record[8..], Seed(salt, offset)) == BinaryPrimitives.ReadUInt64LittleEndian(record);
+    public static bool IsIntact(ReadOnlySpan<byte> record, ulong salt, long offset) =>
+        XxHash3.HashToUInt64(record[8..], Seed(salt, offset)) == BinaryPrimitives.ReadUInt64LittleEndian(record);
 
     private static long Seed(ulong salt, long offset) => unchecked((long)(salt + (ulong)offset));
 }

@@ -11,11 +11,11 @@ internal sealed class LogRecovery
     private readonly IDisk _disk;
     private readonly string _folder;
 
-    private LogRecovery(IDisk disk, string folder) 
-{
-_disk = disk;
-_folder = folder;
-}
+    private LogRecovery(IDisk disk, string folder)
+    {
+        _disk = disk;
+        _folder = folder;
+    }
 
     /// <summary>Where every entry is.</summary>
     public LogIndex Index { get; } = new();
@@ -66,12 +66,22 @@ _folder = folder;
             var path = Path.Combine(_folder, LogFolder.SegmentName(sequence));
             var file = _disk.Open(path, sequence == sequences[^1] ? DiskOpen.ReadWrite : DiskOpen.Read);
             var segment = new Segment(file, ReadHeader(file), file.Length);
-            Require(segment.Header.Sequence == sequence, file, 0, $"its header is that of segment {segment.Header.Sequence:x16}");
+            Require(
+                segment.Header.Sequence == sequence,
+                file,
+                0,
+                $"its header is that of segment {segment.Header.Sequence:x16}"
+            );
             if (segments.Count > 0)
             {
                 var previous = segments[^1];
                 Require(previous.Header.Sequence == sequence - 1, file, 0, "the segment before it is missing");
-                Require(previous.Salt == segment.Header.PreviousSalt, file, 0, "it does not continue the segment before it");
+                Require(
+                    previous.Salt == segment.Header.PreviousSalt,
+                    file,
+                    0,
+                    "it does not continue the segment before it"
+                );
             }
 
             segments.Add(segment);
@@ -106,13 +116,14 @@ _folder = folder;
             segment.Header.BaseIndex == Terms.Last && segment.Header.BaseTerm == Terms.LastTerm,
             segment.File,
             0,
-            $"it continues after index {segment.Header.BaseIndex} of term {segment.Header.BaseTerm}, and the log before it ends at {Terms.Last} of term {Terms.LastTerm}");
+            $"it continues after index {segment.Header.BaseIndex} of term {segment.Header.BaseTerm}, and the log before it ends at {Terms.Last} of term {Terms.LastTerm}"
+        );
 
         var scan = new SegmentScan(segment.File, segment.Salt);
         var limit = next?.Header.PreviousEnd ?? long.MaxValue;
         var at = (long)SegmentHeader.RecordsBegin;
-var proven = (long)SegmentHeader.RecordsBegin;
-var marked = false;
+        var proven = (long)SegmentHeader.RecordsBegin;
+        var marked = false;
         while (at < limit && !marked && scan.TryRead(at, out var record))
         {
             proven = record.Synced;
@@ -132,10 +143,16 @@ var marked = false;
         {
             // A mark is where the next entry goes and will be overwritten, so the tail starts after it.
             var tail = scan.ClassifyTail(marked ? at + LogRecord.HeaderBytes : at);
-            Require(tail != TailKind.Damaged, segment.File, at, "an unreadable record before others that were written after it was synced", Terms.Last + 1);
+            Require(
+                tail != TailKind.Damaged,
+                segment.File,
+                at,
+                "an unreadable record before others that were written after it was synced",
+                Terms.Last + 1
+            );
             End = at;
-ProvenEnd = proven;
-IsTailTorn = tail == TailKind.Torn;
+            ProvenEnd = proven;
+            IsTailTorn = tail == TailKind.Torn;
         }
 
         segment.End = at;
@@ -145,15 +162,23 @@ IsTailTorn = tail == TailKind.Torn;
     {
         if (record.Kind > (byte)LogEntryKind.Configuration)
         {
-            throw new NewerFormatException(segment.File.Path, at, $"a record of kind {record.Kind} at index {record.Index}");
+            throw new NewerFormatException(
+                segment.File.Path,
+                at,
+                $"a record of kind {record.Kind} at index {record.Index}"
+            );
         }
 
         Require(
-            record.Index >= 1 && record.Index <= Terms.Last + 1 && record.Term >= 1 && record.Term >= record.PreviousTerm,
+            record.Index >= 1
+                && record.Index <= Terms.Last + 1
+                && record.Term >= 1
+                && record.Term >= record.PreviousTerm,
             segment.File,
             at,
             $"a record with index {record.Index} and term {record.Term} after index {Terms.Last}",
-            record.Index);
+            record.Index
+        );
         if (record.Index <= Terms.Floor)
         {
             // The record replaces entries of segments that have been dropped, so all entries before it were dropped
@@ -167,7 +192,8 @@ IsTailTorn = tail == TailKind.Torn;
                 segment.File,
                 at,
                 $"a record that follows term {record.PreviousTerm} where the log has term {Terms.TermAt(record.Index - 1)}",
-                record.Index);
+                record.Index
+            );
             Terms.TruncateFrom(record.Index);
         }
 

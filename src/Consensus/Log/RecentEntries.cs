@@ -2,7 +2,10 @@ using System.Numerics;
 
 namespace RaftCluster.Node.Consensus.Log;
 
-/// <summary>The newest entries, in memory: everything that is not synced, and before it as much as fits. Guarded by the log's lock.</summary>
+/// <summary>
+/// The newest entries, in memory: everything that is not synced, and before it as much as fits. Guarded by the log's
+/// lock.
+/// </summary>
 internal sealed class RecentEntries(long next, long maximumBytes)
 {
     private const int Overhead = 48;
@@ -82,6 +85,6 @@ internal sealed class RecentEntries(long next, long maximumBytes)
         }
 
         _ring = larger;
-_start = 0;
+        _start = 0;
     }
 }

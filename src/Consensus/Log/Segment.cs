@@ -71,7 +71,10 @@ internal sealed class Segment(IDiskFile file, SegmentHeader header, long size)
         Size = End;
     }
 
-    /// <summary>Keeps the file open until <see cref="Release"/>, though the segment may be dropped meanwhile. Called under the log's lock.</summary>
+    /// <summary>
+    /// Keeps the file open until <see cref="Release"/>, though the segment may be dropped meanwhile. Called under the
+    /// log's lock.
+    /// </summary>
     public void Retain() => Interlocked.Increment(ref _users);
 
     /// <summary>Ends a <see cref="Retain"/>, or the log's own use; the last one closes the file.</summary>

@@ -6,8 +6,13 @@ namespace RaftCluster.Node.Consensus.Log;
 /// Creates and removes the log's segment files. It keeps one preallocated spare file, so that syncing records writes no
 /// file metadata. The spare becomes a segment only when its header is on disk.
 /// </summary>
-internal sealed class SegmentFactory(IDisk disk, string folder, SegmentedLogOptions options, Func<ulong> salts, Action<Exception> failed)
-    : IDisposable
+internal sealed class SegmentFactory(
+    IDisk disk,
+    string folder,
+    SegmentedLogOptions options,
+    Func<ulong> salts,
+    Action<Exception> failed
+) : IDisposable
 {
     /// <summary>A new node waits until its first segment is zeroed and synced, so that one is short.</summary>
     private readonly int _firstBytes = Math.Max(options.SegmentBytes / 8, SegmentedLogOptions.MinimumSegmentBytes);
@@ -24,7 +29,14 @@ internal sealed class SegmentFactory(IDisk disk, string folder, SegmentedLogOpti
     /// The space needed for records, even if it exceeds <see cref="SegmentedLogOptions.SegmentBytes"/>.
     /// </param>
     /// <param name="isReset">Whether the log is reset here, which makes the earlier segments void.</param>
-    public Segment Create(Segment? previous, long baseIndex, long baseTerm, long previousEnd, int recordBytes, bool isReset = false)
+    public Segment Create(
+        Segment? previous,
+        long baseIndex,
+        long baseTerm,
+        long previousEnd,
+        int recordBytes,
+        bool isReset = false
+    )
     {
         var header = new SegmentHeader(
             (previous?.Header.Sequence ?? 0) + 1,
@@ -33,7 +45,8 @@ internal sealed class SegmentFactory(IDisk disk, string folder, SegmentedLogOpti
             baseTerm,
             previous is null ? 0 : previousEnd,
             previous?.Salt ?? 0,
-            isReset);
+            isReset
+        );
         var file = previous is null ? Prepare(_firstBytes, zeroed: true) : TakeSpare();
         if (file.Length < SegmentHeader.RecordsBegin + (long)recordBytes)
         {
@@ -59,7 +72,11 @@ internal sealed class SegmentFactory(IDisk disk, string folder, SegmentedLogOpti
         if (_spare is null && options.PrepareAhead)
         {
             _spare = Task.Factory.StartNew(
-                () => PrepareOrReport(zeroed), CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+                () => PrepareOrReport(zeroed),
+                CancellationToken.None,
+                TaskCreationOptions.LongRunning,
+                TaskScheduler.Default
+            );
         }
     }
 

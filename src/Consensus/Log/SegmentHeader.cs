@@ -13,13 +13,22 @@ namespace RaftCluster.Node.Consensus.Log;
 /// </param>
 /// <param name="BaseIndex">The last index of the log when the segment began.</param>
 /// <param name="BaseTerm">The term of that entry; 0 when <paramref name="BaseIndex"/> is 0.</param>
-/// <param name="PreviousEnd">Where the preceding segment's records end; what follows there is void. 0 for the first segment.</param>
+/// <param name="PreviousEnd">
+/// Where the preceding segment's records end; what follows there is void. 0 for the first segment.
+/// </param>
 /// <param name="PreviousSalt">The preceding segment's salt; 0 for the first segment.</param>
 /// <param name="IsReset">
 /// Whether the log was reset here, to continue after <paramref name="BaseIndex"/>. Earlier segments are then void.
 /// </param>
 internal readonly record struct SegmentHeader(
-    long Sequence, ulong Salt, long BaseIndex, long BaseTerm, long PreviousEnd, ulong PreviousSalt, bool IsReset = false)
+    long Sequence,
+    ulong Salt,
+    long BaseIndex,
+    long BaseTerm,
+    long PreviousEnd,
+    ulong PreviousSalt,
+    bool IsReset = false
+)
 {
     /// <summary>Where the records begin: one page, so that no record shares a page with the header.</summary>
     public const int RecordsBegin = 4096;
@@ -48,12 +57,16 @@ internal readonly record struct SegmentHeader(
         BinaryPrimitives.WriteUInt64LittleEndian(target[64..], XxHash3.HashToUInt64(target[..64]));
     }
 
-    /// <summary>The format version of an intact header that only a newer version of this code writes; null for none.</summary>
+    /// <summary>
+    /// The format version of an intact header that only a newer version of this code writes; null for none.
+    /// </summary>
     /// <param name="source">The file's beginning.</param>
     public static int? NewerVersion(ReadOnlySpan<byte> source) =>
-        source.Length >= Bytes && source[..8].SequenceEqual(Magic)
+        source.Length >= Bytes
+        && source[..8].SequenceEqual(Magic)
         && XxHash3.HashToUInt64(source[..64]) == BinaryPrimitives.ReadUInt64LittleEndian(source[64..])
-        && BinaryPrimitives.ReadInt32LittleEndian(source[8..]) is var version && version > VersionWithReset
+        && BinaryPrimitives.ReadInt32LittleEndian(source[8..]) is var version
+        && version > VersionWithReset
             ? version
             : null;
 
@@ -80,7 +93,10 @@ internal readonly record struct SegmentHeader(
         }
 
         var version = BinaryPrimitives.ReadInt32LittleEndian(source[8..]);
-        if (version is not (Version or VersionWithReset) || BinaryPrimitives.ReadInt32LittleEndian(source[12..]) != RecordsBegin)
+        if (
+            version is not (Version or VersionWithReset)
+            || BinaryPrimitives.ReadInt32LittleEndian(source[12..]) != RecordsBegin
+        )
         {
             return $"it has format version {version}, and this program reads versions {Version} and {VersionWithReset}";
         }
@@ -92,7 +108,8 @@ internal readonly record struct SegmentHeader(
             BinaryPrimitives.ReadInt64LittleEndian(source[40..]),
             BinaryPrimitives.ReadInt64LittleEndian(source[48..]),
             BinaryPrimitives.ReadUInt64LittleEndian(source[56..]),
-            IsReset: version == VersionWithReset);
+            IsReset: version == VersionWithReset
+        );
         return null;
     }
 }

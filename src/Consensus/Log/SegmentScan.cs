@@ -27,9 +27,11 @@ internal sealed class SegmentScan(IDiskFile file, ulong salt)
         return bytes.Length == record.Size && LogRecord.IsIntact(bytes, salt, offset);
     }
 
-    /// <summary>The payload of the record at <paramref name="offset"/>, which was read just now. Valid until the next call.</summary>
-    public ReadOnlySpan<byte> Payload(long offset, in LogRecord record)
-        => _window.Peek(offset, record.Size).Slice(LogRecord.HeaderBytes, record.Length);
+    /// <summary>
+    /// The payload of the record at <paramref name="offset"/>, which was read just now. Valid until the next call.
+    /// </summary>
+    public ReadOnlySpan<byte> Payload(long offset, in LogRecord record) =>
+        _window.Peek(offset, record.Size).Slice(LogRecord.HeaderBytes, record.Length);
 
     /// <summary>Classifies the bytes from <paramref name="offset"/> on, where no record can be read.</summary>
     /// <param name="offset">The first unreadable byte: a multiple of 8.</param>
@@ -40,9 +42,11 @@ internal sealed class SegmentScan(IDiskFile file, ulong salt)
         {
             kind = TailKind.Torn;
             at = found & ~7L;
-            if (at > offset
+            if (
+                at > offset
                 && LogRecord.TryReadHeader(_window.Peek(at, LogRecord.HeaderBytes), salt, at, out var later)
-                && later.Synced > offset)
+                && later.Synced > offset
+            )
             {
                 return TailKind.Damaged;
             }

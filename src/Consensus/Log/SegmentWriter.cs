@@ -38,19 +38,25 @@ internal sealed class SegmentWriter
     /// Supplies the callback for the duration and size of each sync, and the file that records how far the log is
     /// synced.
     /// </param>
-    public SegmentWriter(SegmentFactory factory, Segment active, long end, long lastIndex, long lastTerm, SegmentedLogOptions options)
-        
-{
-_factory = factory;
-_active = active;
-_end = end;
-_synced = end;
-_startOffset = end;
-_lastIndex = lastIndex;
-_lastTerm = lastTerm;
-_onSynced = options.Synced;
-_syncMarker = options.SyncMarker;
-}
+    public SegmentWriter(
+        SegmentFactory factory,
+        Segment active,
+        long end,
+        long lastIndex,
+        long lastTerm,
+        SegmentedLogOptions options
+    )
+    {
+        _factory = factory;
+        _active = active;
+        _end = end;
+        _synced = end;
+        _startOffset = end;
+        _lastIndex = lastIndex;
+        _lastTerm = lastTerm;
+        _onSynced = options.Synced;
+        _syncMarker = options.SyncMarker;
+    }
 
     /// <summary>Buffers a record. It is on disk after the next <see cref="Sync"/>.</summary>
     public Location Add(in LogEntry entry, long previousTerm)
@@ -71,13 +77,20 @@ _syncMarker = options.SyncMarker;
             }
         }
 
-        var record = new LogRecord(entry.Payload.Length, (uint)_synced, (byte)entry.Kind, entry.Index, entry.Term, previousTerm);
+        var record = new LogRecord(
+            entry.Payload.Length,
+            (uint)_synced,
+            (byte)entry.Kind,
+            entry.Index,
+            entry.Term,
+            previousTerm
+        );
         record.Write(_buffer.AsSpan(_buffered, size), entry.Payload.Span, _active.Salt, _end);
         var location = new Location(_active, (uint)_end);
         _buffered += size;
         _end += size;
         _lastIndex = entry.Index;
-_lastTerm = entry.Term;
+        _lastTerm = entry.Term;
         return location;
     }
 
@@ -125,7 +138,12 @@ _lastTerm = entry.Term;
     public void Mark()
     {
         Span<byte> mark = stackalloc byte[LogRecord.HeaderBytes];
-        new LogRecord(0, (uint)_synced, LogRecord.Mark, _lastIndex, _lastTerm, _lastTerm).Write(mark, [], _active.Salt, _end);
+        new LogRecord(0, (uint)_synced, LogRecord.Mark, _lastIndex, _lastTerm, _lastTerm).Write(
+            mark,
+            [],
+            _active.Salt,
+            _end
+        );
         _active.File.Write(_end, mark);
     }
 
@@ -139,8 +157,8 @@ _lastTerm = entry.Term;
         _active = _factory.Create(_active, index, term, _end, 0, isReset: true);
         _end = _synced = _startOffset = SegmentHeader.RecordsBegin;
         _syncs = 0;
-_lastIndex = index;
-_lastTerm = term;
+        _lastIndex = index;
+        _lastTerm = term;
         return _active;
     }
 

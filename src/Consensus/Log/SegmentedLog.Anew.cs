@@ -16,16 +16,23 @@ public sealed partial class SegmentedLog
         lock (_gate)
         {
             ThrowIfUnusable();
-            Invariant.Holds(index >= 1 && term >= 1 && _terms.TermAt(index) != term, "a log that has the entry is kept");
+            Invariant.Holds(
+                index >= 1 && term >= 1 && _terms.TermAt(index) != term,
+                "a log that has the entry is kept"
+            );
             Invariant.Holds(_pendingReset is null, "a log begins anew once at a time");
-            _pendingReset = reset = new NewBeginning(index, term, new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously));
+            _pendingReset = reset = new NewBeginning(
+                index,
+                term,
+                new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)
+            );
             _pending.Clear();
             _voidSegments.AddRange(_index.RemoveAll());
             _terms = new TermIndex(index, term);
             _recent = new RecentEntries(index + 1, _options.MemoryBytes);
             _waiters.TakeFrom(0, cutOff);
             _dropBefore = 0;
-_dropRequested = false;
+            _dropRequested = false;
             Volatile.Write(ref _lastIndex, index);
             Volatile.Write(ref _syncedIndex, index);
             Volatile.Write(ref _firstIndex, index + 1);

@@ -49,7 +49,7 @@ public sealed partial class SegmentedLog
             Invariant.Holds(segment is not null, "what is not in memory is in a segment");
             var until = Math.Min(Math.Min(last, segment.Last), _recent.First - 1);
             var start = segment.OffsetOf(next);
-var end = segment.End;
+            var end = segment.End;
             var offsets = new List<uint> { start };
             for (var index = next + 1; ; index++)
             {

@@ -26,7 +26,8 @@ public sealed partial class SegmentedLog
     // The lowest index at which the log was truncated while the current batch was being written outside the lock.
     private long _truncatedDuringBatch = long.MaxValue;
 
-    private bool HasWork => _pending.Count > 0 || _stopping || _dropRequested || _pendingReset is not null || _failure is not null;
+    private bool HasWork =>
+        _pending.Count > 0 || _stopping || _dropRequested || _pendingReset is not null || _failure is not null;
 
     private void WakeWriter()
     {
@@ -155,14 +156,14 @@ public sealed partial class SegmentedLog
                 if (!woken && !_callerIsWriting && !HasWork && _batches == batches)
                 {
                     work = Work.Mark;
-reset = null;
-_markedAfter = batches;
+                    reset = null;
+                    _markedAfter = batches;
                     return true;
                 }
             }
 
             work = Work.Write;
-reset = _pendingReset;
+            reset = _pendingReset;
             if (_failure is not null || (_stopping && _pending.Count == 0 && !_dropRequested && reset is null))
             {
                 return false;

@@ -26,17 +26,22 @@ public sealed partial class SegmentedLog : IRaftLog
     private long _syncedIndex;
 
     private SegmentedLog(
-        LogRecovery recovered, SegmentFactory factory, SegmentWriter writer, SegmentedLogOptions options, Action<int, string> fatal)
+        LogRecovery recovered,
+        SegmentFactory factory,
+        SegmentWriter writer,
+        SegmentedLogOptions options,
+        Action<int, string> fatal
+    )
     {
         _options = options;
-_fatal = fatal;
-_factory = factory;
-_writer = writer;
+        _fatal = fatal;
+        _factory = factory;
+        _writer = writer;
         _index = recovered.Index;
-_terms = recovered.Terms;
+        _terms = recovered.Terms;
         _firstIndex = _terms.Floor + 1;
-_lastIndex = _terms.Last;
-_syncedIndex = _terms.Last;
+        _lastIndex = _terms.Last;
+        _syncedIndex = _terms.Last;
         _recent = new RecentEntries(_lastIndex + 1, options.MemoryBytes);
         _thread = new Thread(WriteLoop) { IsBackground = true, Name = "raft-log" };
     }
@@ -51,18 +56,25 @@ _syncedIndex = _terms.Last;
     public long SyncedIndex => Volatile.Read(ref _syncedIndex);
 
     /// <summary>Opens the log in <paramref name="folder"/>, or creates one there. Reads and checks all of it.</summary>
-    /// <param name="folder">The folder, made when it is missing; also the <see cref="VoteStore"/>'s, which is opened first.</param>
+    /// <param name="folder">
+    /// The folder, made when it is missing; also the <see cref="VoteStore"/>'s, which is opened first.
+    /// </param>
     /// <param name="options">How to use disk and memory.</param>
     /// <param name="fatal">
     /// Called at most once, with an <see cref="ExitCode"/> and a line that names file, offset and error, when the disk
     /// fails or what is on it is damaged. Default: <see cref="FailStop.Now"/>. When it returns, every later call throws
     /// <see cref="LogFailedException"/>.
     /// </param>
-    /// <param name="mayBeGone">Whether a missing log is expected although this node has voted: it was set aside, damaged.</param>
+    /// <param name="mayBeGone">
+    /// Whether a missing log is expected although this node has voted: it was set aside, damaged.
+    /// </param>
     /// <exception cref="LogFailedException">The delegate returned.</exception>
     public static SegmentedLog Open(
-        string folder, SegmentedLogOptions options, Action<int, string>? fatal = null, bool mayBeGone = false)
-        => Open(folder, options, fatal ?? FailStop.Now, LocalDisk.Instance, RandomSalt, mayBeGone);
+        string folder,
+        SegmentedLogOptions options,
+        Action<int, string>? fatal = null,
+        bool mayBeGone = false
+    ) => Open(folder, options, fatal ?? FailStop.Now, LocalDisk.Instance, RandomSalt, mayBeGone);
 
     /// <inheritdoc/>
     public long BytesFrom(long index)
@@ -169,7 +181,7 @@ _syncedIndex = _terms.Last;
             if (index > _dropBefore)
             {
                 _dropBefore = index;
-_dropRequested = true;
+                _dropRequested = true;
                 WakeWriter();
             }
         }
@@ -188,7 +200,13 @@ _dropRequested = true;
     }
 
     internal static SegmentedLog Open(
-        string folder, SegmentedLogOptions options, Action<int, string> fatal, IDisk disk, Func<ulong> salts, bool mayBeGone = false)
+        string folder,
+        SegmentedLogOptions options,
+        Action<int, string> fatal,
+        IDisk disk,
+        Func<ulong> salts,
+        bool mayBeGone = false
+    )
     {
         options.Check();
         try
@@ -230,20 +248,20 @@ _dropRequested = true;
         Invariant.Holds(length <= LogRecord.MaximumLength, "an entry fits into a record");
     }
 
-    private ValueTask<bool> WaitForSync(long index, bool onWriter) 
-{
-if (index > _lastIndex)
-{
-return new ValueTask<bool>(false);
-}
+    private ValueTask<bool> WaitForSync(long index, bool onWriter)
+    {
+        if (index > _lastIndex)
+        {
+            return new ValueTask<bool>(false);
+        }
 
-if (index <= _syncedIndex)
-{
-return new ValueTask<bool>(true);
-}
+        if (index <= _syncedIndex)
+        {
+            return new ValueTask<bool>(true);
+        }
 
-return _waiters.Add(index, onWriter).Task;
-}
+        return _waiters.Add(index, onWriter).Task;
+    }
 
     /// <summary>Adds those of a leader's entries that the log lacks, and truncates conflicting ones.</summary>
     /// <returns>The waiters for truncated entries; null for none.</returns>
@@ -274,7 +292,9 @@ return _waiters.Add(index, onWriter).Task;
         return truncatedWaiters;
     }
 
-    /// <summary>How many of <paramref name="entries"/>, from the first on, the log has with the same term, or has dropped.</summary>
+    /// <summary>
+    /// How many of <paramref name="entries"/>, from the first on, the log has with the same term, or has dropped.
+    /// </summary>
     private int CountPresent(ReadOnlySpan<LogEntry> entries, long committed)
     {
         var present = 0;
@@ -285,7 +305,8 @@ return _waiters.Add(index, onWriter).Task;
             {
                 Invariant.Holds(
                     entry.Index > committed && entry.Index >= _firstIndex,
-                    "a committed entry is never replaced by one of another term");
+                    "a committed entry is never replaced by one of another term"
+                );
                 break;
             }
         }
@@ -297,7 +318,7 @@ return _waiters.Add(index, onWriter).Task;
     {
         Invariant.Holds(entries[0].Index <= _lastIndex + 1, "entries follow the log without a gap");
         var next = entries[0].Index;
-var term = _terms.TermAt(entries[0].Index - 1) ?? 0;
+        var term = _terms.TermAt(entries[0].Index - 1) ?? 0;
         foreach (ref readonly var entry in entries)
         {
             Invariant.Holds(entry.Index == next++, "a leader's entries have consecutive indexes");

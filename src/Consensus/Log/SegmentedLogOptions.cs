@@ -12,7 +12,10 @@ public sealed record SegmentedLogOptions
     /// </summary>
     public int SegmentBytes { get; init; } = 64 << 20;
 
-    /// <summary>How many bytes of recent entries stay in memory for followers and apply. Entries that are not synced stay in any case. Default 16 MiB.</summary>
+    /// <summary>
+    /// How many bytes of recent entries stay in memory for followers and apply. Entries that are not synced stay in any
+    /// case. Default 16 MiB.
+    /// </summary>
     public long MemoryBytes { get; init; } = 16L << 20;
 
     /// <summary>

@@ -43,7 +43,8 @@ internal sealed class SyncMarker(IDisk disk, string folder, Func<bool> applies) 
             ? new SyncedUpTo(
                 BinaryPrimitives.ReadInt64LittleEndian(bytes.AsSpan(16)),
                 BinaryPrimitives.ReadUInt64LittleEndian(bytes.AsSpan(24)),
-                BinaryPrimitives.ReadInt64LittleEndian(bytes.AsSpan(32)))
+                BinaryPrimitives.ReadInt64LittleEndian(bytes.AsSpan(32))
+            )
             : null;
 
     /// <summary>Removes the marker durably, when the log is recreated.</summary>
@@ -103,9 +104,12 @@ internal sealed class SyncMarker(IDisk disk, string folder, Func<bool> applies) 
             return;
         }
 
-        var error = last.Header.Sequence < recorded.Sequence ? $"it is the last file, and segment {recorded.Sequence:x16} was written after it"
+        var error =
+            last.Header.Sequence < recorded.Sequence
+                ? $"it is the last file, and segment {recorded.Sequence:x16} was written after it"
             : last.Salt != recorded.Salt ? "it is not the file that this node wrote last: is it an older copy?"
-            : last.End < recorded.End ? $"nothing can be read from here on, though the log was synced up to offset {recorded.End}"
+            : last.End < recorded.End
+                ? $"nothing can be read from here on, though the log was synced up to offset {recorded.End}"
             : null;
         if (error is not null)
         {

@@ -30,7 +30,7 @@ internal sealed class TermIndex
         }
 
         var low = 0;
-var high = _runs.Count - 1;
+        var high = _runs.Count - 1;
         if (index >= _runs[high].First)
         {
             return _runs[high].Term;

@@ -39,17 +39,23 @@ internal static class VoteFile
         BinaryPrimitives.WriteInt64LittleEndian(target[16..], vote.Sequence);
         BinaryPrimitives.WriteInt64LittleEndian(target[24..], vote.Term);
         vote.VotedFor.Span.CopyTo(target[NameOffset..]);
-        BinaryPrimitives.WriteUInt64LittleEndian(target[ChecksumOffset..], XxHash3.HashToUInt64(target[..ChecksumOffset], offset));
+        BinaryPrimitives.WriteUInt64LittleEndian(
+            target[ChecksumOffset..],
+            XxHash3.HashToUInt64(target[..ChecksumOffset], offset)
+        );
     }
 
     /// <summary>Reads one copy.</summary>
     /// <returns>Null when it is not intact.</returns>
     public static Vote? TryRead(ReadOnlySpan<byte> source, long offset)
     {
-        if (source.Length < CopyBytes
+        if (
+            source.Length < CopyBytes
             || !source[..8].SequenceEqual(Magic)
-            || XxHash3.HashToUInt64(source[..ChecksumOffset], offset) != BinaryPrimitives.ReadUInt64LittleEndian(source[ChecksumOffset..])
-            || BinaryPrimitives.ReadInt32LittleEndian(source[8..]) != Version)
+            || XxHash3.HashToUInt64(source[..ChecksumOffset], offset)
+                != BinaryPrimitives.ReadUInt64LittleEndian(source[ChecksumOffset..])
+            || BinaryPrimitives.ReadInt32LittleEndian(source[8..]) != Version
+        )
         {
             return null;
         }
@@ -60,7 +66,8 @@ internal static class VoteFile
             : new Vote(
                 BinaryPrimitives.ReadInt64LittleEndian(source[16..]),
                 BinaryPrimitives.ReadInt64LittleEndian(source[24..]),
-                source.Slice(NameOffset, length).ToArray());
+                source.Slice(NameOffset, length).ToArray()
+            );
     }
 
     /// <summary>Reads both copies of an open file.</summary>
@@ -70,19 +77,24 @@ internal static class VoteFile
         var read = file.Read(0, bytes);
         return (
             TryRead(bytes.AsSpan(0, Math.Min(read, CopyBytes)), 0),
-            TryRead(bytes.AsSpan(ReplicaDistance, Math.Clamp(read - ReplicaDistance, 0, CopyBytes)), ReplicaDistance));
+            TryRead(bytes.AsSpan(ReplicaDistance, Math.Clamp(read - ReplicaDistance, 0, CopyBytes)), ReplicaDistance)
+        );
     }
 
     /// <summary>The newer of the intact copies.</summary>
     /// <exception cref="LogDamageException">Neither can be read.</exception>
-    public static Vote Newest(IDiskFile file, Vote? first, Vote? second)
-        => (first, second) switch
+    public static Vote Newest(IDiskFile file, Vote? first, Vote? second) =>
+        (first, second) switch
         {
             ({ } a, { } b) => a.Sequence >= b.Sequence ? a : b,
             ({ } a, null) => a,
             (null, { } b) => b,
             _ => throw new LogDamageException(
-                file.Path, 0, index: null, "neither copy of the term and vote can be read; a node that forgot its vote could vote twice in a term"),
+                file.Path,
+                0,
+                index: null,
+                "neither copy of the term and vote can be read; a node that forgot its vote could vote twice in a term"
+            ),
         };
 
     /// <summary>Called when there is no log. Checks that none was lost: a node that has voted had one.</summary>
@@ -103,7 +115,8 @@ internal static class VoteFile
                 Path.Combine(folder, LogFolder.SegmentName(1)),
                 0,
                 index: 1,
-                $"all segments are missing, and the vote file beside them is in term {vote.Term}");
+                $"all segments are missing, and the vote file beside them is in term {vote.Term}"
+            );
         }
     }
 }

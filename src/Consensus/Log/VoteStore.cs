@@ -19,11 +19,11 @@ public sealed class VoteStore : IVoteStore
     // hangs.
     private volatile Saved _saved = new(default);
 
-    private VoteStore(IDiskFile file, Action<int, string> fatal) 
-{
-_file = file;
-_fatal = fatal;
-}
+    private VoteStore(IDiskFile file, Action<int, string> fatal)
+    {
+        _file = file;
+        _fatal = fatal;
+    }
 
     /// <inheritdoc/>
     public long Term => _saved.Vote.Term;
@@ -37,15 +37,19 @@ _fatal = fatal;
     /// </summary>
     public bool WasRepaired { get; private set; }
 
-    /// <summary>Opens the vote in <paramref name="folder"/>, or makes a new one there. To be called before <see cref="SegmentedLog.Open(string, SegmentedLogOptions, Action{int, string}?, bool)"/>.</summary>
+    /// <summary>
+    /// Opens the vote in <paramref name="folder"/>, or makes a new one there. To be called before
+    /// <see cref="SegmentedLog.Open(string, SegmentedLogOptions, Action{int, string}?, bool)"/>.
+    /// </summary>
     /// <param name="folder">The log's folder; made when it is missing.</param>
     /// <param name="fatal">
     /// Called at most once, with an <see cref="ExitCode"/> and a line, when the disk fails or the vote is damaged.
-    /// Default: <see cref="FailStop.Now"/>. When it returns, every later <see cref="Save"/> throws <see cref="LogFailedException"/>.
+    /// Default: <see cref="FailStop.Now"/>. When it returns, every later <see cref="Save"/> throws
+    /// <see cref="LogFailedException"/>.
     /// </param>
     /// <exception cref="LogFailedException">The delegate returned.</exception>
-    public static VoteStore Open(string folder, Action<int, string>? fatal = null)
-        => Open(folder, fatal ?? FailStop.Now, LocalDisk.Instance);
+    public static VoteStore Open(string folder, Action<int, string>? fatal = null) =>
+        Open(folder, fatal ?? FailStop.Now, LocalDisk.Instance);
 
     /// <inheritdoc/>
     public void Save(long term, ReadOnlySpan<byte> votedFor)
@@ -133,7 +137,11 @@ _fatal = fatal;
         if (segments.Count > 1 || segments[0] != 1 || hasEntries)
         {
             throw new LogDamageException(
-                Path.Combine(folder, LogFolder.Vote), 0, index: null, "it is missing beside a log that has entries; a node that forgot its vote could vote twice in a term");
+                Path.Combine(folder, LogFolder.Vote),
+                0,
+                index: null,
+                "it is missing beside a log that has entries; a node that forgot its vote could vote twice in a term"
+            );
         }
     }
 

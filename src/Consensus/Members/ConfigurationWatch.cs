@@ -16,7 +16,8 @@ internal sealed class ConfigurationWatch(
     CallerMembership callers,
     RaftNode raft,
     Rebuild rebuild,
-    Action<int, string> stopOnStoreFailure)
+    Action<int, string> stopOnStoreFailure
+)
 {
     private readonly TaskCompletionSource<string> _removed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private ClusterConfiguration? _adopted;
@@ -39,7 +40,10 @@ internal sealed class ConfigurationWatch(
         Volatile.Write(ref _adopted, null);
         if (configuration.StateVersion > options.StateVersion)
         {
-            stopOnStoreFailure(ExitCode.DataFolder, ExclusionMessages.TooNew(options.Self.Id, configuration.StateVersion, options.StateVersion));
+            stopOnStoreFailure(
+                ExitCode.DataFolder,
+                ExclusionMessages.TooNew(options.Self.Id, configuration.StateVersion, options.StateVersion)
+            );
             throw new OperationCanceledException("this node is stopping");
         }
 

@@ -11,8 +11,15 @@ namespace RaftCluster.Node.Consensus.Members;
 /// their removal. The Raft library can't do this, because it counts every member that it knows as a voter.
 /// </summary>
 internal sealed class LearnerFeeds(
-    RaftNode raft, PersistentLog persistent, IRaftLog log, CommitProgress progress, ConfigurationStore configurations, PeerTable peers,
-    ConsensusOptions options, TimeProvider time) : IAsyncDisposable
+    RaftNode raft,
+    PersistentLog persistent,
+    IRaftLog log,
+    CommitProgress progress,
+    ConfigurationStore configurations,
+    PeerTable peers,
+    ConsensusOptions options,
+    TimeProvider time
+) : IAsyncDisposable
 {
     /// <summary>
     /// How long the leader tries to notify a removed member. After that, other nodes tell it when it calls them.
@@ -52,7 +59,10 @@ internal sealed class LearnerFeeds(
                 if (!_running.ContainsKey(peer))
                 {
                     _running[peer] = BackgroundTasks.WatchAsync(
-                        "learner", OnFailure.EndNode, Task.Run(() => FeedAsync(peer, term), CancellationToken.None));
+                        "learner",
+                        OnFailure.EndNode,
+                        Task.Run(() => FeedAsync(peer, term), CancellationToken.None)
+                    );
                 }
             }
         }
@@ -84,7 +94,12 @@ internal sealed class LearnerFeeds(
     {
         foreach (var (peer, since) in _leaving)
         {
-            if (!raft.IsLeading || !peer.IsRemote || peers.Find(peer.Member.Id) is not null || time.GetElapsedTime(since) > _removalNoticeTimeout)
+            if (
+                !raft.IsLeading
+                || !peer.IsRemote
+                || peers.Find(peer.Member.Id) is not null
+                || time.GetElapsedTime(since) > _removalNoticeTimeout
+            )
             {
                 Close(peer);
             }
@@ -153,7 +168,8 @@ internal sealed class LearnerFeeds(
         _leaving.ContainsKey(peer) || (peers.All.Contains(peer) && !peers.Voters.Contains(peer));
 
     private bool KnowsOfRemoval(PeerMember peer, long committed) =>
-        _leaving.ContainsKey(peer) && configurations.NewestUpTo(log, committed).Configuration.Find(peer.Member.Id) is null;
+        _leaving.ContainsKey(peer)
+        && configurations.NewestUpTo(log, committed).Configuration.Find(peer.Member.Id) is null;
 
     private static TaskCompletionSource NewSignal() => new(TaskCreationOptions.RunContinuationsAsynchronously);
 

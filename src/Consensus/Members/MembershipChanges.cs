@@ -41,7 +41,8 @@ internal sealed partial class MembershipChanges(
     int stateVersion,
     TimeSpan settleTime,
     TimeProvider time,
-    ILogger logger)
+    ILogger logger
+)
 {
     private const string AnotherChange = "another change of the membership is under way";
 
@@ -66,18 +67,20 @@ internal sealed partial class MembershipChanges(
         get
         {
             var term = persistent.LeaderTerm;
-var newest = configurations.Newest(log);
+            var newest = configurations.Newest(log);
             return new MembershipView(
                 newest.Configuration,
                 newest.Index <= progress.Committed,
                 self,
-                id => peers.Find(id) is { } peer && peer.MatchIndex(term) is var match
-                    ? new MemberHealth(peer.LastContact, Math.Max(0, log.LastIndex - match), match)
-                    {
-                        IsRecovering = peer.Recovery != RecoveryStage.Done,
-                        HasFailed = peer.Status == ClusterMemberStatus.Unavailable,
-                    }
-                    : new MemberHealth(null, log.LastIndex, 0))
+                id =>
+                    peers.Find(id) is { } peer && peer.MatchIndex(term) is var match
+                        ? new MemberHealth(peer.LastContact, Math.Max(0, log.LastIndex - match), match)
+                        {
+                            IsRecovering = peer.Recovery != RecoveryStage.Done,
+                            HasFailed = peer.Status == ClusterMemberStatus.Unavailable,
+                        }
+                        : new MemberHealth(null, log.LastIndex, 0)
+            )
             {
                 KnowsNames = id => id == self || peers.Find(id)?.Link?.KnowsNames == true,
                 StateVersionOf = id => id == self ? stateVersion : peers.Find(id)?.Link?.StateVersion ?? 0,
@@ -111,7 +114,9 @@ var newest = configurations.Newest(log);
                 return await ConcludeAsync(change, decision, cancellation).ConfigureAwait(false);
             }
 
-            var verdict = await _replicas.WaitUntilReadyAsync(change, next, () => View, cancellation).ConfigureAwait(false);
+            var verdict = await _replicas
+                .WaitUntilReadyAsync(change, next, () => View, cancellation)
+                .ConfigureAwait(false);
             if (verdict.Rejection is { } rejection)
             {
                 return LeadsIn(term) ? rejection : new MembershipAnswer.NotLeader();
@@ -147,11 +152,15 @@ var newest = configurations.Newest(log);
         {
             var view = View;
             var decision = rules.Decide(view, change);
-            var mayChange = view.LedFor < settleTime || (time.GetElapsedTime(started) < settleTime && IsAnyInFlux(view));
-            var dependsOnMembers = decision is MembershipDecision.Refuse
-            {
-                Reason: MembershipRejection.WouldLoseQuorum or MembershipRejection.LearnerBehind or MembershipRejection.MembersTooOld,
-            };
+            var mayChange =
+                view.LedFor < settleTime || (time.GetElapsedTime(started) < settleTime && IsAnyInFlux(view));
+            var dependsOnMembers =
+                decision is MembershipDecision.Refuse
+                {
+                    Reason: MembershipRejection.WouldLoseQuorum
+                        or MembershipRejection.LearnerBehind
+                        or MembershipRejection.MembersTooOld,
+                };
             if (!dependsOnMembers || !mayChange || cancellation.IsCancellationRequested)
             {
                 return decision;
@@ -161,15 +170,24 @@ var newest = configurations.Newest(log);
         }
     }
 
-    private bool IsAnyInFlux(MembershipView view) => view.Current.Members.Any(
-        member => view.HealthOf(member.Id) is var health && health.LastContact <= settleTime
-            && (health.IsRecovering || health.HasFailed));
+    private bool IsAnyInFlux(MembershipView view) =>
+        view.Current.Members.Any(member =>
+            view.HealthOf(member.Id) is var health
+            && health.LastContact <= settleTime
+            && (health.IsRecovering || health.HasFailed)
+        );
 
     private bool LeadsIn(long term) => raft.LeadsWithCommit && raft.Term == term;
 
-    /// <summary>Proposes a change for which the replicas got ready under the configuration <paramref name="before"/>.</summary>
+    /// <summary>
+    /// Proposes a change for which the replicas got ready under the configuration <paramref name="before"/>.
+    /// </summary>
     private async ValueTask<MembershipAnswer> CommitAsync(
-        long term, ConfigurationAt before, MemberChange change, CancellationToken cancellation)
+        long term,
+        ConfigurationAt before,
+        MemberChange change,
+        CancellationToken cancellation
+    )
     {
         if (Interlocked.Exchange(ref _inProgress, 1) != 0)
         {
@@ -201,7 +219,10 @@ var newest = configurations.Newest(log);
 
     /// <summary>Carries out a decision that proposes nothing.</summary>
     private async ValueTask<MembershipAnswer> ConcludeAsync(
-        MemberChange change, MembershipDecision decision, CancellationToken cancellation)
+        MemberChange change,
+        MembershipDecision decision,
+        CancellationToken cancellation
+    )
     {
         switch (decision)
         {
@@ -213,14 +234,20 @@ var newest = configurations.Newest(log);
                 Log.HandsOver(logger, change.Id);
                 return await handOver(cancellation).ConfigureAwait(false) is LeadershipResult.Refused rejected
                     ? new MembershipAnswer.Refused(
-                        MembershipRejection.NobodyToLead, $"{change.Id} leads, and can't hand over: {rejected.Why}")
+                        MembershipRejection.NobodyToLead,
+                        $"{change.Id} leads, and can't hand over: {rejected.Why}"
+                    )
                     : new MembershipAnswer.NotLeader();
             default:
                 throw new StateMachine.InvariantException($"no way to carry out {decision}");
         }
     }
 
-    private async Task<MembershipAnswer> ProposeAsync(long term, ClusterConfiguration next, CancellationToken cancellation)
+    private async Task<MembershipAnswer> ProposeAsync(
+        long term,
+        ClusterConfiguration next,
+        CancellationToken cancellation
+    )
     {
         // Switch the library to the new members first, so that no round sends the entry to a node that is to leave.
         // That node would otherwise hold an entry that may fail, and keep nodes without it from being elected.
@@ -236,17 +263,23 @@ var newest = configurations.Newest(log);
                 await replication.ConfigureAwait(false);
             }
         }
-        catch (Exception lost) when (lost is NotLeaderException or OperationCanceledException or ObjectDisposedException)
+        catch (Exception lost)
+            when (lost is NotLeaderException or OperationCanceledException or ObjectDisposedException)
         {
             await adopt(null).ConfigureAwait(false);
             return new MembershipAnswer.NotLeader();
         }
 
         Log.Proposed(logger, entry.Index, next.ToString(), next.StateVersion);
-        return await WaitForCommitAsync(new ConfigurationAt(entry.Index, term, next), replication, cancellation).ConfigureAwait(false);
+        return await WaitForCommitAsync(new ConfigurationAt(entry.Index, term, next), replication, cancellation)
+            .ConfigureAwait(false);
     }
 
-    private async Task<MembershipAnswer> WaitForCommitAsync(ConfigurationAt proposed, Task replication, CancellationToken cancellation)
+    private async Task<MembershipAnswer> WaitForCommitAsync(
+        ConfigurationAt proposed,
+        Task replication,
+        CancellationToken cancellation
+    )
     {
         try
         {
@@ -254,8 +287,10 @@ var newest = configurations.Newest(log);
             {
                 await replication.WaitAsync(cancellation).ConfigureAwait(false);
             }
-            catch (Exception lost) when (lost is NotLeaderException or ObjectDisposedException
-                || (lost is OperationCanceledException && !cancellation.IsCancellationRequested))
+            catch (Exception lost)
+                when (lost is NotLeaderException or ObjectDisposedException
+                    || (lost is OperationCanceledException && !cancellation.IsCancellationRequested)
+                )
             {
                 // It may be committed yet, by this node or a later leader.
                 await progress.Applied.WaitAsync(proposed.Index, cancellation).ConfigureAwait(false);
@@ -278,13 +313,25 @@ var newest = configurations.Newest(log);
 
     private static partial class Log
     {
-        [LoggerMessage(1301, LogLevel.Information, "proposes with entry {Index} that the members be {Members}, with state version {StateVersion}")]
+        [LoggerMessage(
+            1301,
+            LogLevel.Information,
+            "proposes with entry {Index} that the members be {Members}, with state version {StateVersion}"
+        )]
         public static partial void Proposed(ILogger logger, long index, string members, int stateVersion);
 
-        [LoggerMessage(1302, LogLevel.Information, "the members are {Members}, with state version {StateVersion}, by entry {Index}")]
+        [LoggerMessage(
+            1302,
+            LogLevel.Information,
+            "the members are {Members}, with state version {StateVersion}, by entry {Index}"
+        )]
         public static partial void Committed(ILogger logger, long index, string members, int stateVersion);
 
-        [LoggerMessage(1303, LogLevel.Information, "hands over the leadership, since {Member} is this node and is to lose its vote")]
+        [LoggerMessage(
+            1303,
+            LogLevel.Information,
+            "hands over the leadership, since {Member} is this node and is to lose its vote"
+        )]
         public static partial void HandsOver(ILogger logger, string member);
 
         [LoggerMessage(1304, LogLevel.Warning, "{Warning}")]

@@ -7,17 +7,32 @@ namespace RaftCluster.Node.Consensus.Members;
 /// and promotes a learner that has been caught up for a while.
 /// </summary>
 internal sealed partial class MembershipManager(
-    MembershipChanges changes, MembershipRules rules, LearnerFeeds feeds, Func<bool> leads, ConsensusOptions options, TimeProvider time,
-    StateVersionGate versions, CommitProgress progress, ILogger logger) : IAsyncDisposable
+    MembershipChanges changes,
+    MembershipRules rules,
+    LearnerFeeds feeds,
+    Func<bool> leads,
+    ConsensusOptions options,
+    TimeProvider time,
+    StateVersionGate versions,
+    CommitProgress progress,
+    ILogger logger
+) : IAsyncDisposable
 {
     private readonly CancellationTokenSource _stopping = new();
     private readonly Dictionary<string, (long At, long Last)> _caughtUpSince = new(StringComparer.Ordinal);
     private Task _running = Task.CompletedTask;
 
     /// <summary>Starts the background tasks.</summary>
-    public void Start() => _running = Task.WhenAll(
-        BackgroundTasks.RunAsync("membership", OnFailure.EndNode, _ => RunAsync(), _stopping.Token),
-        BackgroundTasks.RunAsync("first state version", OnFailure.EndNode, _ => InitializeVersionEarlyAsync(), _stopping.Token));
+    public void Start() =>
+        _running = Task.WhenAll(
+            BackgroundTasks.RunAsync("membership", OnFailure.EndNode, _ => RunAsync(), _stopping.Token),
+            BackgroundTasks.RunAsync(
+                "first state version",
+                OnFailure.EndNode,
+                _ => InitializeVersionEarlyAsync(),
+                _stopping.Token
+            )
+        );
 
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
@@ -82,7 +97,9 @@ internal sealed partial class MembershipManager(
     private async Task PromoteAsync()
     {
         var view = changes.View;
-        foreach (var learner in view.Current.Members.Where(member => member is { IsVoter: false, Promotion: Promotion.Auto }))
+        foreach (
+            var learner in view.Current.Members.Where(member => member is { IsVoter: false, Promotion: Promotion.Auto })
+        )
         {
             if (!rules.IsHealthy(view, learner.Id))
             {
@@ -95,7 +112,11 @@ internal sealed partial class MembershipManager(
             var health = view.HealthOf(learner.Id);
             _caughtUpSince.TryAdd(learner.Id, (time.GetTimestamp(), health.Match + health.Lag));
             var since = _caughtUpSince[learner.Id];
-            if (time.GetElapsedTime(since.At) < options.PromotionAfter || health.Match < since.Last || !view.IsCommitted)
+            if (
+                time.GetElapsedTime(since.At) < options.PromotionAfter
+                || health.Match < since.Last
+                || !view.IsCommitted
+            )
             {
                 continue;
             }
@@ -104,8 +125,12 @@ internal sealed partial class MembershipManager(
             _caughtUpSince.Remove(learner.Id);
             using var expiry = CancellationTokenSource.CreateLinkedTokenSource(_stopping.Token);
             expiry.CancelAfter(options.ElectionTimeout * 4);
-            if (await changes.ChangeAsync(new MemberChange.Alter(learner.Id) { Role = MemberRole.Voter }, expiry.Token).ConfigureAwait(false)
-                is MembershipAnswer.Refused rejected)
+            if (
+                await changes
+                    .ChangeAsync(new MemberChange.Alter(learner.Id) { Role = MemberRole.Voter }, expiry.Token)
+                    .ConfigureAwait(false)
+                is MembershipAnswer.Refused rejected
+            )
             {
                 Log.NotPromoted(logger, learner.Id, rejected.Detail);
             }

@@ -19,7 +19,11 @@ internal readonly record struct MemberHealth(TimeSpan? LastContact, long Lag, lo
 /// <param name="Leader">The leader's own name.</param>
 /// <param name="HealthOf">How it sees the others.</param>
 internal sealed record MembershipView(
-    ClusterConfiguration Current, bool IsCommitted, string Leader, Func<string, MemberHealth> HealthOf)
+    ClusterConfiguration Current,
+    bool IsCommitted,
+    string Leader,
+    Func<string, MemberHealth> HealthOf
+)
 {
     /// <summary>Whether a member can read a configuration with DNS names, as far as is known.</summary>
     public Func<string, bool> KnowsNames { get; init; } = static _ => true;
@@ -42,9 +46,7 @@ internal sealed record MembershipView(
 /// <summary>The decision on a requested change.</summary>
 internal abstract record MembershipDecision
 {
-    private MembershipDecision()
-    {
-    }
+    private MembershipDecision() { }
 
     /// <summary>This configuration is to be proposed.</summary>
     public sealed record Propose(ClusterConfiguration Next) : MembershipDecision;
@@ -82,8 +84,8 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
             return decision;
         }
 
-        var older = view.Current.Members
-            .Where(member => member.Id != change.Id && !view.KnowsNames(member.Id))
+        var older = view
+            .Current.Members.Where(member => member.Id != change.Id && !view.KnowsNames(member.Id))
             .Select(member => member.Id)
             .ToArray();
         if (older.Length == 0)
@@ -93,7 +95,8 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
 
         return Reject(
             MembershipRejection.MembersTooOld,
-            $"{string.Join(", ", older)} can't read DNS names of members, or did not say so yet: bring all nodes to this version first, and state IP addresses until then");
+            $"{string.Join(", ", older)} can't read DNS names of members, or did not say so yet: bring all nodes to this version first, and state IP addresses until then"
+        );
     }
 
     private MembershipDecision DecideByKind(MembershipView view, MemberChange change)
@@ -105,12 +108,24 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
             {
                 (MemberChange.Raise raise, _) => DecideRaise(view, raise),
                 (MemberChange.Add add, null) when FindPlaceholder(view, add.Member) is { } placeholder => DecideNew(
-                    view with { Current = view.Current.Without(placeholder.Id) }, placeholder with { Member = add.Member }),
-                (MemberChange.Add add, null) => DecideNew(view, new ConfiguredMember(add.Member, MemberRole.Learner, add.Promotion)),
+                    view with
+                    {
+                        Current = view.Current.Without(placeholder.Id),
+                    },
+                    placeholder with
+                    {
+                        Member = add.Member,
+                    }
+                ),
+                (MemberChange.Add add, null) => DecideNew(
+                    view,
+                    new ConfiguredMember(add.Member, MemberRole.Learner, add.Promotion)
+                ),
                 (MemberChange.Add add, { } same) when same.Member == add.Member => new MembershipDecision.Nothing(),
                 (MemberChange.Add, { } other) => Reject(
                     MembershipRejection.MemberExists,
-                    $"there is a member {other.Id} at {other.Member.Url} and {other.Member.Peer}; its addresses are changed by name, and a new node gets a new name"),
+                    $"there is a member {other.Id} at {other.Member.Url} and {other.Member.Peer}; its addresses are changed by name, and a new node gets a new name"
+                ),
                 (_, null) => Reject(MembershipRejection.NoSuchMember, $"there is no member {change.Id}"),
                 (MemberChange.Remove, { } gone) => DecideRemoval(view, gone),
                 (MemberChange.Alter alter, { } old) => DecideAlteration(view, old, alter),
@@ -122,8 +137,13 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
     /// Whether a member counts for commits and for elections: it responds, lacks little, and would vote. One that is
     /// being rebuilt needs a majority of the others again after each restart. The leader itself is always healthy.
     /// </summary>
-    public bool IsHealthy(MembershipView view, string id) => id == view.Leader
-        || (Responds(view, id) && view.HealthOf(id) is { IsRecovering: false, Match: > 0 } health && health.Lag <= maxLag);
+    public bool IsHealthy(MembershipView view, string id) =>
+        id == view.Leader
+        || (
+            Responds(view, id)
+            && view.HealthOf(id) is { IsRecovering: false, Match: > 0 } health
+            && health.Lag <= maxLag
+        );
 
     /// <summary>Whether a member responded a moment ago, and no request to it has failed since.</summary>
     public bool Responds(MembershipView view, string id) =>
@@ -147,7 +167,8 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
         var version = raise.StateVersion;
 
         // A new cluster gets the newest version that its members can apply.
-        var isNew = (version == ClusterConfiguration.Undecided && view.Current.StateVersion == 0)
+        var isNew =
+            (version == ClusterConfiguration.Undecided && view.Current.StateVersion == 0)
             || view.Current.StateVersion == ClusterConfiguration.Undecided;
         if (isNew)
         {
@@ -169,17 +190,22 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
             }
 
             return new MembershipDecision.Propose(
-                new ClusterConfiguration(view.Current.Members, version) { Origin = origin });
+                new ClusterConfiguration(view.Current.Members, version) { Origin = origin }
+            );
         }
 
-        var behind = view.Current.Members.Select(member => (member.Id, Version: view.StateVersionOf(member.Id)))
+        var behind = view
+            .Current.Members.Select(member => (member.Id, Version: view.StateVersionOf(member.Id)))
             .Where(member => member.Version < version)
-            .Select(member => member.Version == 0
-                ? $"{member.Id} has not reported its version"
-                : $"{member.Id} applies up to {member.Version}");
+            .Select(member =>
+                member.Version == 0
+                    ? $"{member.Id} has not reported its version"
+                    : $"{member.Id} applies up to {member.Version}"
+            );
         return Reject(
             MembershipRejection.MembersTooOld,
-            $"not all members can apply entries of version {version}: {string.Join(", ", behind)}");
+            $"not all members can apply entries of version {version}: {string.Join(", ", behind)}"
+        );
     }
 
     /// <summary>
@@ -187,30 +213,47 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
     /// changes no majority.
     /// </summary>
     private static ConfiguredMember? FindPlaceholder(MembershipView view, Member node) =>
-        view.Current.Members.FirstOrDefault(
-            member => UnstartedMember.Is(member) && member.Member.Peer.Equals(node.Peer));
+        view.Current.Members.FirstOrDefault(member =>
+            UnstartedMember.Is(member) && member.Member.Peer.Equals(node.Peer)
+        );
 
     private static MembershipDecision DecideNew(MembershipView view, ConfiguredMember member) =>
         view.Current.Members.Length >= ClusterConfiguration.MaximumMembers
-            ? Reject(MembershipRejection.TooManyMembers, $"the cluster has {view.Current.Members.Length} members, and may have no more")
-            : (MembershipDecision?)CheckAddresses(view, member) ?? new MembershipDecision.Propose(view.Current.With(member));
+            ? Reject(
+                MembershipRejection.TooManyMembers,
+                $"the cluster has {view.Current.Members.Length} members, and may have no more"
+            )
+            : (MembershipDecision?)CheckAddresses(view, member)
+                ?? new MembershipDecision.Propose(view.Current.With(member));
 
     private static MembershipDecision.Refuse? CheckAddresses(MembershipView view, ConfiguredMember member) =>
-        view.Current.Members.FirstOrDefault(other => other.Id != member.Id
-            && (other.Member.Url == member.Member.Url || other.Member.Peer.Equals(member.Member.Peer))) is { } taken
-            ? Reject(MembershipRejection.AddressTaken, $"{taken.Id} has {taken.Member.Url} and {taken.Member.Peer}: addresses must differ")
+        view.Current.Members.FirstOrDefault(other =>
+            other.Id != member.Id
+            && (other.Member.Url == member.Member.Url || other.Member.Peer.Equals(member.Member.Peer))
+        )
+            is { } taken
+            ? Reject(
+                MembershipRejection.AddressTaken,
+                $"{taken.Id} has {taken.Member.Url} and {taken.Member.Peer}: addresses must differ"
+            )
             : null;
 
-    private MembershipDecision DecideRemoval(MembershipView view, ConfiguredMember gone) => gone.IsVoter
-        ? DecideVoters(view, gone, view.Current.Without(gone.Id))
-        : new MembershipDecision.Propose(view.Current.Without(gone.Id));
+    private MembershipDecision DecideRemoval(MembershipView view, ConfiguredMember gone) =>
+        gone.IsVoter
+            ? DecideVoters(view, gone, view.Current.Without(gone.Id))
+            : new MembershipDecision.Propose(view.Current.Without(gone.Id));
 
     private MembershipDecision DecideAlteration(MembershipView view, ConfiguredMember old, MemberChange.Alter alter)
     {
         var altered = new ConfiguredMember(
-            old.Member with { Url = alter.Url ?? old.Member.Url, Peer = alter.Peer ?? old.Member.Peer },
+            old.Member with
+            {
+                Url = alter.Url ?? old.Member.Url,
+                Peer = alter.Peer ?? old.Member.Peer,
+            },
             alter.Role ?? old.Role,
-            alter.Promotion ?? (alter.Role == MemberRole.Learner && old.IsVoter ? Promotion.Manual : old.Promotion));
+            alter.Promotion ?? (alter.Role == MemberRole.Learner && old.IsVoter ? Promotion.Manual : old.Promotion)
+        );
         if (altered == old)
         {
             return new MembershipDecision.Nothing();
@@ -223,23 +266,24 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
 
         var next = view.Current.With(altered);
         if (altered.IsVoter == old.IsVoter)
-{
-return new MembershipDecision.Propose(next);
-}
+        {
+            return new MembershipDecision.Propose(next);
+        }
 
-if (!altered.IsVoter)
-{
-return DecideVoters(view, old, next);
-}
+        if (!altered.IsVoter)
+        {
+            return DecideVoters(view, old, next);
+        }
 
-if (IsHealthy(view, old.Id))
-{
-return DecideVoters(view, leaving: null, next);
-}
+        if (IsHealthy(view, old.Id))
+        {
+            return DecideVoters(view, leaving: null, next);
+        }
 
-return Reject(
-                MembershipRejection.LearnerBehind,
-                $"{old.Id} can't have a vote yet: {Describe(view, old.Id)}, and at most {maxLag} entries may be lacking");
+        return Reject(
+            MembershipRejection.LearnerBehind,
+            $"{old.Id} can't have a vote yet: {Describe(view, old.Id)}, and at most {maxLag} entries may be lacking"
+        );
     }
 
     /// <summary>
@@ -252,7 +296,10 @@ return Reject(
         var healthy = voters.Count(id => IsHealthy(view, id));
         if (voters.Length == 0)
         {
-            return Reject(MembershipRejection.WouldLoseQuorum, $"{leaving!.Id} is the last voter: without it nothing could ever be committed");
+            return Reject(
+                MembershipRejection.WouldLoseQuorum,
+                $"{leaving!.Id} is the last voter: without it nothing could ever be committed"
+            );
         }
 
         if (healthy < next.Majority)
@@ -261,18 +308,24 @@ return Reject(
             return Reject(
                 MembershipRejection.WouldLoseQuorum,
                 $"of the {voters.Length} voters afterwards {next.Majority} would be needed, and only {healthy} {(healthy == 1 ? "is" : "are")} well; "
-                + $"not so {string.Join(", ", unhealthy)}");
+                    + $"not so {string.Join(", ", unhealthy)}"
+            );
         }
 
-        return leaving?.Id == view.Leader ? new MembershipDecision.HandOverFirst() : new MembershipDecision.Propose(next);
+        return leaving?.Id == view.Leader
+            ? new MembershipDecision.HandOverFirst()
+            : new MembershipDecision.Propose(next);
     }
 
-    private static string Describe(MembershipView view, string id) => view.HealthOf(id) switch
-    {
-        { LastContact: null } => "no contact yet",
-        { Match: 0 } => "it has nothing of the log yet",
-        { IsRecovering: true, Lag: var lag } => $"it is still catching up and gives no vote, {lag} entries behind",
-        { HasFailed: true, LastContact: { } contact } => $"it does not respond, last contact {contact.TotalMilliseconds:0} ms ago",
-        { LastContact: { } contact, Lag: var lag } => $"last contact {contact.TotalMilliseconds:0} ms ago, {lag} entries behind",
-    };
+    private static string Describe(MembershipView view, string id) =>
+        view.HealthOf(id) switch
+        {
+            { LastContact: null } => "no contact yet",
+            { Match: 0 } => "it has nothing of the log yet",
+            { IsRecovering: true, Lag: var lag } => $"it is still catching up and gives no vote, {lag} entries behind",
+            { HasFailed: true, LastContact: { } contact } =>
+                $"it does not respond, last contact {contact.TotalMilliseconds:0} ms ago",
+            { LastContact: { } contact, Lag: var lag } =>
+                $"last contact {contact.TotalMilliseconds:0} ms ago, {lag} entries behind",
+        };
 }

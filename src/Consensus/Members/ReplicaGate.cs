@@ -33,7 +33,11 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
     /// <param name="view">What the leader knows at the moment.</param>
     /// <param name="cancellation">Ends the wait.</param>
     public async ValueTask<ReplicaVerdict> WaitUntilReadyAsync(
-        MemberChange change, ClusterConfiguration next, Func<MembershipView> view, CancellationToken cancellation)
+        MemberChange change,
+        ClusterConfiguration next,
+        Func<MembershipView> view,
+        CancellationToken cancellation
+    )
     {
         var changesVoters = next.Voters.Count() != view().Current.Voters.Count();
         if (Handler is not { } handler || !(changesVoters || change is MemberChange.Remove))
@@ -64,15 +68,21 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
 
         var now = view();
         var responds = rules.Responds(now, change.Id);
-        if (change is MemberChange.Remove
-            && (IsLeaving(handler, change) || (responds && now.HealthOf(change.Id).LastContact < time.GetElapsedTime(started))))
+        if (
+            change is MemberChange.Remove
+            && (
+                IsLeaving(handler, change)
+                || (responds && now.HealthOf(change.Id).LastContact < time.GetElapsedTime(started))
+            )
+        )
         {
             _leaving[change.Id] = time.GetTimestamp();
         }
 
         var rejection = new MembershipAnswer.Refused(
             wait.IsFinal ? MembershipRejection.WouldLoseQuorum : MembershipRejection.ChangeInProgress,
-            isDead || responds || wait.IsFinal ? wait.Why : DescribeSilence(handler, change, now));
+            isDead || responds || wait.IsFinal ? wait.Why : DescribeSilence(handler, change, now)
+        );
         return new ReplicaVerdict(rejection, Warning: null);
     }
 
@@ -96,10 +106,17 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
         + "has, such as those with w=1, are lost";
 
     private static async ValueTask<RemovalWait?> PrepareAsync(
-        IReplicaHandler handler, MemberChange change, bool changesVoters, bool isAlive, CancellationToken cancellation)
+        IReplicaHandler handler,
+        MemberChange change,
+        bool changesVoters,
+        bool isAlive,
+        CancellationToken cancellation
+    )
     {
-        if (change is MemberChange.Remove
-            && await handler.PrepareLeavingAsync(change.Id, isAlive, cancellation).ConfigureAwait(false) is { } wait)
+        if (
+            change is MemberChange.Remove
+            && await handler.PrepareLeavingAsync(change.Id, isAlive, cancellation).ConfigureAwait(false) is { } wait
+        )
         {
             return wait;
         }
@@ -117,7 +134,9 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
         return why is null ? null : new RemovalWait(why, IsFinal: false);
     }
 
-    /// <summary>A member that has begun to leave, or whose process still runs, counts as dead only on request.</summary>
+    /// <summary>
+    /// A member that has begun to leave, or whose process still runs, counts as dead only on request.
+    /// </summary>
     private async ValueTask<bool> IsDeadAsync(IReplicaHandler handler, MemberChange change, MembershipView view)
     {
         if (change is MemberChange.Remove { IsDead: true })
@@ -131,18 +150,30 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
         }
 
         // A member that only loses its vote keeps its rows, and delivers them later.
-        return change is not MemberChange.Remove || !handler.HasTables || view.Current.Find(change.Id) is not { } member
+        return change is not MemberChange.Remove
+            || !handler.HasTables
+            || view.Current.Find(change.Id) is not { } member
             || !await Listens(member.Member.Peer).ConfigureAwait(false);
     }
 
-    private bool IsLeaving(IReplicaHandler handler, MemberChange change) => change is MemberChange.Remove
-        && (handler.IsLeaving(change.Id)
-            || (_leaving.TryGetValue(change.Id, out var requestedAt) && time.GetElapsedTime(requestedAt) < _abandonedAfter));
+    private bool IsLeaving(IReplicaHandler handler, MemberChange change) =>
+        change is MemberChange.Remove
+        && (
+            handler.IsLeaving(change.Id)
+            || (
+                _leaving.TryGetValue(change.Id, out var requestedAt)
+                && time.GetElapsedTime(requestedAt) < _abandonedAfter
+            )
+        );
 
     private async Task AwaitResponseOrDeathAsync(string id, Func<MembershipView> view, CancellationToken cancellation)
     {
-        while (view() is var now && !rules.Responds(now, id) && rules.UntilDead(now, id) > TimeSpan.Zero
-            && !cancellation.IsCancellationRequested)
+        while (
+            view() is var now
+            && !rules.Responds(now, id)
+            && rules.UntilDead(now, id) > TimeSpan.Zero
+            && !cancellation.IsCancellationRequested
+        )
         {
             await Task.Delay(_pause, time, cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
@@ -150,7 +181,8 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
 
     private string DescribeSilence(IReplicaHandler handler, MemberChange change, MembershipView view)
     {
-        var advice = $"If it is lost for good, run 'raftctl member remove {change.Id} --dead', which abandons the rows "
+        var advice =
+            $"If it is lost for good, run 'raftctl member remove {change.Id} --dead', which abandons the rows "
             + "that only it has";
         if (IsLeaving(handler, change))
         {

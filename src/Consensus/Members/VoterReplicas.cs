@@ -13,7 +13,8 @@ internal sealed class VoterReplicas(
     CallerMembership callers,
     PeerTable peers,
     Rebuild rebuild,
-    MembershipChanges membership) : IReplicaNodes
+    MembershipChanges membership
+) : IReplicaNodes
 {
     private IReplicaHandler? _replicaHandler;
     private KnownHolders? _cached;
@@ -27,11 +28,24 @@ internal sealed class VoterReplicas(
             var cached = _cached;
             if (cached is null || !ReferenceEquals(cached.Of, committed))
             {
-                string[] nodes = [.. committed.Configuration.Members.Where(member => member.IsVoter).Select(member => member.Member.Id)];
-                cached = new KnownHolders(committed, new CopyHolders(committed.Index, [.. nodes], Array.IndexOf(nodes, options.Self.Id))
-                {
-                    Learners = [.. committed.Configuration.Members.Where(member => !member.IsVoter).Select(member => member.Member.Id)],
-                });
+                string[] nodes =
+                [
+                    .. committed
+                        .Configuration.Members.Where(member => member.IsVoter)
+                        .Select(member => member.Member.Id),
+                ];
+                cached = new KnownHolders(
+                    committed,
+                    new CopyHolders(committed.Index, [.. nodes], Array.IndexOf(nodes, options.Self.Id))
+                    {
+                        Learners =
+                        [
+                            .. committed
+                                .Configuration.Members.Where(member => !member.IsVoter)
+                                .Select(member => member.Member.Id),
+                        ],
+                    }
+                );
                 _cached = cached;
             }
 
@@ -54,7 +68,11 @@ internal sealed class VoterReplicas(
     /// <inheritdoc/>
     public IReplicaLink? LinkTo(string id) => peers.Find(id)?.Link;
 
-    public ValueTask<byte[]> HandleReplicaRequestAsync(PeerChannel channel, ReadOnlyMemory<byte> body, CancellationToken token) =>
+    public ValueTask<byte[]> HandleReplicaRequestAsync(
+        PeerChannel channel,
+        ReadOnlyMemory<byte> body,
+        CancellationToken token
+    ) =>
         Volatile.Read(ref _replicaHandler) is { } handler
             ? handler.RespondAsync(channel, body, token)
             : throw new InvalidDataException("this node does not serve its replicas of leaderless tables yet");

@@ -17,7 +17,9 @@ internal static class ElectionControl
     /// A time that lies the maximum timeout before the clock's zero, which is the machine's start. On a machine that
     /// has just started, zero would look like recent leader contact. The library's own arithmetic stops at zero.
     /// </summary>
-    private static readonly Timestamp _longAgo = Unsafe.BitCast<long, Timestamp>(-(int.MaxValue * (Stopwatch.Frequency / 1000)));
+    private static readonly Timestamp _longAgo = Unsafe.BitCast<long, Timestamp>(
+        -(int.MaxValue * (Stopwatch.Frequency / 1000))
+    );
 
     /// <summary>
     /// Forgets the last leader contact, so that the next candidate is judged by its log and term alone.
@@ -58,15 +60,18 @@ internal static class ElectionControl
     }
 
     /// <summary>Gives a node its usual timeout back.</summary>
-    public static void Restore(RaftCluster<PeerMember> node, TimeSpan usual) => Timeout(node) = (int)usual.TotalMilliseconds;
+    public static void Restore(RaftCluster<PeerMember> node, TimeSpan usual) =>
+        Timeout(node) = (int)usual.TotalMilliseconds;
 
     /// <summary>How long the library waits for a heartbeat before it lets this node stand by itself.</summary>
     public static TimeSpan TimeoutOf(RaftCluster<PeerMember> node) => TimeSpan.FromMilliseconds(Timeout(node));
 
     /// <summary>Whether the library would reject a candidate because of recent leader contact.</summary>
-    public static bool HasRecentLeaderContact(RaftCluster<PeerMember> node) => LastLeaderContact(node).Elapsed < node.ElectionTimeout;
+    public static bool HasRecentLeaderContact(RaftCluster<PeerMember> node) =>
+        LastLeaderContact(node).Elapsed < node.ElectionTimeout;
 
-    private static ref Timestamp LastLeaderContact(RaftCluster<PeerMember> node) => ref Private<PeerMember>.LastUpdated(node);
+    private static ref Timestamp LastLeaderContact(RaftCluster<PeerMember> node) =>
+        ref Private<PeerMember>.LastUpdated(node);
 
     private static ref int Timeout(RaftCluster<PeerMember> node) => ref Private<PeerMember>.ElectionTimeout(node);
 

@@ -1,6 +1,8 @@
 namespace RaftCluster.Node.Consensus.Raft;
 
-/// <summary>The leader as this node knows it. This node counts as the leader only once it has committed in its term.</summary>
+/// <summary>
+/// The leader as this node knows it. This node counts as the leader only once it has committed in its term.
+/// </summary>
 internal sealed class KnownLeader
 {
     private readonly ConsensusOptions _options;
@@ -11,9 +13,9 @@ internal sealed class KnownLeader
     public KnownLeader(ConsensusOptions options, RaftNode raft, PersistentLog persistent, PeerTable peers)
     {
         _options = options;
-_raft = raft;
-_persistent = persistent;
-_peers = peers;
+        _raft = raft;
+        _persistent = persistent;
+        _peers = peers;
         Watch = new LeaderWatch(() => Leader);
     }
 
@@ -26,12 +28,13 @@ _peers = peers;
     /// </remarks>
     public long LedTerm => _raft.LeadsWithCommit ? _persistent.LeaderTerm : 0;
 
-    public Member? Leader => _raft.Leader switch
-    {
-        { IsRemote: false } => _raft.LeadsWithCommit ? Self : null,
-        { } other => other.Member,
-        null => null,
-    };
+    public Member? Leader =>
+        _raft.Leader switch
+        {
+            { IsRemote: false } => _raft.LeadsWithCommit ? Self : null,
+            { } other => other.Member,
+            null => null,
+        };
 
     /// <summary>This node as the configuration lists it; as it was started, if it is not a member.</summary>
     public Member Self => _peers.Local?.Member ?? _options.Self;
@@ -40,27 +43,28 @@ _peers = peers;
     /// The leader to report together with a term that was read earlier. This node may know a newer term before it has
     /// stepped down, and must not appear as a second leader of that term.
     /// </summary>
-    public Member? LeaderIn(long term) => Leader is { } leader && (leader.Id != _options.Self.Id || _persistent.LeaderTerm == term) ? leader : null;
+    public Member? LeaderIn(long term) =>
+        Leader is { } leader && (leader.Id != _options.Self.Id || _persistent.LeaderTerm == term) ? leader : null;
 
-    public Role RoleUnder(Member? leader) 
-{
-if (leader?.Id == _options.Self.Id)
-{
-return Role.Leader;
-}
+    public Role RoleUnder(Member? leader)
+    {
+        if (leader?.Id == _options.Self.Id)
+        {
+            return Role.Leader;
+        }
 
-if (!_peers.LocalVotes)
-{
-return Role.Learner;
-}
+        if (!_peers.LocalVotes)
+        {
+            return Role.Learner;
+        }
 
-if (leader is null && _persistent.VotedForSelf)
-{
-return Role.Candidate;
-}
+        if (leader is null && _persistent.VotedForSelf)
+        {
+            return Role.Candidate;
+        }
 
-return Role.Follower;
-}
+        return Role.Follower;
+    }
 
     /// <summary>Waits while this node is elected and has committed nothing in its term yet.</summary>
     public async ValueTask WaitWhileElectedAsync(CancellationToken cancellation)

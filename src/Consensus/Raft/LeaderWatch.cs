@@ -52,7 +52,12 @@ internal sealed class LeaderWatch(Func<Member?> leader)
     /// </summary>
     /// <returns>That term; 0 when it leads none.</returns>
     /// <exception cref="OperationCanceledException">The call was cancelled first.</exception>
-    public async ValueTask<long> WaitForTermAsync(Func<long> term, long known, TimeSpan limit, CancellationToken cancellation)
+    public async ValueTask<long> WaitForTermAsync(
+        Func<long> term,
+        long known,
+        TimeSpan limit,
+        CancellationToken cancellation
+    )
     {
         while (true)
         {

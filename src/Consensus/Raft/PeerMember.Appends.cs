@@ -18,7 +18,8 @@ internal sealed partial class PeerMember
 
     /// <summary>How long its last heartbeat took; null when one is under way, or the member gave no response.</summary>
     public TimeSpan? IdleRoundTrip =>
-        Volatile.Read(ref _appending) == 0 && _status == ClusterMemberStatus.Available
+        Volatile.Read(ref _appending) == 0
+        && _status == ClusterMemberStatus.Available
         && Volatile.Read(ref _roundTrip) is >= 0 and var ticks
             ? TimeSpan.FromTicks(ticks)
             : null;
@@ -32,8 +33,11 @@ internal sealed partial class PeerMember
     {
         var request = new AppendRequest(term, committed, term, committed, state(), []);
         var reply = await AppendAsync(request, CancellationToken.None).ConfigureAwait(false);
-        return reply.Term == term && reply.Recovery == RecoveryStage.Done
-            && (HeartbeatResult)reply.Response is HeartbeatResult.Replicated or HeartbeatResult.ReplicatedWithLeaderTerm;
+        return reply.Term == term
+            && reply.Recovery == RecoveryStage.Done
+            && (HeartbeatResult)reply.Response
+                is HeartbeatResult.Replicated
+                    or HeartbeatResult.ReplicatedWithLeaderTerm;
     }
 
     private async Task<AppendReply> AppendAsync(AppendRequest request, CancellationToken token)
@@ -43,7 +47,8 @@ internal sealed partial class PeerMember
         Interlocked.Increment(ref _appending);
         try
         {
-            reply = await CallAsync(link!.AppendAsync, request, request.Entries.Count == 0, token).ConfigureAwait(false);
+            reply = await CallAsync(link!.AppendAsync, request, request.Entries.Count == 0, token)
+                .ConfigureAwait(false);
         }
         finally
         {

@@ -15,8 +15,13 @@ namespace RaftCluster.Node.Consensus.Raft;
 /// replication to all voters; learners are fed outside the rounds.
 /// </summary>
 internal sealed partial class PeerMember(
-    Member member, IPeerLink? link, Func<long> currentTerm, Func<StateAt> state, ConsensusOptions options, TimeProvider time)
-    : IRaftClusterMember, IDisposable
+    Member member,
+    IPeerLink? link,
+    Func<long> currentTerm,
+    Func<StateAt> state,
+    ConsensusOptions options,
+    TimeProvider time
+) : IRaftClusterMember, IDisposable
 {
     private readonly bool _remote = link is not null;
     private readonly MatchProgress _match = new();
@@ -26,7 +31,9 @@ internal sealed partial class PeerMember(
     private (long Term, long Index) _feeding;
     private long _contactAt;
     private PeerRoom? _diskSpace;
-    private ClusterMemberStatus _status = link is not null ? ClusterMemberStatus.Unknown : ClusterMemberStatus.Available;
+    private ClusterMemberStatus _status = link is not null
+        ? ClusterMemberStatus.Unknown
+        : ClusterMemberStatus.Available;
 
     /// <inheritdoc/>
     public event Action<ClusterMemberStatusChangedEventArgs>? MemberStatusChanged;
@@ -71,7 +78,9 @@ internal sealed partial class PeerMember(
         }
     }
 
-    /// <summary>The last index that this member is known to have on its disk, in a leader's term; 0 when that is not known.</summary>
+    /// <summary>
+    /// The last index that this member is known to have on its disk, in a leader's term; 0 when that is not known.
+    /// </summary>
     public long MatchIndex(long term) => _match.In(term);
 
     /// <summary>The free disk space that it reported last; null if it has reported none.</summary>
@@ -96,7 +105,8 @@ internal sealed partial class PeerMember(
         try
         {
             return isNeeded()
-                ? await CallAsync(link!.VoteAsync, request, request.Kind == VoteKind.Before, token).ConfigureAwait(false)
+                ? await CallAsync(link!.VoteAsync, request, request.Kind == VoteKind.Before, token)
+                    .ConfigureAwait(false)
                 : null;
         }
         catch (MemberUnavailableException)
@@ -105,9 +115,16 @@ internal sealed partial class PeerMember(
         }
     }
 
-    async Task<Result<bool>> IRaftClusterMember.VoteAsync(long term, long lastLogIndex, long lastLogTerm, CancellationToken token)
+    async Task<Result<bool>> IRaftClusterMember.VoteAsync(
+        long term,
+        long lastLogIndex,
+        long lastLogTerm,
+        CancellationToken token
+    )
     {
-        var isYes = (await Candidate!.CollectVotesAsync(term).WaitAsync(token).ConfigureAwait(false)).Contains(member.Id);
+        var isYes = (await Candidate!.CollectVotesAsync(term).WaitAsync(token).ConfigureAwait(false)).Contains(
+            member.Id
+        );
         if (isYes)
         {
             Granted?.Invoke(term, member.Id);
@@ -117,15 +134,28 @@ internal sealed partial class PeerMember(
     }
 
     /// <summary>Sends no request, because the real pre-vote has finished before the library calls this.</summary>
-    Task<Result<PreVoteResult>> IRaftClusterMember.PreVoteAsync(long term, long lastLogIndex, long lastLogTerm, CancellationToken token) =>
-        Task.FromResult(new Result<PreVoteResult>
-        {
-            Term = term,
-            Value = Candidate?.IsCleared(term) == true ? PreVoteResult.Accepted : PreVoteResult.RejectedByLeader,
-        });
+    Task<Result<PreVoteResult>> IRaftClusterMember.PreVoteAsync(
+        long term,
+        long lastLogIndex,
+        long lastLogTerm,
+        CancellationToken token
+    ) =>
+        Task.FromResult(
+            new Result<PreVoteResult>
+            {
+                Term = term,
+                Value = Candidate?.IsCleared(term) == true ? PreVoteResult.Accepted : PreVoteResult.RejectedByLeader,
+            }
+        );
 
     Task<Result<ReplicationStatus>> IRaftClusterMember.AppendEntriesAsync<TEntry, TList>(
-        long term, TList entries, long prevLogIndex, long prevLogTerm, long commitIndex, CancellationToken token)
+        long term,
+        TList entries,
+        long prevLogIndex,
+        long prevLogTerm,
+        long commitIndex,
+        CancellationToken token
+    )
     {
         Invariant.Holds(entries is EntryRange, "entries to send come from this project's log");
         var range = (EntryRange)(object)entries;
@@ -135,15 +165,23 @@ internal sealed partial class PeerMember(
     }
 
     Task<Result<HeartbeatResult>> IRaftClusterMember.InstallSnapshotAsync(
-        long term, IRaftLogEntry snapshot, long snapshotIndex, IDataTransferObject configuration, long configurationVersion, CancellationToken token) =>
-        ProbeOrSendSnapshotAsync(term, snapshotIndex, snapshot.Term, isRound: true, token);
+        long term,
+        IRaftLogEntry snapshot,
+        long snapshotIndex,
+        IDataTransferObject configuration,
+        long configurationVersion,
+        CancellationToken token
+    ) => ProbeOrSendSnapshotAsync(term, snapshotIndex, snapshot.Term, isRound: true, token);
 
-    Task<long?> IRaftClusterMember.SynchronizeAsync(long commitIndex, CancellationToken token) => Task.FromResult<long?>(null);
+    Task<long?> IRaftClusterMember.SynchronizeAsync(long commitIndex, CancellationToken token) =>
+        Task.FromResult<long?>(null);
 
     ValueTask IRaftClusterMember.CancelPendingRequestsAsync() => ValueTask.CompletedTask;
 
-    ValueTask<IReadOnlyDictionary<string, string>> IClusterMember.GetMetadataAsync(bool refresh, CancellationToken token) =>
-        ValueTask.FromResult<IReadOnlyDictionary<string, string>>(new Dictionary<string, string>());
+    ValueTask<IReadOnlyDictionary<string, string>> IClusterMember.GetMetadataAsync(
+        bool refresh,
+        CancellationToken token
+    ) => ValueTask.FromResult<IReadOnlyDictionary<string, string>>(new Dictionary<string, string>());
 
     Task<bool> IClusterMember.ResignAsync(CancellationToken token) =>
         _remote || _node is null ? Task.FromResult(false) : _node.OnResignAsync(token).AsTask();
@@ -152,9 +190,7 @@ internal sealed partial class PeerMember(
     /// Does nothing. The library disposes of a member that loses its vote, but that member may remain a learner; its
     /// owner closes it.
     /// </summary>
-    void IDisposable.Dispose()
-    {
-    }
+    void IDisposable.Dispose() { }
 
     /// <summary>Closes the connections.</summary>
     public void Close()
@@ -184,7 +220,8 @@ internal sealed partial class PeerMember(
                 return LearnerProgress.Part; // The log was compacted further between the two reads.
             }
 
-            var behind = await ProbeOrSendSnapshotAsync(term, floor, floorTerm, isRound: false, token).ConfigureAwait(false);
+            var behind = await ProbeOrSendSnapshotAsync(term, floor, floorTerm, isRound: false, token)
+                .ConfigureAwait(false);
             var hasFloor = behind.Value == HeartbeatResult.Replicated;
             _feeding = (term, hasFloor ? floor : floor - 1);
             return hasFloor ? LearnerProgress.Part : LearnerProgress.Waits;
@@ -205,7 +242,12 @@ internal sealed partial class PeerMember(
     /// acknowledgement: at best it is the library's "replicated, but nothing of this term", which commits nothing.
     /// </summary>
     private async Task<Result<HeartbeatResult>> ProbeOrSendSnapshotAsync(
-        long term, long index, long indexTerm, bool isRound, CancellationToken token)
+        long term,
+        long index,
+        long indexTerm,
+        bool isRound,
+        CancellationToken token
+    )
     {
         ThrowIfDeposed(term);
         var request = new AppendRequest(term, index, indexTerm, index, state(), []);
@@ -237,19 +279,25 @@ internal sealed partial class PeerMember(
     /// because the library treats the responses of a round as equal.
     /// </summary>
     private async Task<Result<ReplicationStatus>> SendAsync(
-        long term, EntryRange range, long previousIndex, long previousTerm, long committed, bool isRound,
-        CancellationToken token)
+        long term,
+        EntryRange range,
+        long previousIndex,
+        long previousTerm,
+        long committed,
+        bool isRound,
+        CancellationToken token
+    )
     {
         // Entries that arrived in this term stay there, so an interrupted round resumes at the match index.
         var known = MatchIndex(term);
         if (known > previousIndex && known <= range.Last && range.Log.TermAt(known) is { } knownTerm)
         {
             previousIndex = known;
-previousTerm = knownTerm;
+            previousTerm = knownTerm;
         }
 
         var hasBackedUp = false;
-var wasCalled = false;
+        var wasCalled = false;
         while (true)
         {
             var first = previousIndex + 1;
@@ -272,7 +320,11 @@ var wasCalled = false;
             if (reply.Response is (byte)HeartbeatResult.Rejected or (byte)HeartbeatResult.UnsupportedVersion)
             {
 #if CHAOS
-                if (StateMachine.Mutant.Is(StateMachine.Mutant.CountSnapshot) && reply.Term <= term && range.Log.TermAt(reply.LastIndex) is null)
+                if (
+                    StateMachine.Mutant.Is(StateMachine.Mutant.CountSnapshot)
+                    && reply.Term <= term
+                    && range.Log.TermAt(reply.LastIndex) is null
+                )
                 {
                     // QuorumRules would correct the library's count from the match indexes, so the mutant falsifies
                     // those too.
@@ -284,14 +336,19 @@ var wasCalled = false;
 #endif
                 // The member may have lost entries: its disk was lost or its log set aside.
                 _match.Forget(term);
-                if (!hasBackedUp && reply.Term <= term && reply.LastIndex < previousIndex && range.Log.TermAt(reply.LastIndex) is { } lastTerm)
+                if (
+                    !hasBackedUp
+                    && reply.Term <= term
+                    && reply.LastIndex < previousIndex
+                    && range.Log.TermAt(reply.LastIndex) is { } lastTerm
+                )
                 {
                     // The member only lacks entries, as every follower lacks a new leader's first one. Retry from its
                     // last entry here. Reporting it to the library would end the round, and the next one waits for a
                     // heartbeat interval, or for a member that hangs.
                     previousIndex = reply.LastIndex;
-previousTerm = lastTerm;
-hasBackedUp = true;
+                    previousTerm = lastTerm;
+                    hasBackedUp = true;
                     continue;
                 }
 
@@ -302,7 +359,7 @@ hasBackedUp = true;
             if (entries.Count > 0)
             {
                 previousIndex = entries[^1].Index;
-previousTerm = entries[^1].Term;
+                previousTerm = entries[^1].Term;
             }
 
             RaiseMatch(term, previousIndex, reply);
@@ -312,7 +369,8 @@ previousTerm = entries[^1].Term;
                 ThrowIfUncounted(reply, isRound, next: previousIndex + 1);
 
                 // Decide from our own log, because the library's check remembers an earlier request's result.
-                var result = previousTerm == term ? HeartbeatResult.ReplicatedWithLeaderTerm : HeartbeatResult.Replicated;
+                var result =
+                    previousTerm == term ? HeartbeatResult.ReplicatedWithLeaderTerm : HeartbeatResult.Replicated;
                 return Reply(reply.Term, result, previousIndex);
             }
         }
@@ -353,8 +411,11 @@ previousTerm = entries[^1].Term;
     }
 
     private async Task<TReply> CallAsync<TRequest, TReply>(
-        Func<TRequest, CancellationToken, ValueTask<TReply>> call, TRequest request, bool isTimed,
-        CancellationToken token)
+        Func<TRequest, CancellationToken, ValueTask<TReply>> call,
+        TRequest request,
+        bool isTimed,
+        CancellationToken token
+    )
     {
         var (trips, started) = isTimed ? (RoundTrips, time.GetTimestamp()) : default;
         try
@@ -387,9 +448,10 @@ previousTerm = entries[^1].Term;
         }
     }
 
-    private static Result<ReplicationStatus> Reply(long term, HeartbeatResult result, long lastIndex) => new()
-    {
-        Term = term,
-        Value = new ReplicationStatus { Result = result, LastIndex = lastIndex },
-    };
+    private static Result<ReplicationStatus> Reply(long term, HeartbeatResult result, long lastIndex) =>
+        new()
+        {
+            Term = term,
+            Value = new ReplicationStatus { Result = result, LastIndex = lastIndex },
+        };
 }

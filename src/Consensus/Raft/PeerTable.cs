@@ -71,9 +71,11 @@ internal sealed class PeerTable(Func<Member, PeerMember>? make = null) : IReadOn
         foreach (var voter in voters)
         {
             // A minority may have less.
-            if (voter.DiskSpace is { } space
+            if (
+                voter.DiskSpace is { } space
                 && CountWithAtMost(space) > (voters.Length - 1) / 2
-                && (found is null || HasLess(space, found.Value.Room)))
+                && (found is null || HasLess(space, found.Value.Room))
+            )
             {
                 found = (voter.Member.Id, space);
             }
@@ -100,13 +102,16 @@ internal sealed class PeerTable(Func<Member, PeerMember>? make = null) : IReadOn
     /// <summary>Builds the table for another configuration. Unchanged members keep their objects.</summary>
     public Peers BuildFor(ClusterConfiguration configuration)
     {
-        var all = configuration.Members
-            .Select(member => (member.IsVoter, Peer: All.FirstOrDefault(peer => peer.Member == member.Member) ?? Make(member.Member)))
+        var all = configuration
+            .Members.Select(member =>
+                (member.IsVoter, Peer: All.FirstOrDefault(peer => peer.Member == member.Member) ?? Make(member.Member))
+            )
             .ToArray();
         return new Peers(
             [.. all.Select(one => one.Peer)],
             [.. all.Where(one => one.IsVoter).Select(one => one.Peer)],
-            all.Select(one => one.Peer).FirstOrDefault(peer => !peer.IsRemote));
+            all.Select(one => one.Peer).FirstOrDefault(peer => !peer.IsRemote)
+        );
     }
 
     /// <summary>Installs a table that <see cref="BuildFor"/> built.</summary>

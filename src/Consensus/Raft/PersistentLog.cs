@@ -32,13 +32,17 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
     private long _leaderTerm;
 
     private PersistentLog()
-        : base(null!, null!)
-    {
-    }
+        : base(null!, null!) { }
 
     /// <summary>Wraps a log and a vote.</summary>
     public static PersistentLog Create(
-        string self, IRaftLog log, IVoteStore votes, CommitProgress progress, ConfigurationStore configurations, QuorumRules quorum)
+        string self,
+        IRaftLog log,
+        IVoteStore votes,
+        CommitProgress progress,
+        ConfigurationStore configurations,
+        QuorumRules quorum
+    )
     {
         var shell = (PersistentLog)RuntimeHelpers.GetUninitializedObject(typeof(PersistentLog));
         shell._self = Encoding.UTF8.GetBytes(self);
@@ -152,7 +156,12 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
     {
         // The library stores the vote next, so save both in one disk write. If it then withholds the vote, the
         // candidate is not told of it.
-        RaiseTerm(term, _candidateRequest.Value is { } request && request.Term == term && IsCandidateUpToDate(request.Last) ? request.Candidate : []);
+        RaiseTerm(
+            term,
+            _candidateRequest.Value is { } request && request.Term == term && IsCandidateUpToDate(request.Last)
+                ? request.Candidate
+                : []
+        );
         return ValueTask.CompletedTask;
     }
 
@@ -239,7 +248,11 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
     /// Appends a leader's entries on a follower. It completes when they, and all before them, are on disk.
     /// </summary>
     async ValueTask IAuditTrail<IRaftLogEntry>.AppendAsync<TEntry>(
-        ILogEntryProducer<TEntry> entries, long startIndex, bool skipCommitted, CancellationToken token)
+        ILogEntryProducer<TEntry> entries,
+        long startIndex,
+        bool skipCommitted,
+        CancellationToken token
+    )
     {
         var last = startIndex - 1 + entries.RemainingCount;
         var received = entries.RemainingCount > 0 ? new LogEntry[entries.RemainingCount] : [];
@@ -248,7 +261,12 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
             Invariant.Holds(entries.Current is RaftEntry, "entries arrive through this project's transport alone");
             received[count] = ((RaftEntry)(object)entries.Current).Entry;
             Invariant.Holds(received[count].Index == startIndex + count, "entries arrive with their own indexes");
-            StoreIfConfiguration(received[count].Index, received[count].Term, received[count].Kind, received[count].Payload);
+            StoreIfConfiguration(
+                received[count].Index,
+                received[count].Term,
+                received[count].Kind,
+                received[count].Payload
+            );
         }
 
         // Sync even for an empty request. An earlier request may have been interrupted between append and sync, and
@@ -256,14 +274,18 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
         // it has nothing else to do, and the leader sends nothing before the response.
         if (!await _log.StoreAsync(received, last, _progress.Committed).ConfigureAwait(false))
         {
-            throw new OperationCanceledException("the entries were cut off by a later leader's before they were synced");
+            throw new OperationCanceledException(
+                "the entries were cut off by a later leader's before they were synced"
+            );
         }
     }
 
     ValueTask IAuditTrail<IRaftLogEntry>.AppendAsync<TEntry>(TEntry entry, long startIndex, CancellationToken token) =>
         throw new InvariantException("snapshots do not travel through the library's log");
 
-    /// <summary>Commits up to an index, once this disk has it: a leader counts itself, so it must have it too.</summary>
+    /// <summary>
+    /// Commits up to an index, once this disk has it: a leader counts itself, so it must have it too.
+    /// </summary>
     async ValueTask<long> IAuditTrail.CommitAsync(long endIndex, CancellationToken token)
     {
         var before = _progress.Committed;
@@ -291,7 +313,11 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
         _progress.Applied.WaitAsync(index, token);
 
     ValueTask<TResult> IAuditTrail<IRaftLogEntry>.ReadAsync<TResult>(
-        ILogEntryConsumer<IRaftLogEntry, TResult> reader, long startIndex, long endIndex, CancellationToken token)
+        ILogEntryConsumer<IRaftLogEntry, TResult> reader,
+        long startIndex,
+        long endIndex,
+        CancellationToken token
+    )
     {
         if (reader.LogEntryMetadataOnly)
         {
@@ -340,7 +366,9 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
     /// then the length.
     /// </summary>
     private bool IsCandidateUpToDate(LogPlace last) =>
-        _log.LastIndex is var lastIndex && _log.TermAt(lastIndex) is { } term && (last.Term > term || (last.Term == term && last.Index >= lastIndex));
+        _log.LastIndex is var lastIndex
+        && _log.TermAt(lastIndex) is { } term
+        && (last.Term > term || (last.Term == term && last.Index >= lastIndex));
 
     private void StoreIfConfiguration(long index, long term, LogEntryKind kind, ReadOnlyMemory<byte> payload)
     {

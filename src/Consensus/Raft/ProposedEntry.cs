@@ -5,7 +5,8 @@ using RaftCluster.Node.Consensus.Log;
 namespace RaftCluster.Node.Consensus.Raft;
 
 /// <summary>An entry that this node proposes as the leader of <paramref name="term"/>.</summary>
-internal sealed class ProposedEntry(long term, ReadOnlyMemory<byte> payload, LogEntryKind kind = LogEntryKind.Command) : IRaftLogEntry
+internal sealed class ProposedEntry(long term, ReadOnlyMemory<byte> payload, LogEntryKind kind = LogEntryKind.Command)
+    : IRaftLogEntry
 {
     public LogEntryKind Kind => kind;
 

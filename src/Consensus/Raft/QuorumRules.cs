@@ -37,7 +37,8 @@ internal sealed class QuorumRules(string self, IRaftLog log, ConfigurationStore 
         var configuration = configurations.Newest(log).Configuration;
         lock (_gate)
         {
-            return _votesTerm == term && configuration.Voters.Count(voter => _granted.Contains(voter.Id)) >= configuration.Majority;
+            return _votesTerm == term
+                && configuration.Voters.Count(voter => _granted.Contains(voter.Id)) >= configuration.Majority;
         }
     }
 

@@ -25,7 +25,13 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     // Held while the library's list of members is replaced.
     private readonly AsyncLock _adopting = new();
 
-    public RaftNode(ConsensusOptions options, PeerTable peers, bool mayCampaign, Action<int, string> stop, ILogger logger)
+    public RaftNode(
+        ConsensusOptions options,
+        PeerTable peers,
+        bool mayCampaign,
+        Action<int, string> stop,
+        ILogger logger
+    )
         : base(new Configuration(options, mayCampaign))
     {
         _peers = peers;
@@ -38,7 +44,9 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     /// <inheritdoc/>
     protected override ILogger Logger { get; }
 
-    /// <summary>Whether this node leads and has committed in its own term, so that its commit index is the cluster's.</summary>
+    /// <summary>
+    /// Whether this node leads and has committed in its own term, so that its commit index is the cluster's.
+    /// </summary>
     public bool LeadsWithCommit
     {
         get
@@ -62,7 +70,9 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     /// <remarks>
     /// The library may still name a deposed leader, whose token becomes active again after it has granted a vote.
     /// </remarks>
-    public bool IsLeading => Leader is { IsRemote: false } && !ConsensusToken.IsCancellationRequested
+    public bool IsLeading =>
+        Leader is { IsRemote: false }
+        && !ConsensusToken.IsCancellationRequested
         && (AuditTrail is not PersistentLog log || log.LeaderTerm == Term);
 
     /// <summary>This node's current term.</summary>
@@ -83,8 +93,12 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
         if (AuditTrail is PersistentLog log)
         {
             log.BeforeElection = () => ElectionControl.Restore(this, _timeout);
-            log.OnElectionVoid ??= () => BackgroundTasks.Forget(
-                "return to following", OnFailure.EndNode, Task.Run(RestartAsFollowerAsync, CancellationToken.None));
+            log.OnElectionVoid ??= () =>
+                BackgroundTasks.Forget(
+                    "return to following",
+                    OnFailure.EndNode,
+                    Task.Run(RestartAsFollowerAsync, CancellationToken.None)
+                );
         }
 
         await Adopt().ConfigureAwait(false);
@@ -147,7 +161,14 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
 
     /// <summary>Handles a leader's entries or heartbeat.</summary>
     public async ValueTask<Result<ReplicationStatus>> OnAppendAsync(
-        string leader, long term, LogEntry[] entries, long previousIndex, long previousTerm, long committed, CancellationToken token)
+        string leader,
+        long term,
+        LogEntry[] entries,
+        long previousIndex,
+        long previousTerm,
+        long committed,
+        CancellationToken token
+    )
     {
         using (await _appends.AcquireAsync(token).ConfigureAwait(false))
         {
@@ -166,7 +187,16 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
             }
 
             var result = await AppendEntriesAsync(
-                IdOf(leader) ?? default, term, new EntryProducer(entries), previousIndex, previousTerm, committed, 0, token).ConfigureAwait(false);
+                    IdOf(leader) ?? default,
+                    term,
+                    new EntryProducer(entries),
+                    previousIndex,
+                    previousTerm,
+                    committed,
+                    0,
+                    token
+                )
+                .ConfigureAwait(false);
 
             // Adopt before responding: a leader that relies on this node having the entries also relies on it using
             // their configuration. Skip it for a deposed leader's request, because this node may lead, and use a list
@@ -184,7 +214,13 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     public ValueTask<AsyncLock.Holder> HoldAppendsAsync() => _appends.AcquireAsync();
 
     /// <summary>Handles a candidate's request for this node's vote.</summary>
-    public async ValueTask<Result<bool>> OnVoteAsync(string candidate, long term, long lastIndex, long lastTerm, CancellationToken token)
+    public async ValueTask<Result<bool>> OnVoteAsync(
+        string candidate,
+        long term,
+        long lastIndex,
+        long lastTerm,
+        CancellationToken token
+    )
     {
         if (AuditTrail is PersistentLog log)
         {
@@ -226,7 +262,9 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
         {
             var termChanged = ((PersistentLog)AuditTrail).NextTerm;
             await CampaignAsync(term, token).ConfigureAwait(false);
-            await termChanged.WaitAsync(_campaignStartTimeout, CancellationToken.None).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await termChanged
+                .WaitAsync(_campaignStartTimeout, CancellationToken.None)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 
@@ -289,11 +327,12 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
 
         // The library's timer never starts an election, because ICandidate.IsCleared rejects it. It limits an
         // election's duration, and makes a learner forget a silent leader.
-        public ElectionTimeout ElectionTimeout => new()
-        {
-            LowerValue = (int)MinTimeout(options).TotalMilliseconds,
-            UpperValue = (int)MinTimeout(options).TotalMilliseconds * 3 / 2,
-        };
+        public ElectionTimeout ElectionTimeout =>
+            new()
+            {
+                LowerValue = (int)MinTimeout(options).TotalMilliseconds,
+                UpperValue = (int)MinTimeout(options).TotalMilliseconds * 3 / 2,
+            };
 
         public static TimeSpan MinTimeout(ConsensusOptions options) => options.ElectionTimeout * 2;
 

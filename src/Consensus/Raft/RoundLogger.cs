@@ -19,10 +19,18 @@ internal sealed class RoundLogger(ILogger inner) : ILogger
 
     /// <inheritdoc/>
     public void Log<TState>(
-        LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter)
+        LogLevel logLevel,
+        EventId eventId,
+        TState state,
+        Exception? exception,
+        Func<TState, Exception?, string> formatter
+    )
     {
         // A round that is cancelled because the leadership or the node ends is not a problem.
-        if (eventId.Id is ReplicationFailed or InstallingSnapshot or SlowMember || exception is OperationCanceledException)
+        if (
+            eventId.Id is ReplicationFailed or InstallingSnapshot or SlowMember
+            || exception is OperationCanceledException
+        )
         {
             logLevel = LogLevel.Debug;
         }

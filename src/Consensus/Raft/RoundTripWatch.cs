@@ -35,7 +35,7 @@ internal sealed partial class RoundTripWatch(string member, ConsensusOptions opt
         {
             _warnedAt = time.GetTimestamp();
             var trip = (long)took.TotalMilliseconds;
-var timeout = (long)options.ElectionTimeout.TotalMilliseconds;
+            var timeout = (long)options.ElectionTimeout.TotalMilliseconds;
             Log.TooSlow(logger, member, trip, timeout, trip * 4);
         }
     }
@@ -46,7 +46,8 @@ var timeout = (long)options.ElectionTimeout.TotalMilliseconds;
             1254,
             LogLevel.Warning,
             "{Member} takes {RoundTrip} ms to respond, which is too long for an election timeout of {Timeout} ms: "
-            + "start all nodes with --election-timeout {Advice}ms")]
+                + "start all nodes with --election-timeout {Advice}ms"
+        )]
         public static partial void TooSlow(ILogger logger, string member, long roundTrip, long timeout, long advice);
     }
 }

@@ -87,7 +87,7 @@ internal sealed class VoterMatches
         lock (_change)
         {
             var term = _currentTerm();
-var others = _others();
+            var others = _others();
             if (_known.Term < term || !_known.Others.AsSpan().SequenceEqual(others.AsSpan()))
             {
                 var before = _known;

@@ -8,7 +8,8 @@ internal sealed class ClusterReadIndex(
     KnownLeader known,
     LeaderReadIndex leaderIndex,
     FollowerReadIndex followerIndex,
-    TimeProvider time)
+    TimeProvider time
+)
 {
     /// <inheritdoc cref="IReadIndex.ConfirmLeadershipAsync"/>
     public async ValueTask<ReadIndex?> ConfirmLeadershipAsync(CancellationToken cancellation)
@@ -19,15 +20,18 @@ internal sealed class ClusterReadIndex(
             {
                 var leader = await known.Watch.WaitAsync(cancellation).ConfigureAwait(false);
                 var startedAt = time.GetTimestamp();
-                var index = leader.Id == options.Self.Id
-                    ? await leaderIndex.GetAsync(cancellation).ConfigureAwait(false)
-                    : await followerIndex.GetAsync(leader, cancellation).ConfigureAwait(false);
+                var index =
+                    leader.Id == options.Self.Id
+                        ? await leaderIndex.GetAsync(cancellation).ConfigureAwait(false)
+                        : await followerIndex.GetAsync(leader, cancellation).ConfigureAwait(false);
                 if (index is { } proven)
                 {
                     return new ReadIndex(proven, startedAt);
                 }
 
-                await known.Watch.WaitForChangeAsync(leader, options.HeartbeatInterval, cancellation).ConfigureAwait(false);
+                await known
+                    .Watch.WaitForChangeAsync(leader, options.HeartbeatInterval, cancellation)
+                    .ConfigureAwait(false);
             }
             catch (OperationCanceledException)
             {

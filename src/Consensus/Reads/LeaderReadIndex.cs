@@ -33,8 +33,11 @@ internal sealed class LeaderReadIndex(RaftNode raft, CommitProgress progress, IR
 
         // Use the cheap probe only when idle. Otherwise a calling follower needs the new commit index too, and writes
         // run full rounds anyway.
-        if (committed == _announced && committed == log.LastIndex
-            && await probe.TryProveAsync(committed).ConfigureAwait(false))
+        if (
+            committed == _announced
+            && committed == log.LastIndex
+            && await probe.TryProveAsync(committed).ConfigureAwait(false)
+        )
         {
             return committed;
         }
@@ -47,14 +50,14 @@ internal sealed class LeaderReadIndex(RaftNode raft, CommitProgress progress, IR
                 // A task that is already complete belongs to a round that started before this call, which proves
                 // nothing.
                 round = raft.ForceReplicationAsync();
-            }
-            while (round.IsCompletedSuccessfully);
+            } while (round.IsCompletedSuccessfully);
 
             await round.ConfigureAwait(false);
             _announced = committed;
             return committed;
         }
-        catch (Exception lost) when (lost is NotLeaderException or OperationCanceledException or ObjectDisposedException)
+        catch (Exception lost)
+            when (lost is NotLeaderException or OperationCanceledException or ObjectDisposedException)
         {
             return null;
         }

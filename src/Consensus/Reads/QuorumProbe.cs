@@ -11,7 +11,13 @@ namespace RaftCluster.Node.Consensus.Reads;
 /// fails, and the caller falls back to that round.
 /// </summary>
 internal sealed class QuorumProbe(
-    string self, RaftNode raft, IRaftLog log, ConfigurationStore configurations, PeerTable peers, TimeProvider time)
+    string self,
+    RaftNode raft,
+    IRaftLog log,
+    ConfigurationStore configurations,
+    PeerTable peers,
+    TimeProvider time
+)
 {
     /// <summary>A voter that hangs delays one read by this time. Later reads skip it.</summary>
     private static readonly TimeSpan _limit = TimeSpan.FromMilliseconds(20);
@@ -24,16 +30,22 @@ internal sealed class QuorumProbe(
     public async ValueTask<bool> TryProveAsync(long committed)
     {
         var term = raft.Term;
-var members = configurations.Newest(log);
-        if (members.Index > committed || log.TermAt(committed) != term || !raft.IsLeading
-            || Choose(members.Configuration, term, committed) is not { } chosen)
+        var members = configurations.Newest(log);
+        if (
+            members.Index > committed
+            || log.TermAt(committed) != term
+            || !raft.IsLeading
+            || Choose(members.Configuration, term, committed) is not { } chosen
+        )
         {
             return false;
         }
 
         if (chosen.Length > 0)
         {
-            var probing = chosen is [var one] ? ProbeAsync(one, term, committed) : ProbeAllAsync(chosen, term, committed);
+            var probing = chosen is [var one]
+                ? ProbeAsync(one, term, committed)
+                : ProbeAllAsync(chosen, term, committed);
             await ((Task)probing.WaitAsync(_limit, time)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (probing is not { IsCompletedSuccessfully: true, Result: true })
             {
@@ -58,8 +70,8 @@ var members = configurations.Newest(log);
         {
             return await voter.FollowsAsync(term, committed).ConfigureAwait(false);
         }
-        catch (Exception lost) when (
-            lost is MemberUnavailableException or OperationCanceledException or ObjectDisposedException)
+        catch (Exception lost)
+            when (lost is MemberUnavailableException or OperationCanceledException or ObjectDisposedException)
         {
             return false;
         }
@@ -79,11 +91,16 @@ var members = configurations.Newest(log);
             var nearest = _maxRoundTrip;
             foreach (var member in configuration.Members)
             {
-                if (member.IsVoter && peers.Find(member.Id) is { IdleRoundTrip: { } trip } peer && trip <= nearest
-                    && peer.MatchIndex(term) >= committed && Array.IndexOf(chosen, peer, 0, at) < 0)
+                if (
+                    member.IsVoter
+                    && peers.Find(member.Id) is { IdleRoundTrip: { } trip } peer
+                    && trip <= nearest
+                    && peer.MatchIndex(term) >= committed
+                    && Array.IndexOf(chosen, peer, 0, at) < 0
+                )
                 {
                     chosen[at] = peer;
-nearest = trip;
+                    nearest = trip;
                 }
             }
 

@@ -2,7 +2,9 @@ using RaftCluster.Node.Consensus.Log.Disk;
 
 namespace RaftCluster.Node.Consensus.Snapshots;
 
-/// <summary>A small file of the data folder that says that this node is drained: a restart does not end its maintenance.</summary>
+/// <summary>
+/// A small file of the data folder that says that this node is drained: a restart does not end its maintenance.
+/// </summary>
 /// <param name="disk">The disk.</param>
 /// <param name="data">The data folder.</param>
 internal sealed class DrainMark(IDisk disk, string data)

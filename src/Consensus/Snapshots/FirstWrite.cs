@@ -26,14 +26,17 @@ internal sealed class FirstWrite
     public FirstWrite(IDisk disk, string data, IRaftLog log)
     {
         _disk = disk;
-_path = Path.Combine(data, FileName);
-_log = log;
+        _path = Path.Combine(data, FileName);
+        _log = log;
         if (SmallFile.Read(disk, _path) is not { } bytes)
         {
             return;
         }
 
-        if (Decode(bytes) is { } recorded && (recorded.Index < log.FirstIndex || log.TermAt(recorded.Index) == recorded.Term))
+        if (
+            Decode(bytes) is { } recorded
+            && (recorded.Index < log.FirstIndex || log.TermAt(recorded.Index) == recorded.Term)
+        )
         {
             _recorded = recorded;
             return;
@@ -55,12 +58,13 @@ _log = log;
         SmallFile.Read(disk, Path.Combine(data, FileName)) is { } bytes ? Decode(bytes)?.Time ?? 0 : 0;
 
     /// <summary>What a node whose rows are at this position knows of its history.</summary>
-    public Lineage LineageAt(AppliedPosition applied) => _recorded switch
-    {
-        { Term: > 0 } recorded => new Lineage(recorded.Time, applied.Time, recorded.Index - 1),
-        { Time: 0 } when applied.Time == 0 => new Lineage(0, 0, applied.Index),
-        var recorded => new Lineage(recorded.Time, applied.Time),
-    };
+    public Lineage LineageAt(AppliedPosition applied) =>
+        _recorded switch
+        {
+            { Term: > 0 } recorded => new Lineage(recorded.Time, applied.Time, recorded.Index - 1),
+            { Time: 0 } when applied.Time == 0 => new Lineage(0, 0, applied.Index),
+            var recorded => new Lineage(recorded.Time, applied.Time),
+        };
 
     /// <summary>
     /// Whether another node has committed writes that this node's log lacks. A rightful leader has every committed
@@ -136,7 +140,8 @@ _log = log;
             ? new Noted(
                 BinaryPrimitives.ReadInt64LittleEndian(bytes),
                 BinaryPrimitives.ReadInt64LittleEndian(bytes[8..]),
-                BinaryPrimitives.ReadInt64LittleEndian(bytes[16..]))
+                BinaryPrimitives.ReadInt64LittleEndian(bytes[16..])
+            )
             : null;
 
     private sealed record Noted(long Index, long Term, long Time);

@@ -17,13 +17,13 @@ internal sealed class IncomingSnapshot : IDisposable
     private readonly IDisk _disk;
     private IDiskFile? _open;
 
-    private IncomingSnapshot(IDisk disk, string folder, SnapshotManifest manifest, int file) 
-{
-_disk = disk;
-Folder = folder;
-Manifest = manifest;
-File = file;
-}
+    private IncomingSnapshot(IDisk disk, string folder, SnapshotManifest manifest, int file)
+    {
+        _disk = disk;
+        Folder = folder;
+        Manifest = manifest;
+        File = file;
+    }
 
     public string Folder { get; }
 
@@ -100,7 +100,7 @@ File = file;
         file.Dispose();
         _disk.SyncFolder(Folder);
         _open = null;
-Offset = 0;
+        Offset = 0;
         File++;
     }
 }

@@ -11,9 +11,16 @@ namespace RaftCluster.Node.Consensus.Snapshots;
 /// that frees a segment. Between snapshots it records how far the log is committed.
 /// </summary>
 internal sealed partial class LogCompactor(
-    IStateMachine machine, IRaftLog log, CommitMarker commitMarker, ConfigurationStore configurations, SnapshotCache snapshots,
-    ConsensusOptions options, Action<int, string> stop, TimeProvider time, ILogger logger)
-    : IAsyncDisposable
+    IStateMachine machine,
+    IRaftLog log,
+    CommitMarker commitMarker,
+    ConfigurationStore configurations,
+    SnapshotCache snapshots,
+    ConsensusOptions options,
+    Action<int, string> stop,
+    TimeProvider time,
+    ILogger logger
+) : IAsyncDisposable
 {
     private static readonly TimeSpan _pollInterval = TimeSpan.FromSeconds(1);
 
@@ -63,7 +70,12 @@ internal sealed partial class LogCompactor(
     private bool IsDue()
     {
         var hasNewEntries = machine.Applied.Index > _snapshotIndex;
-        return hasNewEntries && (WouldFreeSpace() || log.BytesFrom(_snapshotIndex + 1) >= options.SnapshotBytes || time.GetElapsedTime(_snapshotAt) >= options.SnapshotInterval);
+        return hasNewEntries
+            && (
+                WouldFreeSpace()
+                || log.BytesFrom(_snapshotIndex + 1) >= options.SnapshotBytes
+                || time.GetElapsedTime(_snapshotAt) >= options.SnapshotInterval
+            );
     }
 
     /// <summary>
@@ -89,14 +101,18 @@ internal sealed partial class LogCompactor(
         }
 
         _snapshotIndex = persisted.Index;
-_snapshotAt = time.GetTimestamp();
+        _snapshotAt = time.GetTimestamp();
         options.Measures.SnapshotsTaken.Add();
         Log.Taken(logger, persisted.Index, persisted.Revision, Math.Max(cut, before), log.LastIndex);
     }
 
     private static partial class Log
     {
-        [LoggerMessage(1231, LogLevel.Information, "took a snapshot at entry {Index}, revision {Revision}; the log keeps entries {First} to {Last}")]
+        [LoggerMessage(
+            1231,
+            LogLevel.Information,
+            "took a snapshot at entry {Index}, revision {Revision}; the log keeps entries {First} to {Last}"
+        )]
         public static partial void Taken(ILogger logger, long index, long revision, long first, long last);
     }
 }

@@ -17,14 +17,20 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
     private readonly VoteStore _votes;
     private readonly SegmentedLog _log;
 
-    private NodeStorage(StoreFolders folders, ConfigurationStore configurations, RowStore rows, VoteStore votes, SegmentedLog log) 
-{
-Folders = folders;
-Configurations = configurations;
-Rows = rows;
-_votes = votes;
-_log = log;
-}
+    private NodeStorage(
+        StoreFolders folders,
+        ConfigurationStore configurations,
+        RowStore rows,
+        VoteStore votes,
+        SegmentedLog log
+    )
+    {
+        Folders = folders;
+        Configurations = configurations;
+        Rows = rows;
+        _votes = votes;
+        _log = log;
+    }
 
     /// <summary>The rows.</summary>
     public RowStore Rows { get; }
@@ -32,7 +38,9 @@ _log = log;
     /// <summary>Why the node is being rebuilt from the others; null when it is not.</summary>
     public string? RebuildReason => Folders.Pointer.IsRebuilding ? Folders.Pointer.Reason : null;
 
-    /// <summary>Whether its folder was empty and it has not caught up since: it may be an old node that lost its disk.</summary>
+    /// <summary>
+    /// Whether its folder was empty and it has not caught up since: it may be an old node that lost its disk.
+    /// </summary>
     public bool IsNew => Folders.Pointer.Phase == RebuildPhase.New;
 
     /// <summary>The name of the folder, in the data folder, that holds the rows now.</summary>
@@ -76,7 +84,9 @@ _log = log;
     /// </param>
     /// <param name="rebuild">Whether to set aside what is there, as if it were damaged.</param>
     /// <param name="segmentBytes">The size of the log's segment files. The log is compacted in whole files.</param>
-    /// <param name="stop">Ends the process with an <see cref="ExitCode"/> and a line; <see cref="FailStop.Now"/> when null.</param>
+    /// <param name="stop">
+    /// Ends the process with an <see cref="ExitCode"/> and a line; <see cref="FailStop.Now"/> when null.
+    /// </param>
     /// <param name="warn">Receives a message about what was found damaged, and where it was set aside.</param>
     /// <param name="synced">
     /// Called with the duration of each sync of the log, and the bytes written since the previous one.
@@ -90,7 +100,8 @@ _log = log;
         int segmentBytes = 64 << 20,
         Action<int, string>? stop = null,
         Action<string>? warn = null,
-        Action<TimeSpan, long>? synced = null)
+        Action<TimeSpan, long>? synced = null
+    )
     {
         stop ??= FailStop.Now;
         try
@@ -130,12 +141,15 @@ _log = log;
                 {
                     LocalDisk.Instance.CreateFolder(log);
                     var aside = folders.SetAside(log);
-                    warn?.Invoke($"is reset, to be rebuilt from the other nodes: {folders.Pointer.Reason}; what its log was is in {aside}");
+                    warn?.Invoke(
+                        $"is reset, to be rebuilt from the other nodes: {folders.Pointer.Reason}; what its log was is in {aside}"
+                    );
                 }
 
                 try
                 {
-                    return await OpenAsync(folders, configurations, log, options, stop, mayRebuild).ConfigureAwait(false);
+                    return await OpenAsync(folders, configurations, log, options, stop, mayRebuild)
+                        .ConfigureAwait(false);
                 }
                 catch (DamageException damage)
                 {
@@ -219,7 +233,8 @@ _log = log;
         string folder,
         SegmentedLogOptions options,
         Action<int, string> stop,
-        bool mayRebuild)
+        bool mayRebuild
+    )
     {
         var votes = VoteStore.Open(folder, stop);
         RowStore? rows = null;
@@ -281,7 +296,12 @@ _log = log;
     }
 
     private static SegmentedLog OpenLog(
-        string folder, SegmentedLogOptions options, Action<int, string> stop, bool mayRebuild, bool isNew)
+        string folder,
+        SegmentedLogOptions options,
+        Action<int, string> stop,
+        bool mayRebuild,
+        bool isNew
+    )
     {
         var opened = false;
         string? damage = null;
@@ -301,7 +321,8 @@ _log = log;
                         stop(code, message);
                     }
                 },
-                mayBeGone: isNew);
+                mayBeGone: isNew
+            );
             Volatile.Write(ref opened, true);
             return log;
         }
@@ -314,7 +335,13 @@ _log = log;
     /// <summary>
     /// Checks that the rows and the log belong together, and finishes a snapshot installation that a crash interrupted.
     /// </summary>
-    private static async Task MatchAsync(StoreFolders folders, RowStore rows, SegmentedLog log, Action<int, string> stop, bool mayRebuild)
+    private static async Task MatchAsync(
+        StoreFolders folders,
+        RowStore rows,
+        SegmentedLog log,
+        Action<int, string> stop,
+        bool mayRebuild
+    )
     {
         if (folders.Pointer.Phase == RebuildPhase.WithoutLog && log.LastIndex < rows.Applied.Index)
         {
@@ -328,14 +355,19 @@ _log = log;
 
         var applied = rows.Applied;
         string? error = null;
-        if (applied.Index > log.LastIndex || (applied.Index >= log.FirstIndex && log.TermAt(applied.Index) != applied.Term))
+        if (
+            applied.Index > log.LastIndex
+            || (applied.Index >= log.FirstIndex && log.TermAt(applied.Index) != applied.Term)
+        )
         {
-            error = $"the rows stand at entry {applied.Index} of term {applied.Term}, and the log, which ends at entry {log.LastIndex}, "
+            error =
+                $"the rows stand at entry {applied.Index} of term {applied.Term}, and the log, which ends at entry {log.LastIndex}, "
                 + "does not have it: one of the two is not this node's, or lost its end";
         }
         else if (applied.Index < log.FirstIndex - 1)
         {
-            error = $"the rows stand at entry {applied.Index}, and the log begins only after entry {log.FirstIndex - 1}: the rows lost their end";
+            error =
+                $"the rows stand at entry {applied.Index}, and the log begins only after entry {log.FirstIndex - 1}: the rows lost their end";
         }
 
         if (error is null)

@@ -11,8 +11,12 @@ namespace RaftCluster.Node.Consensus.Snapshots;
 /// long.
 /// </summary>
 internal sealed class SnapshotCache(
-    IStateMachine machine, StoreFolders folders, Func<long, ConfigurationAt> configurationAt, TimeProvider time, Action<string, string> onRemoveFailed)
-    : IAsyncDisposable
+    IStateMachine machine,
+    StoreFolders folders,
+    Func<long, ConfigurationAt> configurationAt,
+    TimeProvider time,
+    Action<string, string> onRemoveFailed
+) : IAsyncDisposable
 {
     /// <summary>How long an unused copy stays.</summary>
     private static readonly TimeSpan _linger = TimeSpan.FromMinutes(1);
@@ -47,7 +51,9 @@ internal sealed class SnapshotCache(
     /// The copy of an interrupted transfer, which is reused however old it is; null for none.
     /// </param>
     /// <param name="token">Ends the wait for one that another user is making.</param>
-    /// <exception cref="StorageException">The copy can't be made, or is damaged: its files are those of this node's rows.</exception>
+    /// <exception cref="StorageException">
+    /// The copy can't be made, or is damaged: its files are those of this node's rows.
+    /// </exception>
     public async Task<CachedSnapshot> AcquireAsync(long atLeast, CachedSnapshot? resumable, CancellationToken token)
     {
         using var permit = await _making.AcquireAsync(token).ConfigureAwait(false);
@@ -97,7 +103,9 @@ internal sealed class SnapshotCache(
         lock (_gate)
         {
             var copy = _copies.FindLast(copy =>
-                copy.Manifest.Position.Index >= atLeast && (copy == resumable || time.GetElapsedTime(copy.MadeAt) < _maxAge));
+                copy.Manifest.Position.Index >= atLeast
+                && (copy == resumable || time.GetElapsedTime(copy.MadeAt) < _maxAge)
+            );
             if (copy is not null)
             {
                 copy.Users++;
@@ -126,15 +134,19 @@ internal sealed class SnapshotCache(
 
         Span<byte> id = stackalloc byte[16];
         RandomNumberGenerator.Fill(id);
-        var files = new DirectoryInfo(folder).EnumerateFiles()
+        var files = new DirectoryInfo(folder)
+            .EnumerateFiles()
             .OrderBy(file => file.Name, StringComparer.Ordinal)
             .Select(file => new SnapshotFile(file.Name, file.Length))
             .ToImmutableArray();
         return new CachedSnapshot(
             folder,
             new SnapshotManifest(BitConverter.ToUInt128(id), position, files, configurationAt(position.Index)),
-            time.GetTimestamp())
-        { Users = 1 };
+            time.GetTimestamp()
+        )
+        {
+            Users = 1,
+        };
     }
 
     private void Remove(string folder)

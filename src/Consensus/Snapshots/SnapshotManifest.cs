@@ -18,7 +18,11 @@ internal readonly record struct SnapshotFile(string Name, long Length);
 /// <param name="Files">Its files, in the order they are sent.</param>
 /// <param name="Configuration">The configuration at that position. Its entry may no longer be in any log.</param>
 internal sealed record SnapshotManifest(
-    UInt128 Id, AppliedPosition Position, ImmutableArray<SnapshotFile> Files, ConfigurationAt Configuration)
+    UInt128 Id,
+    AppliedPosition Position,
+    ImmutableArray<SnapshotFile> Files,
+    ConfigurationAt Configuration
+)
 {
     private const int FixedLength = 16 + (4 * 8) + 16 + 8;
     private const int MaximumName = 128;
@@ -71,9 +75,9 @@ internal sealed record SnapshotManifest(
         var reader = new FrameReader(bytes);
         var id = reader.UInt128();
         var index = reader.Int64();
-var term = reader.Int64();
-var revision = reader.Int64();
-var time = reader.Int64();
+        var term = reader.Int64();
+        var revision = reader.Int64();
+        var time = reader.Int64();
         var position = new AppliedPosition(index, term, revision, reader.Hash(), time);
         var count = reader.Int64();
         if (index < 1 || term < 1 || count < 1 || count > reader.Remaining / 10)
@@ -97,11 +101,15 @@ var time = reader.Int64();
         }
 
         var configurationIndex = reader.Int64();
-var configurationTerm = reader.Int64();
+        var configurationTerm = reader.Int64();
         var configuration = ConfigurationCodec.Decode(reader.Bytes(reader.Length()));
         return reader.Remaining == 0 && configurationIndex >= 0 && configurationIndex <= index
             ? new SnapshotManifest(
-                id, position, files.MoveToImmutable(), new ConfigurationAt(configurationIndex, configurationTerm, configuration))
+                id,
+                position,
+                files.MoveToImmutable(),
+                new ConfigurationAt(configurationIndex, configurationTerm, configuration)
+            )
             : throw new InvalidDataException($"{reader.Remaining} bytes follow a snapshot's manifest");
     }
 

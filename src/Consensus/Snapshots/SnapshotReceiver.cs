@@ -19,7 +19,8 @@ internal sealed partial class SnapshotReceiver(
     Func<IncomingSnapshot, Task<string?>> install,
     Action<int, string> stop,
     ConsensusMeasures measures,
-    ILogger logger) : IAsyncDisposable
+    ILogger logger
+) : IAsyncDisposable
 {
     private readonly AsyncLock _mutex = new();
     private int _tenths;
@@ -38,13 +39,15 @@ internal sealed partial class SnapshotReceiver(
         using var permit = await _mutex.AcquireAsync(token).ConfigureAwait(false);
         try
         {
-            return Frame.SnapshotReply(kind switch
-            {
-                FrameKind.SnapshotBegin => Begin(body.Span),
-                FrameKind.SnapshotChunk => ReceiveChunk(Frame.ReadChunk(body)),
-                FrameKind.SnapshotInstall => await InstallAsync(body).ConfigureAwait(false),
-                _ => throw new InvalidDataException($"a {kind} frame on the connection for snapshots"),
-            });
+            return Frame.SnapshotReply(
+                kind switch
+                {
+                    FrameKind.SnapshotBegin => Begin(body.Span),
+                    FrameKind.SnapshotChunk => ReceiveChunk(Frame.ReadChunk(body)),
+                    FrameKind.SnapshotInstall => await InstallAsync(body).ConfigureAwait(false),
+                    _ => throw new InvalidDataException($"a {kind} frame on the connection for snapshots"),
+                }
+            );
         }
         catch (DiskException full) when (full.IsFull && kind != FrameKind.SnapshotInstall)
         {
@@ -91,7 +94,7 @@ internal sealed partial class SnapshotReceiver(
     private string? CheckSpace(long missing)
     {
         var space = DiskSpace?.Invoke();
-var lacked = _lacksSpace;
+        var lacked = _lacksSpace;
         var needed = missing + (space?.Margin ?? 0);
         _lacksSpace = missing > 0 && space?.Free < needed;
         if (!_lacksSpace)
@@ -99,7 +102,8 @@ var lacked = _lacksSpace;
             return null;
         }
 
-        var why = $"its disk has no space for the snapshot: it has {space!.Free >> 20} MiB left, and needs "
+        var why =
+            $"its disk has no space for the snapshot: it has {space!.Free >> 20} MiB left, and needs "
             + $"{(needed >> 20) + 1} MiB beside the old rows; give it more space, or stop it and start it with an "
             + "empty data folder";
         if (!lacked)
@@ -185,25 +189,25 @@ var lacked = _lacksSpace;
         return failed;
     }
 
-    private string? Rejection(long term, UInt128 id) 
-{
-if (term < currentTerm())
-{
-return $"term {term} has ended";
-}
+    private string? Rejection(long term, UInt128 id)
+    {
+        if (term < currentTerm())
+        {
+            return $"term {term} has ended";
+        }
 
-if (folders.Incoming?.Manifest.Id != id)
-{
-return "that snapshot was not begun here";
-}
+        if (folders.Incoming?.Manifest.Id != id)
+        {
+            return "that snapshot was not begun here";
+        }
 
-return null;
-}
+        return null;
+    }
 
     private void UpdateProgress(IncomingSnapshot incoming)
     {
         var received = incoming.Received;
-var total = incoming.Manifest.Bytes;
+        var total = incoming.Manifest.Bytes;
         Progress = new SnapshotProgress(incoming.Manifest.Position.Index, received, total);
         var tenths = total == 0 ? 10 : (int)(received * 10 / total);
         if (tenths > _tenths)
@@ -213,9 +217,10 @@ var total = incoming.Manifest.Bytes;
         }
     }
 
-    private SnapshotReply RequestNext(IncomingSnapshot incoming) => incoming.IsComplete
-        ? Reply(SnapshotResponse.Complete)
-        : new SnapshotReply(currentTerm(), SnapshotResponse.GoOn, incoming.File, incoming.Offset, "");
+    private SnapshotReply RequestNext(IncomingSnapshot incoming) =>
+        incoming.IsComplete
+            ? Reply(SnapshotResponse.Complete)
+            : new SnapshotReply(currentTerm(), SnapshotResponse.GoOn, incoming.File, incoming.Offset, "");
 
     private SnapshotReply Reply(SnapshotResponse response) => new(currentTerm(), response, 0, 0, "");
 
@@ -223,10 +228,18 @@ var total = incoming.Manifest.Bytes;
 
     private static partial class Log
     {
-        [LoggerMessage(1211, LogLevel.Information, "receives a snapshot at entry {Index}: {Bytes} bytes, of which {Received} are here")]
+        [LoggerMessage(
+            1211,
+            LogLevel.Information,
+            "receives a snapshot at entry {Index}: {Bytes} bytes, of which {Received} are here"
+        )]
         public static partial void Begun(ILogger logger, long index, long bytes, long received);
 
-        [LoggerMessage(1212, LogLevel.Information, "has {Percent} % of the snapshot at entry {Index}: {Received} of {Total} bytes")]
+        [LoggerMessage(
+            1212,
+            LogLevel.Information,
+            "has {Percent} % of the snapshot at entry {Index}: {Received} of {Total} bytes"
+        )]
         public static partial void Progress(ILogger logger, long index, int percent, long received, long total);
 
         [LoggerMessage(1213, LogLevel.Warning, "the snapshot at entry {Index} can't be used: {Reason}")]

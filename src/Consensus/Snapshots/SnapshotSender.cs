@@ -11,8 +11,18 @@ namespace RaftCluster.Node.Consensus.Snapshots;
 /// rounds, on its own connection, and never counts as an acknowledgement.
 /// </summary>
 internal sealed partial class SnapshotSender(
-    Member to, IPeerLink link, IRaftLog log, SnapshotCache cache, TokenBucket rate, Func<long> currentTerm,
-    Func<StorageException, Task> fail, Action<int, string> stop, ConsensusMeasures measures, TimeProvider time, ILogger logger) : IDisposable
+    Member to,
+    IPeerLink link,
+    IRaftLog log,
+    SnapshotCache cache,
+    TokenBucket rate,
+    Func<long> currentTerm,
+    Func<StorageException, Task> fail,
+    Action<int, string> stop,
+    ConsensusMeasures measures,
+    TimeProvider time,
+    ILogger logger
+) : IDisposable
 {
     /// <summary>Small enough to stay out of the large object heap at both ends.</summary>
     private const int ChunkBytes = 64 << 10;
@@ -34,15 +44,20 @@ internal sealed partial class SnapshotSender(
     /// <summary>Starts to send a snapshot, unless a transfer is running or has just failed.</summary>
     public void StartIfIdle(long term)
     {
-        if (_disposing.IsCancellationRequested
+        if (
+            _disposing.IsCancellationRequested
             || (_pause > TimeSpan.Zero && time.GetElapsedTime(_endedAt) < _pause)
-            || Interlocked.Exchange(ref _running, 1) != 0)
+            || Interlocked.Exchange(ref _running, 1) != 0
+        )
         {
             return;
         }
 
         BackgroundTasks.Forget(
-            "snapshot transfer", OnFailure.EndNode, Task.Run(() => RunAsync(term), CancellationToken.None));
+            "snapshot transfer",
+            OnFailure.EndNode,
+            Task.Run(() => RunAsync(term), CancellationToken.None)
+        );
     }
 
     /// <inheritdoc/>
@@ -59,7 +74,7 @@ internal sealed partial class SnapshotSender(
             {
                 await SendAsync(copy, term, _disposing.Token).ConfigureAwait(false);
                 _resumable = null;
-_pause = TimeSpan.Zero;
+                _pause = TimeSpan.Zero;
             }
             finally
             {
@@ -73,15 +88,16 @@ _pause = TimeSpan.Zero;
             cache.Expire(_resumable!);
             var rest = time.GetElapsedTime(startedAt) * 10;
             _resumable = null;
-_pause = rest > _maxPause ? rest : _maxPause;
+            _pause = rest > _maxPause ? rest : _maxPause;
             measures.SnapshotsInterrupted.Add();
             Log.Broken(logger, to.Id, full.Message);
         }
         catch (Exception broken) when (broken is PeerUnavailableException or SnapshotRejectedException or IOException)
         {
-            _pause = _pause == TimeSpan.Zero || Progress is { Sent: > 0 } && broken is PeerUnavailableException
-                ? _firstPause
-                : Backoff.Next(_pause, _maxPause);
+            _pause =
+                _pause == TimeSpan.Zero || Progress is { Sent: > 0 } && broken is PeerUnavailableException
+                    ? _firstPause
+                    : Backoff.Next(_pause, _maxPause);
             measures.SnapshotsInterrupted.Add();
             Log.Broken(logger, to.Id, broken.Message);
         }
@@ -108,7 +124,7 @@ _pause = rest > _maxPause ? rest : _maxPause;
         finally
         {
             Progress = null;
-_endedAt = time.GetTimestamp();
+            _endedAt = time.GetTimestamp();
             Volatile.Write(ref _running, 0);
         }
     }
@@ -117,8 +133,9 @@ _endedAt = time.GetTimestamp();
     {
         var manifest = copy.Manifest;
         var startedAt = time.GetTimestamp();
-var total = manifest.Bytes;
-        var reply = await CallAsync(Frame.SnapshotBegin(term, manifest.Encode()), term, _chunkLimit, token).ConfigureAwait(false);
+        var total = manifest.Bytes;
+        var reply = await CallAsync(Frame.SnapshotBegin(term, manifest.Encode()), term, _chunkLimit, token)
+            .ConfigureAwait(false);
         Log.Begun(logger, to.Id, manifest.Position.Index, total, manifest.Files.Length, Sent(manifest, reply));
         while (reply.Response == SnapshotResponse.GoOn)
         {
@@ -145,7 +162,8 @@ var total = manifest.Bytes;
     {
         try
         {
-            return await CallAsync(Frame.SnapshotInstall(term, copy.Manifest.Id), term, _installLimit, token).ConfigureAwait(false);
+            return await CallAsync(Frame.SnapshotInstall(term, copy.Manifest.Id), term, _installLimit, token)
+                .ConfigureAwait(false);
         }
         catch (SnapshotRejectedException) when (currentTerm() == term)
         {
@@ -157,13 +175,24 @@ var total = manifest.Bytes;
 
     /// <summary>Sends the rest of the file that the receiver requests.</summary>
     private async Task<SnapshotReply> SendFileAsync(
-        CachedSnapshot copy, SnapshotReply requested, long term, CancellationToken token)
+        CachedSnapshot copy,
+        SnapshotReply requested,
+        long term,
+        CancellationToken token
+    )
     {
         var manifest = copy.Manifest;
-var number = requested.File;
-        if (number < 0 || number >= manifest.Files.Length || requested.Offset < 0 || requested.Offset > manifest.Files[number].Length)
+        var number = requested.File;
+        if (
+            number < 0
+            || number >= manifest.Files.Length
+            || requested.Offset < 0
+            || requested.Offset > manifest.Files[number].Length
+        )
         {
-            throw new SnapshotRejectedException($"{to.Id} wants byte {requested.Offset} of file {number}, which the snapshot has not");
+            throw new SnapshotRejectedException(
+                $"{to.Id} wants byte {requested.Offset} of file {number}, which the snapshot has not"
+            );
         }
 
         using var file = File.OpenHandle(Path.Combine(copy.Folder, manifest.Files[number].Name));
@@ -172,7 +201,12 @@ var number = requested.File;
             var length = (int)Math.Min(ChunkBytes, manifest.Files[number].Length - requested.Offset);
             await rate.TakeAsync(Math.Max(1, length), token).ConfigureAwait(false);
             requested = await CallAsync(
-                Chunk(file, manifest.Id, number, requested.Offset, length, term), term, _chunkLimit, token).ConfigureAwait(false);
+                    Chunk(file, manifest.Id, number, requested.Offset, length, term),
+                    term,
+                    _chunkLimit,
+                    token
+                )
+                .ConfigureAwait(false);
             measures.SnapshotBytesSent.Add(length);
             Progress = new SnapshotProgress(manifest.Position.Index, Sent(manifest, requested), manifest.Bytes);
         }
@@ -183,7 +217,7 @@ var number = requested.File;
     private static byte[] Chunk(SafeFileHandle file, UInt128 id, int number, long offset, int length, long term)
     {
         var frame = Frame.ChunkFor(length, out var bytes);
-        for (var read = 0; read < length;)
+        for (var read = 0; read < length; )
         {
             var part = RandomAccess.Read(file, bytes[read..], offset + read);
             if (part == 0)
@@ -208,12 +242,14 @@ var number = requested.File;
         var reply = await link.SendSnapshotAsync(frame, limit, token).ConfigureAwait(false);
         return reply.Response != SnapshotResponse.Refused
             ? reply
-            : throw new SnapshotRejectedException($"{to.Id} rejects it: {reply.Reason}") { LacksSpace = reply.LacksSpace };
+            : throw new SnapshotRejectedException($"{to.Id} rejects it: {reply.Reason}")
+            {
+                LacksSpace = reply.LacksSpace,
+            };
     }
 
-    private static long Sent(SnapshotManifest manifest, in SnapshotReply reply) => reply.Response == SnapshotResponse.GoOn
-        ? manifest.BytesBefore(reply.File, reply.Offset)
-        : manifest.Bytes;
+    private static long Sent(SnapshotManifest manifest, in SnapshotReply reply) =>
+        reply.Response == SnapshotResponse.GoOn ? manifest.BytesBefore(reply.File, reply.Offset) : manifest.Bytes;
 
     private sealed class SnapshotRejectedException(string message) : Exception(message)
     {
@@ -222,10 +258,18 @@ var number = requested.File;
 
     private static partial class Log
     {
-        [LoggerMessage(1201, LogLevel.Information, "sends {Peer} a snapshot at entry {Index}: {Bytes} bytes in {Files} files, of which it has {Sent} bytes")]
+        [LoggerMessage(
+            1201,
+            LogLevel.Information,
+            "sends {Peer} a snapshot at entry {Index}: {Bytes} bytes in {Files} files, of which it has {Sent} bytes"
+        )]
         public static partial void Begun(ILogger logger, string peer, long index, long bytes, int files, long sent);
 
-        [LoggerMessage(1202, LogLevel.Information, "{Peer} installed the snapshot at entry {Index}, {Milliseconds} ms after it started")]
+        [LoggerMessage(
+            1202,
+            LogLevel.Information,
+            "{Peer} installed the snapshot at entry {Index}, {Milliseconds} ms after it started"
+        )]
         public static partial void Installed(ILogger logger, string peer, long index, long milliseconds);
 
         [LoggerMessage(1203, LogLevel.Warning, "the snapshot for {Peer} broke off: {Reason}")]

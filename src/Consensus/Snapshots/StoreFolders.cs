@@ -30,12 +30,12 @@ internal sealed class StoreFolders
     private readonly Lock _pointerLock = new();
     private readonly HashSet<string> _stillRead = [];
 
-    private StoreFolders(IDisk disk, string data, StorePointer pointer) 
-{
-_disk = disk;
-_data = data;
-Pointer = pointer;
-}
+    private StoreFolders(IDisk disk, string data, StorePointer pointer)
+    {
+        _disk = disk;
+        _data = data;
+        Pointer = pointer;
+    }
 
     public StorePointer Pointer { get; private set; }
 
@@ -60,7 +60,8 @@ Pointer = pointer;
 
         // An earlier process's last renames may be in the page cache only, and the removals below depend on them.
         disk.SyncFolder(data);
-        var wasEmpty = !disk.List(data).Contains(StorePointer.FileName)
+        var wasEmpty =
+            !disk.List(data).Contains(StorePointer.FileName)
             && !disk.ListFolders(data).Any(name => name == LogFolder.Name || name == StorePointer.First.Folder);
         var folders = new StoreFolders(disk, data, StorePointer.Read(disk, data)) { WasEmpty = wasEmpty };
         folders.Incoming = folders.ReadIncoming();
@@ -99,7 +100,11 @@ Pointer = pointer;
     /// </summary>
     public IncomingSnapshot Receive(SnapshotManifest manifest)
     {
-        if (Incoming is { } existing && existing.Manifest.Id == manifest.Id && existing.Manifest.Files.SequenceEqual(manifest.Files))
+        if (
+            Incoming is { } existing
+            && existing.Manifest.Id == manifest.Id
+            && existing.Manifest.Files.SequenceEqual(manifest.Files)
+        )
         {
             return existing;
         }
@@ -124,15 +129,22 @@ Pointer = pointer;
     }
 
     /// <summary>
-    /// From now on, and after any crash, the rows are those that were received. The old folder stays until <see cref="CleanRows"/>,
-    /// or until <see cref="RemoveWhenReleasedAsync"/> where that is called.
+    /// From now on, and after any crash, the rows are those that were received. The old folder stays until
+    /// <see cref="CleanRows"/>, or until <see cref="RemoveWhenReleasedAsync"/> where that is called.
     /// </summary>
     public void SwitchToReceived()
     {
         var received = Incoming;
         Invariant.Holds(received is { IsComplete: true }, "only a whole snapshot takes the rows' place");
         var position = received.Manifest.Position;
-        UpdatePointer(pointer => pointer with { Folder = Path.GetFileName(received.Folder), Index = position.Index, Term = position.Term });
+        UpdatePointer(pointer =>
+            pointer with
+            {
+                Folder = Path.GetFileName(received.Folder),
+                Index = position.Index,
+                Term = position.Term,
+            }
+        );
         received.Dispose();
         Incoming = null;
         _disk.Delete(Path.Combine(_data, IncomingName));
@@ -204,14 +216,19 @@ Pointer = pointer;
     /// Records that the log is gone, with the node's acknowledgements and its vote. The node does not count until it
     /// has caught up.
     /// </summary>
-    public void BeginWithoutLog(string reason) => UpdatePointer(pointer => pointer with { Phase = RebuildPhase.WithoutLog, Reason = reason });
+    public void BeginWithoutLog(string reason) =>
+        UpdatePointer(pointer => pointer with { Phase = RebuildPhase.WithoutLog, Reason = reason });
 
     /// <summary>
     /// Whether a missing log is back: the one that the sync marker names, not the one that was created in its place.
     /// </summary>
     public bool HasLogAgain()
     {
-        if (Pointer.Phase != RebuildPhase.WithoutLog || SyncMarker.Read(_disk, _data) is not { } synced || LogFolder.IsGone(_disk, _data))
+        if (
+            Pointer.Phase != RebuildPhase.WithoutLog
+            || SyncMarker.Read(_disk, _data) is not { } synced
+            || LogFolder.IsGone(_disk, _data)
+        )
         {
             return false;
         }
@@ -329,8 +346,10 @@ Pointer = pointer;
     /// </summary>
     private IncomingSnapshot? ReadIncoming()
     {
-        if (SmallFile.Read(_disk, Path.Combine(_data, IncomingName)) is not { Length: >= 9 } bytes
-            || XxHash3.HashToUInt64(bytes.AsSpan(8)) != BinaryPrimitives.ReadUInt64LittleEndian(bytes))
+        if (
+            SmallFile.Read(_disk, Path.Combine(_data, IncomingName)) is not { Length: >= 9 } bytes
+            || XxHash3.HashToUInt64(bytes.AsSpan(8)) != BinaryPrimitives.ReadUInt64LittleEndian(bytes)
+        )
         {
             return null;
         }
@@ -340,7 +359,11 @@ Pointer = pointer;
         {
             return folder == Pointer.Folder
                 ? null
-                : IncomingSnapshot.Open(_disk, Path.Combine(_data, folder), SnapshotManifest.Decode(bytes.AsSpan(9 + bytes[8])));
+                : IncomingSnapshot.Open(
+                    _disk,
+                    Path.Combine(_data, folder),
+                    SnapshotManifest.Decode(bytes.AsSpan(9 + bytes[8]))
+                );
         }
         catch (InvalidDataException)
         {

@@ -18,7 +18,9 @@ internal enum RebuildPhase : byte
     /// <summary>It has discarded its data, and has not caught up with the others yet.</summary>
     CatchingUp = 2,
 
-    /// <summary>Its rows turned out damaged while it ran, and it stopped: the next start begins to rebuild it.</summary>
+    /// <summary>
+    /// Its rows turned out damaged while it ran, and it stopped: the next start begins to rebuild it.
+    /// </summary>
     Noted = 3,
 
     /// <summary>
@@ -28,8 +30,8 @@ internal enum RebuildPhase : byte
     New = 4,
 
     /// <summary>
-    /// Its log was not there when it started, and it has not caught up since. Its rows are as they were. When the log is there again,
-    /// as on a disk that was not mounted, nothing was lost.
+    /// Its log was not there when it started, and it has not caught up since. Its rows are as they were. When the log
+    /// is there again, as on a disk that was not mounted, nothing was lost.
     /// </summary>
     WithoutLog = 5,
 }
@@ -39,7 +41,9 @@ internal enum RebuildPhase : byte
 /// in one step.
 /// </summary>
 /// <param name="Folder">The folder's name, in the data folder.</param>
-/// <param name="Index">The entry of the snapshot these rows began with: the log begins after it, or later. 0 for none.</param>
+/// <param name="Index">
+/// The entry of the snapshot these rows began with: the log begins after it, or later. 0 for none.
+/// </param>
 /// <param name="Term">That entry's term.</param>
 /// <param name="Phase">Whether the node is being rebuilt from the others.</param>
 /// <param name="Reason">Why; empty when it is not.</param>
@@ -73,7 +77,8 @@ internal sealed record StorePointer(string Folder, long Index, long Term, Rebuil
         var path = Path.Combine(data, FileName);
         return SmallFile.Read(disk, path) is not { } bytes
             ? First
-            : Decode(bytes) ?? throw new LogDamageException(path, 0, index: null, "it does not say which folder holds the rows");
+            : Decode(bytes)
+                ?? throw new LogDamageException(path, 0, index: null, "it does not say which folder holds the rows");
     }
 
     /// <summary>Replaces the pointer of a data folder, durably.</summary>
@@ -100,18 +105,21 @@ internal sealed record StorePointer(string Folder, long Index, long Term, Rebuil
 
     private static StorePointer? Decode(ReadOnlySpan<byte> bytes)
     {
-        if (bytes.Length < 42 || !bytes[..8].SequenceEqual(Magic)
+        if (
+            bytes.Length < 42
+            || !bytes[..8].SequenceEqual(Magic)
             || !SmallFile.HasValidChecksum(bytes)
-            || BinaryPrimitives.ReadInt32LittleEndian(bytes[8..]) != Version)
+            || BinaryPrimitives.ReadInt32LittleEndian(bytes[8..]) != Version
+        )
         {
             return null;
         }
 
         var reader = new FrameReader(bytes[12..^8]);
         var phase = (RebuildPhase)reader.Byte();
-var index = reader.Int64();
-var term = reader.Int64();
-var folder = reader.Text();
+        var index = reader.Int64();
+        var term = reader.Int64();
+        var folder = reader.Text();
         var reason = Encoding.UTF8.GetString(reader.Bytes(reader.Length()));
         return new StorePointer(folder, index, term, phase, reason);
     }

@@ -38,7 +38,8 @@ public sealed class LatencyWindow
         return new Latency(count, At(sorted, 50), At(sorted, 99), TimeSpan.FromTicks(sorted[^1]));
     }
 
-    private static TimeSpan At(long[] sorted, int percent) => TimeSpan.FromTicks(sorted[(sorted.Length - 1) * percent / 100]);
+    private static TimeSpan At(long[] sorted, int percent) =>
+        TimeSpan.FromTicks(sorted[(sorted.Length - 1) * percent / 100]);
 }
 
 /// <summary>Statistics of an operation's recent durations.</summary>

@@ -31,7 +31,7 @@ internal static class NodeTrace
     public static Activity? BeginRequest(IHeaderDictionary headers, bool isLogged)
     {
         var parent = headers.TraceParent;
-var state = headers.TraceState;
+        var state = headers.TraceState;
         if (!isLogged && parent.Count == 0 && !IsOn)
         {
             return null;
@@ -66,15 +66,21 @@ var state = headers.TraceState;
     /// <summary>Records the span of a step that has already finished.</summary>
     /// <param name="name">One of <see cref="Spans"/>.</param>
     /// <param name="parent">The parent span.</param>
-    /// <param name="started">When it began: a <see cref="TimeProvider.GetTimestamp"/> of <paramref name="time"/>.</param>
+    /// <param name="started">
+    /// When it began: a <see cref="TimeProvider.GetTimestamp"/> of <paramref name="time"/>.
+    /// </param>
     /// <param name="ended">When it ended, likewise.</param>
     /// <param name="time">The clock.</param>
     public static void RecordFinished(string name, Activity parent, long started, long ended, TimeProvider time)
     {
         var now = time.GetUtcNow().UtcDateTime;
-var stamp = time.GetTimestamp();
+        var stamp = time.GetTimestamp();
         using var step = _source.StartActivity(
-            name, ActivityKind.Internal, parent.Context, startTime: now - time.GetElapsedTime(started, stamp));
+            name,
+            ActivityKind.Internal,
+            parent.Context,
+            startTime: now - time.GetElapsedTime(started, stamp)
+        );
         _ = step?.SetEndTime(now - time.GetElapsedTime(ended, stamp));
     }
 
@@ -100,9 +106,12 @@ var stamp = time.GetTimestamp();
         DistributedContextPropagator.Current.Inject(
             Activity.Current,
             request,
-            static (carrier, name, value) => _ = ((HttpRequestMessage)carrier!).Headers.TryAddWithoutValidation(name, value));
+            static (carrier, name, value) =>
+                _ = ((HttpRequestMessage)carrier!).Headers.TryAddWithoutValidation(name, value)
+        );
     }
 
     /// <summary>The caller's current span; null if there is none, or its request has already ended.</summary>
-    public static Activity? Current => Activity.Current is { IsStopped: false, IdFormat: ActivityIdFormat.W3C } current ? current : null;
+    public static Activity? Current =>
+        Activity.Current is { IsStopped: false, IdFormat: ActivityIdFormat.W3C } current ? current : null;
 }

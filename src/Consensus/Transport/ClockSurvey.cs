@@ -19,13 +19,29 @@ internal static class ClockSurvey
     /// <param name="time">This machine's clock.</param>
     /// <param name="token">Ends it.</param>
     /// <exception cref="OperationCanceledException"><paramref name="token"/> was cancelled.</exception>
-    public static async Task<bool> AgreesAsync(ConsensusOptions options, ConfigurationAt configuration, TimeProvider time, CancellationToken token)
+    public static async Task<bool> AgreesAsync(
+        ConsensusOptions options,
+        ConfigurationAt configuration,
+        TimeProvider time,
+        CancellationToken token
+    )
     {
-        ImmutableArray<Member> others = [.. configuration.Configuration.Members.Select(each => each.Member).Where(member => member.Id != options.Self.Id)];
+        ImmutableArray<Member> others =
+        [
+            .. configuration
+                .Configuration.Members.Select(each => each.Member)
+                .Where(member => member.Id != options.Self.Id),
+        ];
         var clock = new ClusterClock(time, options.MaximumClockSkew);
         var clocks = new PeerClocks(clock, options.MaximumClockSkew, NullLogger.Instance);
         var identity = new PeerIdentity(
-            options.ClusterId, options.Self.Id, options.Protocols, options.StateVersion, () => configuration.Index, static (_, _) => { });
+            options.ClusterId,
+            options.Self.Id,
+            options.Protocols,
+            options.StateVersion,
+            () => configuration.Index,
+            static (_, _) => { }
+        );
         await Task.WhenAll(others.Select(SampleAsync)).ConfigureAwait(false);
         return others.Length > 0 && clock.CountAgreeing() >= (others.Length + 1) / 2;
 
@@ -42,7 +58,8 @@ internal static class ClockSurvey
                 options.Protection,
                 TimeSpan.Zero,
                 _timeLimit,
-                NullLogger.Instance);
+                NullLogger.Instance
+            );
             await connection.PrepareAsync(token).ConfigureAwait(false);
         }
     }

@@ -13,7 +13,9 @@ internal static class ForwardingFrames
 {
     private const int BatchHeadLength = 8 + 4;
 
-    /// <summary>Beyond this length, a reply accepts only results of up to <see cref="ShortResultBytes"/> bytes.</summary>
+    /// <summary>
+    /// Beyond this length, a reply accepts only results of up to <see cref="ShortResultBytes"/> bytes.
+    /// </summary>
     private const int LongResultsLimit = Frame.MaximumLength / 4 * 3;
     private const int ShortResultBytes = 512;
 
@@ -67,7 +69,9 @@ internal static class ForwardingFrames
         BinaryPrimitives.WriteUInt64LittleEndian(body, XxHash3.HashToUInt64(body[8..]));
     }
 
-    /// <summary>Reads batches; their transactions are slices of <paramref name="body"/>, which they keep alive.</summary>
+    /// <summary>
+    /// Reads batches; their transactions are slices of <paramref name="body"/>, which they keep alive.
+    /// </summary>
     /// <exception cref="InvalidDataException">The frame was corrupted in transit, or is invalid.</exception>
     public static ProposalBatch[] ReadPropose(ReadOnlyMemory<byte> body)
     {
@@ -210,16 +214,20 @@ internal static class ForwardingFrames
         if (response is Response.Done or Response.Replayed or Response.KeyReused)
         {
             var index = reader.Int64();
-var term = reader.Int64();
+            var term = reader.Int64();
             return new Proposal.Done(
                 response switch
                 {
-                    Response.Replayed => new Outcome.Replayed(reader.Int64(), OutcomeCodec.Decode(reader.Bytes(reader.Length()))),
+                    Response.Replayed => new Outcome.Replayed(
+                        reader.Int64(),
+                        OutcomeCodec.Decode(reader.Bytes(reader.Length()))
+                    ),
                     Response.KeyReused => new Outcome.KeyReused(reader.Int64()),
                     _ => OutcomeCodec.Decode(reader.Bytes(reader.Length())),
                 },
                 index,
-                term);
+                term
+            );
         }
 
         return response switch

@@ -29,7 +29,8 @@ internal static partial class Frame
         long Configuration,
         int StateVersion,
         Lineage Lineage = default,
-        Testimony Testimony = default);
+        Testimony Testimony = default
+    );
 
     /// <summary>The called node's response to a hello.</summary>
     /// <param name="Clock">Its wall clock, in milliseconds since 1970.</param>
@@ -39,8 +40,13 @@ internal static partial class Frame
     /// <param name="Time">Its cluster time, if two wall clocks have agreed with it; otherwise 0.</param>
     /// <param name="Testimony">What it knows of the caller's log.</param>
     public readonly record struct WelcomeBody(
-        long Clock, ushort Protocol, int StateVersion, Lineage Lineage = default, long Time = 0,
-        Testimony Testimony = default);
+        long Clock,
+        ushort Protocol,
+        int StateVersion,
+        Lineage Lineage = default,
+        long Time = 0,
+        Testimony Testimony = default
+    );
 
     public static byte[] Hello(in HelloBody hello)
     {
@@ -90,7 +96,8 @@ internal static partial class Frame
             reader.Text(),
             reader.Text(),
             Configuration: 0,
-            StateVersion: 0);
+            StateVersion: 0
+        );
 
         // An older protocol's hello ends about here. The caller rejects it by its protocol number.
         if (highest < FirstWithRange)
@@ -109,20 +116,31 @@ internal static partial class Frame
         return hello with { Lineage = hello.Lineage with { HistoryId = historyId }, Testimony = testimony };
     }
 
-    public static byte[] Welcome(in WelcomeBody welcome) => Numbers(
-        FrameKind.Welcome,
-        [
-            welcome.Clock, welcome.Protocol, welcome.StateVersion,
-            welcome.Lineage.Began, welcome.Lineage.Reached, welcome.Lineage.Unwritten, welcome.Time,
-            .. TrailerOf(welcome.Lineage, welcome.Testimony),
-        ]);
+    public static byte[] Welcome(in WelcomeBody welcome) =>
+        Numbers(
+            FrameKind.Welcome,
+            [
+                welcome.Clock,
+                welcome.Protocol,
+                welcome.StateVersion,
+                welcome.Lineage.Began,
+                welcome.Lineage.Reached,
+                welcome.Lineage.Unwritten,
+                welcome.Time,
+                .. TrailerOf(welcome.Lineage, welcome.Testimony),
+            ]
+        );
 
     public static WelcomeBody ReadWelcome(ReadOnlySpan<byte> body)
     {
         var reader = new FrameReader(body);
         var welcome = new WelcomeBody(
-            reader.Int64(), checked((ushort)reader.Int64()), checked((int)reader.Int64()), ReadLineage(ref reader),
-            reader.Remaining > 0 ? reader.Int64() : 0);
+            reader.Int64(),
+            checked((ushort)reader.Int64()),
+            checked((int)reader.Int64()),
+            ReadLineage(ref reader),
+            reader.Remaining > 0 ? reader.Int64() : 0
+        );
         var (historyId, testimony) = ReadTrailer(ref reader);
         return welcome with { Lineage = welcome.Lineage with { HistoryId = historyId }, Testimony = testimony };
     }
@@ -133,11 +151,16 @@ internal static partial class Frame
 
     /// <summary>The fields that version 0.4.0 appends to both frames. Older nodes skip them.</summary>
     private static long[] TrailerOf(Lineage lineage, Testimony testimony) =>
-        lineage.HistoryId == 0 && testimony == default ? [] :
-        [
-            unchecked((long)lineage.HistoryId),
-            testimony.Committed.Term, testimony.Committed.Index, testimony.Seen.Term, testimony.Seen.Index,
-        ];
+        lineage.HistoryId == 0 && testimony == default
+            ? []
+            :
+            [
+                unchecked((long)lineage.HistoryId),
+                testimony.Committed.Term,
+                testimony.Committed.Index,
+                testimony.Seen.Term,
+                testimony.Seen.Index,
+            ];
 
     private static (ulong HistoryId, Testimony Testimony) ReadTrailer(ref FrameReader reader)
     {

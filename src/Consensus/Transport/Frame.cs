@@ -111,15 +111,24 @@ internal static partial class Frame
     {
         ReadOnlySpan<long> numbers =
         [
-            reply.Term, reply.LastIndex, reply.Response, reply.Free, reply.IsLow ? 1 : 0, reply.Clock,
-            (long)reply.Recovery, reply.CannotCall ? 1 : 0,
+            reply.Term,
+            reply.LastIndex,
+            reply.Response,
+            reply.Free,
+            reply.IsLow ? 1 : 0,
+            reply.Clock,
+            (long)reply.Recovery,
+            reply.CannotCall ? 1 : 0,
         ];
-        return Numbers(FrameKind.AppendReply, reply switch
-        {
-            { CannotCall: true } => numbers,
-            { Recovery: not RecoveryStage.Done } => numbers[..^1],
-            _ => numbers[..^2],
-        });
+        return Numbers(
+            FrameKind.AppendReply,
+            reply switch
+            {
+                { CannotCall: true } => numbers,
+                { Recovery: not RecoveryStage.Done } => numbers[..^1],
+                _ => numbers[..^2],
+            }
+        );
     }
 
     /// <summary>
@@ -130,14 +139,16 @@ internal static partial class Frame
     {
         var reader = new FrameReader(body.Span);
         var reply = new AppendReply(reader.Int64(), reader.Int64(), (byte)reader.Int64());
-        return reader.Remaining == 0 ? reply : reply with
-        {
-            Free = reader.Int64(),
-            IsLow = reader.Int64() != 0,
-            Clock = reader.Remaining > 0 ? reader.Int64() : 0,
-            Recovery = reader.Remaining > 0 ? (RecoveryStage)reader.Int64() : RecoveryStage.Done,
-            CannotCall = reader.Remaining > 0 && reader.Int64() != 0,
-        };
+        return reader.Remaining == 0
+            ? reply
+            : reply with
+            {
+                Free = reader.Int64(),
+                IsLow = reader.Int64() != 0,
+                Clock = reader.Remaining > 0 ? reader.Int64() : 0,
+                Recovery = reader.Remaining > 0 ? (RecoveryStage)reader.Int64() : RecoveryStage.Done,
+                CannotCall = reader.Remaining > 0 && reader.Int64() != 0,
+            };
     }
 
     public static byte[] Numbers(FrameKind kind, params ReadOnlySpan<long> numbers)
@@ -187,14 +198,16 @@ internal static partial class Frame
         }
     }
 
-    /// <summary>Reads a request with entries; their payloads are slices of <paramref name="body"/>, which they keep alive.</summary>
+    /// <summary>
+    /// Reads a request with entries; their payloads are slices of <paramref name="body"/>, which they keep alive.
+    /// </summary>
     public static (AppendRequest Request, LogEntry[] Entries) ReadAppend(ReadOnlyMemory<byte> body)
     {
         var reader = new FrameReader(body.Span);
         var term = reader.Int64();
-var previousIndex = reader.Int64();
-var previousTerm = reader.Int64();
-var committed = reader.Int64();
+        var previousIndex = reader.Int64();
+        var previousTerm = reader.Int64();
+        var committed = reader.Int64();
         var state = new StateAt(reader.Int64(), reader.Hash());
         var count = reader.Int64();
         if (count < 0 || count > reader.Remaining / EntryHeadLength)
@@ -206,8 +219,8 @@ var committed = reader.Int64();
         for (var at = 0; at < entries.Length; at++)
         {
             var entryTerm = reader.Int64();
-var kind = (LogEntryKind)reader.Byte();
-var length = reader.Length();
+            var kind = (LogEntryKind)reader.Byte();
+            var length = reader.Length();
             entries[at] = new LogEntry(previousIndex + 1 + at, entryTerm, kind, body.Slice(reader.Position, length));
             reader.Skip(length);
         }
@@ -255,7 +268,12 @@ var length = reader.Length();
         }
 
         return new SnapshotChunk(
-            reader.Int64(), reader.UInt128(), (int)reader.Int64(), reader.Int64(), body[ChunkHeadLength..]);
+            reader.Int64(),
+            reader.UInt128(),
+            (int)reader.Int64(),
+            reader.Int64(),
+            body[ChunkHeadLength..]
+        );
     }
 
     public static byte[] SnapshotInstall(long term, UInt128 id)
@@ -282,8 +300,12 @@ var length = reader.Length();
     {
         var reader = new FrameReader(body.Span);
         return new SnapshotReply(
-            reader.Int64(), (SnapshotResponse)reader.Int64(), (int)reader.Int64(), reader.Int64(),
-            Encoding.UTF8.GetString(reader.Bytes(reader.Remaining)));
+            reader.Int64(),
+            (SnapshotResponse)reader.Int64(),
+            (int)reader.Int64(),
+            reader.Int64(),
+            Encoding.UTF8.GetString(reader.Bytes(reader.Remaining))
+        );
     }
 
     private static byte[] Head(FrameKind kind, int bodyLength, out Span<byte> body)

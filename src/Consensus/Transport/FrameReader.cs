@@ -60,5 +60,6 @@ internal ref struct FrameReader(ReadOnlySpan<byte> body)
         return taken;
     }
 
-    private readonly InvalidDataException Truncated() => new($"a frame of {_body.Length} bytes ends early, at {Position}");
+    private readonly InvalidDataException Truncated() =>
+        new($"a frame of {_body.Length} bytes ends early, at {Position}");
 }

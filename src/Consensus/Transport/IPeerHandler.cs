@@ -12,7 +12,12 @@ internal interface IPeerHandler
     /// <param name="knowsRecovery">Whether the leader respects <see cref="AppendReply.Recovery"/>.</param>
     /// <param name="token">Cancelled when the leader waits no longer.</param>
     ValueTask<AppendReply> AppendAsync(
-        string leader, AppendRequest request, LogEntry[] entries, bool knowsRecovery, CancellationToken token);
+        string leader,
+        AppendRequest request,
+        LogEntry[] entries,
+        bool knowsRecovery,
+        CancellationToken token
+    );
 
     /// <summary>Called when a node's replication connection has closed.</summary>
     void Disconnected(string other);
@@ -38,8 +43,11 @@ internal interface IPeerHandler
 
     /// <summary>Handles a request from another replica of the tables without a leader.</summary>
     /// <exception cref="InvalidDataException">This node has no replica, or the request is invalid.</exception>
-    ValueTask<byte[]> HandleReplicaRequestAsync(PeerChannel channel, ReadOnlyMemory<byte> body, CancellationToken token) =>
-        throw new InvalidDataException("this node has no replica of leaderless tables");
+    ValueTask<byte[]> HandleReplicaRequestAsync(
+        PeerChannel channel,
+        ReadOnlyMemory<byte> body,
+        CancellationToken token
+    ) => throw new InvalidDataException("this node has no replica of leaderless tables");
 
     /// <summary>Handles a frame of a snapshot.</summary>
     ValueTask<byte[]> ReceiveSnapshotAsync(FrameKind kind, ReadOnlyMemory<byte> body, CancellationToken token);

@@ -63,8 +63,12 @@ internal interface IPeerLink : IReplicaLink, IDisposable
 
     /// <inheritdoc/>
     ValueTask<TReply> IReplicaLink.CallReplicaAsync<TReply>(
-        PeerChannel channel, ReadOnlyMemory<byte> frame, Func<ReadOnlyMemory<byte>, TReply> read, TimeSpan limit, CancellationToken token) =>
-        throw new PeerUnavailableException("it has no replica of leaderless tables");
+        PeerChannel channel,
+        ReadOnlyMemory<byte> frame,
+        Func<ReadOnlyMemory<byte>, TReply> read,
+        TimeSpan limit,
+        CancellationToken token
+    ) => throw new PeerUnavailableException("it has no replica of leaderless tables");
 }
 
 /// <summary>The other node gave no response.</summary>
@@ -76,10 +80,9 @@ internal sealed class PeerUnavailableException(string message, Exception? cause 
     /// <summary>
     /// Whether its address refuses connections, which means that the machine is up and the node's process is not.
     /// </summary>
-    public bool IsRejected => InnerException is System.Net.Sockets.SocketException
-    {
-        SocketErrorCode: System.Net.Sockets.SocketError.ConnectionRefused
-    };
+    public bool IsRejected =>
+        InnerException
+            is System.Net.Sockets.SocketException { SocketErrorCode: System.Net.Sockets.SocketError.ConnectionRefused };
 }
 
 /// <summary>Entries from a leader.</summary>
@@ -90,7 +93,13 @@ internal sealed class PeerUnavailableException(string message, Exception? cause 
 /// <param name="State">The leader's state hash at an index that it has applied.</param>
 /// <param name="Entries">None for a heartbeat.</param>
 internal readonly record struct AppendRequest(
-    long Term, long PreviousIndex, long PreviousTerm, long Committed, StateAt State, IReadOnlyList<LogEntry> Entries);
+    long Term,
+    long PreviousIndex,
+    long PreviousTerm,
+    long Committed,
+    StateAt State,
+    IReadOnlyList<LogEntry> Entries
+);
 
 /// <summary>A node's state hash after an entry.</summary>
 /// <param name="Index">The entry's index; 0 for none.</param>
@@ -98,7 +107,9 @@ internal readonly record struct AppendRequest(
 internal readonly record struct StateAt(long Index, Hash128 Hash);
 
 /// <summary>The result of a leader's confirmation round.</summary>
-/// <param name="Index">Its commit index before the round: a read that waits for it sees every acknowledged write.</param>
+/// <param name="Index">
+/// Its commit index before the round: a read that waits for it sees every acknowledged write.
+/// </param>
 /// <param name="LastIndex">The last index of its log after the round.</param>
 internal readonly record struct ReadIndexReply(long Index, long LastIndex);
 
@@ -132,7 +143,13 @@ internal enum SnapshotResponse : byte
 /// <param name="File">The number of the file it wants next; in a rejection 0 or <see cref="NoSpace"/>.</param>
 /// <param name="Offset">Where in it.</param>
 /// <param name="Reason">Why it rejects; empty otherwise.</param>
-internal readonly record struct SnapshotReply(long Term, SnapshotResponse Response, int File, long Offset, string Reason)
+internal readonly record struct SnapshotReply(
+    long Term,
+    SnapshotResponse Response,
+    int File,
+    long Offset,
+    string Reason
+)
 {
     /// <summary>
     /// The rejection code for a snapshot that does not fit. Version 0.2.0 ignores the file number in a rejection, and
@@ -152,7 +169,13 @@ internal readonly record struct SnapshotReply(long Term, SnapshotResponse Respon
 /// <param name="IsLow">Whether that is less than its reserve.</param>
 /// <param name="Clock">Its wall clock, in milliseconds since 1970; 0 when it does not say.</param>
 internal readonly record struct AppendReply(
-    long Term, long LastIndex, byte Response, long Free = -1, bool IsLow = false, long Clock = 0)
+    long Term,
+    long LastIndex,
+    byte Response,
+    long Free = -1,
+    bool IsLow = false,
+    long Clock = 0
+)
 {
     /// <summary>How far it has recovered from a lost disk.</summary>
     public RecoveryStage Recovery { get; init; }

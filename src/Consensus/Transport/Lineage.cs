@@ -25,7 +25,10 @@ internal readonly record struct Lineage(long Began, long Reached, long Unwritten
     /// <summary>Whether the two can't be of one history.</summary>
     public bool Contradicts(Lineage other) =>
         (HistoryId != 0 && other.HistoryId != 0 && HistoryId != other.HistoryId)
-        || Precedes(other) || other.Precedes(this) || LacksFirstWriteOf(other) || other.LacksFirstWriteOf(this);
+        || Precedes(other)
+        || other.Precedes(this)
+        || LacksFirstWriteOf(other)
+        || other.LacksFirstWriteOf(this);
 
     /// <summary>Whether the two are certainly of one history.</summary>
     public bool IsSharedWith(Lineage other) =>

@@ -71,11 +71,19 @@ internal sealed partial class PeerClocks(ClusterClock clock, TimeSpan limit, ILo
 
     private static partial class Log
     {
-        [LoggerMessage(1102, LogLevel.Warning, "the clock of {Peer} is {Skew} ms ahead of the time that counts here; more than {Limit} ms is too much")]
+        [LoggerMessage(
+            1102,
+            LogLevel.Warning,
+            "the clock of {Peer} is {Skew} ms ahead of the time that counts here; more than {Limit} ms is too much"
+        )]
         public static partial void Skewed(ILogger logger, string peer, long skew, long limit);
 
-        [LoggerMessage(1105, LogLevel.Error, "this machine's clock is {Skew} ms {Side} the other nodes', and history "
-            + "goes by theirs: set the clock. If only one other node runs, its clock may be the wrong one")]
+        [LoggerMessage(
+            1105,
+            LogLevel.Error,
+            "this machine's clock is {Skew} ms {Side} the other nodes', and history "
+                + "goes by theirs: set the clock. If only one other node runs, its clock may be the wrong one"
+        )]
         public static partial void Off(ILogger logger, long skew, string side);
 
         [LoggerMessage(1106, LogLevel.Information, "this machine's clock agrees with the other nodes' again")]

@@ -32,7 +32,8 @@ internal sealed partial class PeerConnection(
     IPeerProtection? protection,
     TimeSpan reconnectDelay,
     TimeSpan stepLimit,
-    ILogger logger) : IDisposable
+    ILogger logger
+) : IDisposable
 {
     /// <summary>
     /// The timeout for securing a connection. That needs CPU time, and so takes seconds on an overloaded machine.
@@ -57,7 +58,12 @@ internal sealed partial class PeerConnection(
     /// <exception cref="PeerUnavailableException">No response.</exception>
     /// <exception cref="OperationCanceledException">The caller cancelled the call.</exception>
     public async ValueTask<TReply> CallAsync<TReply>(
-        ReadOnlyMemory<byte> frame, FrameKind expected, Func<ReadOnlyMemory<byte>, TReply> read, TimeSpan limit, CancellationToken token)
+        ReadOnlyMemory<byte> frame,
+        FrameKind expected,
+        Func<ReadOnlyMemory<byte>, TReply> read,
+        TimeSpan limit,
+        CancellationToken token
+    )
     {
         await _callLock.WaitAsync(token).ConfigureAwait(false);
         try
@@ -85,7 +91,9 @@ internal sealed partial class PeerConnection(
                 PeerTraffic.Received.Add(Frame.HeadLength + body.Length);
                 return kind == expected
                     ? read(body)
-                    : throw new PeerUnavailableException($"{to.Id} could not respond: {Encoding.UTF8.GetString(body.Span)}");
+                    : throw new PeerUnavailableException(
+                        $"{to.Id} could not respond: {Encoding.UTF8.GetString(body.Span)}"
+                    );
             }
             catch (Exception lost)
             {
@@ -99,7 +107,14 @@ internal sealed partial class PeerConnection(
                     throw;
                 }
 
-                if (lost is OperationCanceledException or SocketException or IOException or InvalidDataException or ObjectDisposedException)
+                if (
+                    lost
+                    is OperationCanceledException
+                        or SocketException
+                        or IOException
+                        or InvalidDataException
+                        or ObjectDisposedException
+                )
                 {
                     var unavailable = lost as PeerUnavailableException ?? NoResponse(lost, limit);
                     unavailable.IsSent = sent;
@@ -227,15 +242,15 @@ internal sealed partial class PeerConnection(
                 identity.Configuration(),
                 identity.StateVersion,
                 identity.Lineage(),
-                identity.Testify(to.Id));
+                identity.Testify(to.Id)
+            );
             var sentAt = clocks.Timestamp;
             await connecting.SendAsync(Frame.Hello(hello), token).ConfigureAwait(false);
             var (kind, body) = await ReceiveAsync(connecting, token).ConfigureAwait(false);
             if (kind != FrameKind.Welcome)
             {
-                var (removedBy, rejection) = kind == FrameKind.Removed
-                    ? Frame.ReadRemoved(body.Span)
-                    : (0, Encoding.UTF8.GetString(body.Span));
+                var (removedBy, rejection) =
+                    kind == FrameKind.Removed ? Frame.ReadRemoved(body.Span) : (0, Encoding.UTF8.GetString(body.Span));
                 if (rejection != _lastRejection && !HelloRejection.IsTransient(rejection))
                 {
                     Log.Refused(logger, to.Id, to.Peer.ToString(), rejection);
@@ -267,7 +282,10 @@ internal sealed partial class PeerConnection(
         }
     }
 
-    private async ValueTask<(FrameKind Kind, ReadOnlyMemory<byte> Body)> ReceiveAsync(PeerSocket from, CancellationToken token)
+    private async ValueTask<(FrameKind Kind, ReadOnlyMemory<byte> Body)> ReceiveAsync(
+        PeerSocket from,
+        CancellationToken token
+    )
     {
         // Responses are small, so one read usually gets all of it.
         var have = 0;

@@ -122,7 +122,7 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
             if (_lookup is null || (_lookup.IsCompleted && time.GetElapsedTime(_lookupStartedAt) >= CacheTime))
             {
                 _lookup = ResolveAsync();
-_lookupStartedAt = time.GetTimestamp();
+                _lookupStartedAt = time.GetTimestamp();
             }
 
             lookup = _lookup;

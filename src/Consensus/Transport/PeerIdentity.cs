@@ -10,8 +10,13 @@ namespace RaftCluster.Node.Consensus.Transport;
 /// Called when another node reports a committed configuration without this node, with its index and the message.
 /// </param>
 internal readonly record struct PeerIdentity(
-    ulong ClusterId, string NodeId, ProtocolRange Protocols, int StateVersion, Func<long> Configuration,
-    Action<long, string> Removed)
+    ulong ClusterId,
+    string NodeId,
+    ProtocolRange Protocols,
+    int StateVersion,
+    Func<long> Configuration,
+    Action<long, string> Removed
+)
 {
     /// <summary>What it knows of its history.</summary>
     public Func<Lineage> Lineage { get; init; } = static () => default;

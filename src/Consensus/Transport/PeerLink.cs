@@ -8,7 +8,12 @@ internal sealed class PeerLink : IPeerLink
     /// <summary>The minimum timeout for connecting, however short the election timeout is.</summary>
     private static readonly TimeSpan _minConnectTimeout = TimeSpan.FromSeconds(1);
 
-    private static readonly PeerChannel[] _replicaChannels = [PeerChannel.CopyWrites, PeerChannel.CopyReads, PeerChannel.CopyComparisons];
+    private static readonly PeerChannel[] _replicaChannels =
+    [
+        PeerChannel.CopyWrites,
+        PeerChannel.CopyReads,
+        PeerChannel.CopyComparisons,
+    ];
 
     private readonly PeerConnection _entries;
     private readonly PeerConnection _votes;
@@ -26,11 +31,14 @@ internal sealed class PeerLink : IPeerLink
     public PeerLink(Member to, PeerIdentity identity, ConsensusOptions options, PeerClocks clocks, ILogger logger)
     {
         _to = to.Id;
-_clocks = clocks;
+        _clocks = clocks;
         to = to with { Peer = options.Route(to) };
         var host = new PeerHost(to.Peer, options.Resolve, TimeProvider.System)
         {
-            Alternative = options.AlternativeAddress(to.Id) is { } other && other != to.Peer ? new PeerHost(other, options.Resolve, TimeProvider.System) : null,
+            Alternative =
+                options.AlternativeAddress(to.Id) is { } other && other != to.Peer
+                    ? new PeerHost(other, options.Resolve, TimeProvider.System)
+                    : null,
         };
 
         _limit = options.ElectionTimeout * 2;
@@ -44,7 +52,18 @@ _clocks = clocks;
         _replicaConnections = [.. _replicaChannels.Select(channel => To(channel, TimeSpan.Zero))];
 
         PeerConnection To(PeerChannel channel, TimeSpan reconnectDelay) =>
-            new(to, host, channel, identity, clocks, Welcomed, options.Protection, reconnectDelay, connectLimit, logger);
+            new(
+                to,
+                host,
+                channel,
+                identity,
+                clocks,
+                Welcomed,
+                options.Protection,
+                reconnectDelay,
+                connectLimit,
+                logger
+            );
     }
 
     public int StateVersion => _stateVersion;
@@ -61,9 +80,9 @@ _clocks = clocks;
         {
             Frame.WriteAppend(frame.AsSpan(0, length), request);
             var requestedAt = _clocks.Timestamp;
-            var reply = await _entries.CallAsync(
-                frame.AsMemory(0, length), FrameKind.AppendReply, Frame.ReadAppendReply, _limit,
-                token).ConfigureAwait(false);
+            var reply = await _entries
+                .CallAsync(frame.AsMemory(0, length), FrameKind.AppendReply, Frame.ReadAppendReply, _limit, token)
+                .ConfigureAwait(false);
             _clocks.Observe(_to, reply.Clock, requestedAt);
             return reply;
         }
@@ -79,8 +98,10 @@ _clocks = clocks;
         PeerConnection[] connections = [_votes, _entries, _queries, _orders, _proposals];
         foreach (var connection in connections)
         {
-            if ((connection != _proposals || AcceptsProposals)
-                && !await connection.PrepareAsync(token).ConfigureAwait(false))
+            if (
+                (connection != _proposals || AcceptsProposals)
+                && !await connection.PrepareAsync(token).ConfigureAwait(false)
+            )
             {
                 return;
             }
@@ -93,19 +114,27 @@ _clocks = clocks;
     public async ValueTask<ReadIndexReply?> ConfirmAsync(CancellationToken token)
     {
         var requestedAt = _clocks.Timestamp;
-        var (readIndex, clock, time) = await _queries.CallAsync(
-            Frame.Numbers(FrameKind.Confirm), FrameKind.ConfirmReply, ReadConfirmReply, _limit,
-            token).ConfigureAwait(false);
+        var (readIndex, clock, time) = await _queries
+            .CallAsync(Frame.Numbers(FrameKind.Confirm), FrameKind.ConfirmReply, ReadConfirmReply, _limit, token)
+            .ConfigureAwait(false);
         _clocks.Observe(_to, clock, requestedAt, time);
         return readIndex;
     }
 
-    public ValueTask<SnapshotReply> SendSnapshotAsync(ReadOnlyMemory<byte> frame, TimeSpan limit, CancellationToken token) =>
-        _snapshots.CallAsync(frame, FrameKind.SnapshotReply, Frame.ReadSnapshotReply, limit, token);
+    public ValueTask<SnapshotReply> SendSnapshotAsync(
+        ReadOnlyMemory<byte> frame,
+        TimeSpan limit,
+        CancellationToken token
+    ) => _snapshots.CallAsync(frame, FrameKind.SnapshotReply, Frame.ReadSnapshotReply, limit, token);
 
     public ValueTask<string?> TakeOverAsync(long term, CancellationToken token) =>
         _orders.CallAsync(
-            Frame.Numbers(FrameKind.TakeOver, term), FrameKind.TakeOverReply, ReadTakeOverReply, _limit / 2, token);
+            Frame.Numbers(FrameKind.TakeOver, term),
+            FrameKind.TakeOverReply,
+            ReadTakeOverReply,
+            _limit / 2,
+            token
+        );
 
     public async ValueTask<Proposal[]?[]> ProposeAsync(IReadOnlyList<ProposalBatch> batches, CancellationToken token)
     {
@@ -114,13 +143,16 @@ _clocks = clocks;
         try
         {
             ForwardingFrames.WritePropose(frame.AsSpan(0, length), batches);
-            return await _proposals.CallAsync(
-                frame.AsMemory(0, length),
-                FrameKind.ProposeReply,
-                reply => ForwardingFrames.ReadProposeReply(reply, batches),
-                // The leader times out first, and reports the outcome.
-                batches.Max(batch => batch.Wait) + _limit,
-                token).ConfigureAwait(false);
+            return await _proposals
+                .CallAsync(
+                    frame.AsMemory(0, length),
+                    FrameKind.ProposeReply,
+                    reply => ForwardingFrames.ReadProposeReply(reply, batches),
+                    // The leader times out first, and reports the outcome.
+                    batches.Max(batch => batch.Wait) + _limit,
+                    token
+                )
+                .ConfigureAwait(false);
         }
         finally
         {
@@ -129,8 +161,14 @@ _clocks = clocks;
     }
 
     public ValueTask<TReply> CallReplicaAsync<TReply>(
-        PeerChannel channel, ReadOnlyMemory<byte> frame, Func<ReadOnlyMemory<byte>, TReply> read, TimeSpan limit, CancellationToken token) =>
-        _replicaConnections[Array.IndexOf(_replicaChannels, channel)].CallAsync(frame, FrameKind.CopiesReply, read, limit, token);
+        PeerChannel channel,
+        ReadOnlyMemory<byte> frame,
+        Func<ReadOnlyMemory<byte>, TReply> read,
+        TimeSpan limit,
+        CancellationToken token
+    ) =>
+        _replicaConnections[Array.IndexOf(_replicaChannels, channel)]
+            .CallAsync(frame, FrameKind.CopiesReply, read, limit, token);
 
     public void Dispose()
     {
@@ -143,11 +181,11 @@ _clocks = clocks;
         _proposals.Dispose();
     }
 
-    private void Welcomed(Frame.WelcomeBody welcome) 
-{
-_stateVersion = welcome.StateVersion;
-_protocol = welcome.Protocol;
-}
+    private void Welcomed(Frame.WelcomeBody welcome)
+    {
+        _stateVersion = welcome.StateVersion;
+        _protocol = welcome.Protocol;
+    }
 
     private static VoteReply ReadVoteReply(ReadOnlyMemory<byte> body)
     {

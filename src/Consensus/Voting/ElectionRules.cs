@@ -170,7 +170,9 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
 
     /// <summary>Whether the library may raise the term now. Every path to an election passes this check.</summary>
     public bool IsCleared(in NodeView view, TimeSpan now) =>
-        _clearance is { } given && given.Term == view.Term && now < given.Until
+        _clearance is { } given
+        && given.Term == view.Term
+        && now < given.Until
         && (given.Kind == VoteKind.HandedOver || given.LastContactAt == view.LastContactAt);
 
     /// <summary>
@@ -207,8 +209,8 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
         if (view.Leads || view.LastContactAt != _lastContactAt)
         {
             _lastContactAt = view.LastContactAt;
-_failures = 0;
-_pausedUntil = default;
+            _failures = 0;
+            _pausedUntil = default;
             _electingUntil = IsCleared(view, now) ? _electingUntil : default;
         }
 
@@ -297,13 +299,16 @@ _pausedUntil = default;
         // ask the voters again: one that still knows its vote after all have voted has not done that.
         if (poll.Kind == PollKind.Vote && poll.Majority > 2)
         {
-            return new Step.Ask(_poll = new Poll(
-                PollKind.Confirmation, poll.Request, self, poll.Votes[1..], poll.Majority)
-            { Deadline = poll.Deadline });
+            return new Step.Ask(
+                _poll = new Poll(PollKind.Confirmation, poll.Request, self, poll.Votes[1..], poll.Majority)
+                {
+                    Deadline = poll.Deadline,
+                }
+            );
         }
 
         _poll = null;
-_electingUntil = now + timeout;
+        _electingUntil = now + timeout;
         return new Step.Count(poll.Request.Term, poll.Votes);
     }
 
@@ -311,13 +316,13 @@ _electingUntil = now + timeout;
     {
         _clearance = new Clearance(view.Term, kind, view.LastContactAt, now + timeout);
         _poll = null;
-_electingUntil = now + (timeout * 2);
+        _electingUntil = now + (timeout * 2);
     }
 
     private void Lose(Poll poll, in NodeView view, TimeSpan now)
     {
         _poll = null;
-_electingUntil = default;
+        _electingUntil = default;
         if (poll.Kind == PollKind.RollCall)
         {
             _pausedUntil = now + _betweenRollCalls;
@@ -335,7 +340,8 @@ _electingUntil = default;
     private Poll NewPoll(PollKind kind, VoteRequest request, in NodeView view, TimeSpan now)
     {
         string[] others = [.. view.Voters.Where(voter => voter != self)];
-        var needsAll = NeedsAllToBootstrap && view.Disk == DiskState.New && kind is PollKind.RollCall or PollKind.PreVote;
+        var needsAll =
+            NeedsAllToBootstrap && view.Disk == DiskState.New && kind is PollKind.RollCall or PollKind.PreVote;
         return new Poll(kind, request, self, others, needsAll ? view.Voters.Length : (view.Voters.Length / 2) + 1)
         {
             LastContactAt = view.LastContactAt,
@@ -357,7 +363,10 @@ _electingUntil = default;
     private bool MayCampaign(in NodeView view, TimeSpan now)
     {
         // As a last resort a drained node campaigns, because it may be the only one with the newest entries.
-        if (Disqualification(view) is not null || (IsDrained && now - SilentSince(view) < timeout * TimeoutsOfLastResort))
+        if (
+            Disqualification(view) is not null
+            || (IsDrained && now - SilentSince(view) < timeout * TimeoutsOfLastResort)
+        )
         {
             return false;
         }
@@ -374,18 +383,22 @@ _electingUntil = default;
         return mode == FailoverMode.Automatic || IsCampaignRequested || isDeposed;
     }
 
-    private string? Disqualification(in NodeView view) => view.Disk switch
-    {
-        _ when !view.Voters.Contains(self) => "has no vote",
-        DiskState.Rebuilding => "is being rebuilt from the others",
-        DiskState.New when KnowsOfEntries(view) => "is new, and has yet to catch up",
-        _ => null,
-    };
+    private string? Disqualification(in NodeView view) =>
+        view.Disk switch
+        {
+            _ when !view.Voters.Contains(self) => "has no vote",
+            DiskState.Rebuilding => "is being rebuilt from the others",
+            DiskState.New when KnowsOfEntries(view) => "is new, and has yet to catch up",
+            _ => null,
+        };
 
-    private bool KnowsOfEntries(in NodeView view) => _knowsOfEntries || view.LastIndex > 0 || view.LastContactAt is not null;
+    private bool KnowsOfEntries(in NodeView view) =>
+        _knowsOfEntries || view.LastIndex > 0 || view.LastContactAt is not null;
 
     private bool IsOutdated(Poll poll, in NodeView view) =>
-        poll.Request.Term != view.Term || poll.LastContactAt != view.LastContactAt || (IsCampaignRequested && poll.Kind == PollKind.RollCall);
+        poll.Request.Term != view.Term
+        || poll.LastContactAt != view.LastContactAt
+        || (IsCampaignRequested && poll.Kind == PollKind.RollCall);
 
     private static TimeSpan Min(TimeSpan one, TimeSpan other) => one < other ? one : other;
 

@@ -27,7 +27,8 @@ internal sealed record VoteFloor(LogMark Committed, long ForgottenTerm)
     public static VoteFloor None { get; } = new(default, 0);
 
     /// <summary>Whether a candidate meets this minimum.</summary>
-    public bool Admits(in VoteRequest request) => !new LogMark(request.LastTerm, request.LastIndex).IsBefore(Committed)
+    public bool Admits(in VoteRequest request) =>
+        !new LogMark(request.LastTerm, request.LastIndex).IsBefore(Committed)
         && (request.Kind == VoteKind.Before || ForgottenTerm == 0 || request.Term > ForgottenTerm);
 }
 

@@ -79,7 +79,7 @@ internal sealed class Poll(PollKind kind, VoteRequest request, string self, stri
     public bool? IsWon(TimeSpan now)
     {
         var yes = Votes.Length;
-var missing = others.Length - _ballots.Count;
+        var missing = others.Length - _ballots.Count;
         var waitsForAll = now < WaitsForAllUntil;
         if (yes + missing < majority || IsVetoed(waitsForAll))
         {
@@ -104,10 +104,11 @@ var missing = others.Length - _ballots.Count;
         return IsBootstrap && _ballots.ContainsValue(Ballot.No);
     }
 
-    private static string Describe(Ballot ballot) => ballot switch
-    {
-        Ballot.Yes => "agrees",
-        Ballot.No => "disagrees",
-        _ => "can't be reached",
-    };
+    private static string Describe(Ballot ballot) =>
+        ballot switch
+        {
+            Ballot.Yes => "agrees",
+            Ballot.No => "disagrees",
+            _ => "can't be reached",
+        };
 }

@@ -3,9 +3,7 @@ namespace RaftCluster.Node.Consensus.Voting;
 /// <summary>What <see cref="ElectionRules"/> want done next.</summary>
 internal abstract record Step
 {
-    private Step()
-    {
-    }
+    private Step() { }
 
     /// <summary>Wait until an event occurs or this time has passed.</summary>
     public sealed record Wait(TimeSpan For) : Step;

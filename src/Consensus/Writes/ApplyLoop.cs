@@ -12,8 +12,16 @@ namespace RaftCluster.Node.Consensus.Writes;
 /// responses, not for its rows. </para>
 /// </summary>
 internal sealed class ApplyLoop(
-    IRaftLog log, IStateMachine machine, CommitProgress progress, ProgressGate revisions, Proposer proposer,
-    StateComparison states, ConsensusMeasures measures, TimeProvider time, Action<int, string> stop) : IThreadPoolWorkItem
+    IRaftLog log,
+    IStateMachine machine,
+    CommitProgress progress,
+    ProgressGate revisions,
+    Proposer proposer,
+    StateComparison states,
+    ConsensusMeasures measures,
+    TimeProvider time,
+    Action<int, string> stop
+) : IThreadPoolWorkItem
 {
     private const int ReadBytes = 4 << 20;
 
@@ -64,7 +72,10 @@ internal sealed class ApplyLoop(
     public Action<long>? TermApplied { private get; init; }
 
     private bool IsAwaited =>
-        progress.Committed - progress.Applied.Reached > MaxEntriesBehind || progress.Applied.IsAwaited || revisions.IsAwaited || Leads()
+        progress.Committed - progress.Applied.Reached > MaxEntriesBehind
+        || progress.Applied.IsAwaited
+        || revisions.IsAwaited
+        || Leads()
         || log.BytesFrom(progress.Applied.Reached + 1) > MaxBytesBehind;
 
     /// <summary>Called when the commit index rises.</summary>
@@ -151,7 +162,10 @@ internal sealed class ApplyLoop(
         catch (Exception broken)
         {
             var code = broken is StorageException store ? StorageFaults.ExitCodeOf(store.Fault) : ExitCode.Internal;
-            stop(code, $"applying the entry after {machine.Applied.Index} failed: {broken.GetType().Name}: {broken.Message}");
+            stop(
+                code,
+                $"applying the entry after {machine.Applied.Index} failed: {broken.GetType().Name}: {broken.Message}"
+            );
             throw;
         }
     }
@@ -198,7 +212,11 @@ internal sealed class ApplyLoop(
 
                 var started = time.GetTimestamp();
                 var isFirstWrite = entry.Kind == LogEntryKind.Command && machine.Applied.Time == 0;
-                var outcomes = machine.Apply(entry.Index, entry.Term, entry.Kind == LogEntryKind.Command ? entry.Payload : default);
+                var outcomes = machine.Apply(
+                    entry.Index,
+                    entry.Term,
+                    entry.Kind == LogEntryKind.Command ? entry.Payload : default
+                );
                 measures.ApplyTook?.Invoke(time.GetElapsedTime(started));
                 if (isFirstWrite)
                 {

@@ -15,7 +15,11 @@ namespace RaftCluster.Node.Consensus.Writes;
 /// The voter with the least space in the majority with the most; null when none has reported.
 /// </param>
 internal sealed class DiskAdmission(
-    string self, IStateMachine store, Func<bool, Room> diskSpace, Func<(string Node, PeerRoom Room)?> majority)
+    string self,
+    IStateMachine store,
+    Func<bool, Room> diskSpace,
+    Func<(string Node, PeerRoom Room)?> majority
+)
 {
     /// <summary>A cost that always fits into the reserve of a disk that is not low.</summary>
     private const long AlwaysAllowedBytes = 16 << 20;
@@ -42,8 +46,8 @@ internal sealed class DiskAdmission(
     {
         // Fast path: accept the proposals whose worst-case costs fit together, without reading rows.
         var disk = Measure(refresh: false);
-var count = 0;
-var worst = 0L;
+        var count = 0;
+        var worst = 0L;
         while (!disk.IsLow && count < waiting.Length && (worst += waiting[count].WorstCost) <= disk.MaxTogether)
         {
             count++;
@@ -81,8 +85,12 @@ var worst = 0L;
                 continue;
             }
 
-            var maxCost = accepted is null ? disk.MaxCostFor(transaction) : Math.Min(disk.MaxTogether, disk.MaxCostFor(transaction));
-            var cost = accepted ?? new EntryCost(rows, Math.Max(maxCost, disk.MaxTogether), disk.IsLow ? 0 : disk.MaxTogether / 4);
+            var maxCost = accepted is null
+                ? disk.MaxCostFor(transaction)
+                : Math.Min(disk.MaxTogether, disk.MaxCostFor(transaction));
+            var cost =
+                accepted
+                ?? new EntryCost(rows, Math.Max(maxCost, disk.MaxTogether), disk.IsLow ? 0 : disk.MaxTogether / 4);
             cost.Add(transaction);
             if (cost.Bytes <= maxCost)
             {
@@ -110,7 +118,12 @@ var worst = 0L;
         var local = diskSpace(refresh);
         var disk = new Disk(self, local.Free, local, local.IsLow, refresh ? store.UnflushedBytes : 0);
         return majority() is var (node, other) && (other.Free < local.Free || (other.IsLow && !local.IsLow))
-            ? disk with { Node = node, Free = Math.Min(local.Free, other.Free), IsLow = local.IsLow || other.IsLow }
+            ? disk with
+            {
+                Node = node,
+                Free = Math.Min(local.Free, other.Free),
+                IsLow = local.IsLow || other.IsLow,
+            }
             : disk;
     }
 
@@ -121,13 +134,15 @@ var worst = 0L;
         /// The limit for one transaction. A fraction of the remaining space is always allowed, so that a low disk can
         /// be cleared.
         /// </summary>
-        public long MaxAlone => Math.Max(Math.Max((Left - Local.Working) / 2, Left / 8), IsLow ? 0 : AlwaysAllowedBytes);
+        public long MaxAlone =>
+            Math.Max(Math.Max((Left - Local.Working) / 2, Left / 8), IsLow ? 0 : AlwaysAllowedBytes);
 
         /// <summary>
         /// The limit for transactions that share an entry. It leaves the reserve untouched: writes that can wait must
         /// not use it, and followers report their space late.
         /// </summary>
-        public long MaxTogether => Math.Max((Left - Local.Working - Local.Reserve) / 4, Math.Min(MaxAlone, AlwaysAllowedBytes));
+        public long MaxTogether =>
+            Math.Max((Left - Local.Working - Local.Reserve) / 4, Math.Min(MaxAlone, AlwaysAllowedBytes));
 
         private long Left => Math.Max(0, Free - Unwritten - Local.Margin);
 
@@ -141,8 +156,12 @@ var worst = 0L;
                 maxCost = Math.Clamp((Free - Unwritten - (Local.Reserve / 2)) / 2, 0, maxCost);
             }
 
-            var allowsSmallWrite = maxCost < SmallWriteBytes && (Free - Unwritten > Math.Min(Local.Reserve / 2, RewriteReserveBytes)
-                || (!endsLeases && Growth.NamesOnlySystemTables(transaction)));
+            var allowsSmallWrite =
+                maxCost < SmallWriteBytes
+                && (
+                    Free - Unwritten > Math.Min(Local.Reserve / 2, RewriteReserveBytes)
+                    || (!endsLeases && Growth.NamesOnlySystemTables(transaction))
+                );
             return allowsSmallWrite ? SmallWriteBytes : maxCost;
         }
     }

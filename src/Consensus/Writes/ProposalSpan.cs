@@ -11,18 +11,26 @@ internal static class ProposalSpan
 {
     /// <summary>Proposes a transaction, and records its spans.</summary>
     public static async ValueTask<Proposal> TraceAsync(
-        Proposer proposer, ReadOnlyMemory<byte> transaction, Durability durability, TimeProvider time, bool deferred,
-        CancellationToken cancellation)
+        Proposer proposer,
+        ReadOnlyMemory<byte> transaction,
+        Durability durability,
+        TimeProvider time,
+        bool deferred,
+        CancellationToken cancellation
+    )
     {
         using var span = NodeTrace.Begin(Spans.Propose);
         PendingProposal? pending = null;
-        var response = await proposer.ProposeAsync(transaction, durability, queued => pending = queued, cancellation, deferred).ConfigureAwait(false);
+        var response = await proposer
+            .ProposeAsync(transaction, durability, queued => pending = queued, cancellation, deferred)
+            .ConfigureAwait(false);
         if (span is not { IsAllDataRequested: true })
         {
             return response;
         }
 
-        _ = span.SetTag(SpanAttributes.TransactionBytes, transaction.Length).SetTag(SpanAttributes.Result, Word(response));
+        _ = span.SetTag(SpanAttributes.TransactionBytes, transaction.Length)
+            .SetTag(SpanAttributes.Result, Word(response));
         if (pending?.Batch is { } batch)
         {
             _ = span.SetTag(SpanAttributes.BatchTransactions, batch.Proposals.Length);
@@ -52,14 +60,15 @@ internal static class ProposalSpan
     private static void TagPosition(Activity span, long index, long term) =>
         _ = span.SetTag(SpanAttributes.Index, index).SetTag(SpanAttributes.Term, term);
 
-    private static string Word(Proposal response) => response switch
-    {
-        Proposal.Done => "done",
-        Proposal.Accepted => "accepted",
-        Proposal.NotLeader => "not-leader",
-        Proposal.Overloaded => "overloaded",
-        Proposal.TooNew => "too-new",
-        Proposal.NoRoom => "no-room",
-        _ => "unknown",
-    };
+    private static string Word(Proposal response) =>
+        response switch
+        {
+            Proposal.Done => "done",
+            Proposal.Accepted => "accepted",
+            Proposal.NotLeader => "not-leader",
+            Proposal.Overloaded => "overloaded",
+            Proposal.TooNew => "too-new",
+            Proposal.NoRoom => "no-room",
+            _ => "unknown",
+        };
 }

@@ -20,12 +20,14 @@ internal sealed partial class Proposer
 
             _inFlight++;
             var next = new List<PendingProposal>(_waiting.Count);
-var bytes = 0L;
+            var bytes = 0L;
             foreach (var proposal in _waiting)
             {
                 bytes += proposal.Transaction.Length;
-                if (next.Count == EntryCodec.MaximumTransactions
-                    || (next.Count > 0 && bytes > options.MaximumBatchBytes))
+                if (
+                    next.Count == EntryCodec.MaximumTransactions
+                    || (next.Count > 0 && bytes > options.MaximumBatchBytes)
+                )
                 {
                     break;
                 }

@@ -29,7 +29,8 @@ internal sealed partial class Proposer(
     StateVersionGate versions,
     VoterMatches matches,
     ConsensusOptions options,
-    TimeProvider time)
+    TimeProvider time
+)
 {
     private readonly Lock _gate = new();
     private readonly ConcurrentDictionary<RequestId, Batch> _batches = new();
@@ -66,7 +67,11 @@ internal sealed partial class Proposer(
 
     /// <summary>Proposes one transaction and awaits its response.</summary>
     public ValueTask<Proposal> ProposeAsync(
-        ReadOnlyMemory<byte> transaction, Durability durability, CancellationToken cancellation, bool deferred = false) =>
+        ReadOnlyMemory<byte> transaction,
+        Durability durability,
+        CancellationToken cancellation,
+        bool deferred = false
+    ) =>
         NodeTrace.IsOn
             ? ProposalSpan.TraceAsync(this, transaction, durability, time, deferred, cancellation)
             : ProposeAsync(transaction, durability, onQueued: null, cancellation, deferred);
@@ -78,7 +83,12 @@ internal sealed partial class Proposer(
     /// <param name="cancellation">Cancels the wait.</param>
     /// <param name="deferred">Whether it is deferred until the next call of <see cref="ProposeWaiting"/>.</param>
     internal async ValueTask<Proposal> ProposeAsync(
-        ReadOnlyMemory<byte> transaction, Durability durability, Action<PendingProposal>? onQueued, CancellationToken cancellation, bool deferred = false)
+        ReadOnlyMemory<byte> transaction,
+        Durability durability,
+        Action<PendingProposal>? onQueued,
+        CancellationToken cancellation,
+        bool deferred = false
+    )
     {
         if (_paused || !raft.LeadsWithCommit)
         {
@@ -130,14 +140,18 @@ internal sealed partial class Proposer(
         }
         else
         {
-            await using var registration = cancellation.UnsafeRegister(
-                static state => ((Waiter)state!).Cancel(), new Waiter(this, pending)).ConfigureAwait(false);
+            await using var registration = cancellation
+                .UnsafeRegister(static state => ((Waiter)state!).Cancel(), new Waiter(this, pending))
+                .ConfigureAwait(false);
             response = await pending.Task.ConfigureAwait(false);
         }
 
         Record(response);
         return durability == Durability.All && response is Proposal.Done done
-            ? done with { OnEveryVoter = await matches.WaitAsync(done.Term, done.Index, cancellation).ConfigureAwait(false) }
+            ? done with
+            {
+                OnEveryVoter = await matches.WaitAsync(done.Term, done.Index, cancellation).ConfigureAwait(false),
+            }
             : response;
     }
 
@@ -182,13 +196,20 @@ internal sealed partial class Proposer(
     {
 #if CHAOS
         // A replaced entry's own index goes to the new leader's empty entry, which completes no batch.
-        if ((_byIndex.TryRemove(entry.Index, out var stale) || _byIndex.TryRemove(entry.Index - 1, out stale)) && Mutant.Is(Mutant.StaleContext))
+        if (
+            (_byIndex.TryRemove(entry.Index, out var stale) || _byIndex.TryRemove(entry.Index - 1, out stale))
+            && Mutant.Is(Mutant.StaleContext)
+        )
         {
             _batches.TryRemove(stale.Id, out _);
             Release(stale);
             for (var at = 0; at < stale.Proposals.Length; at++)
             {
-                stale.Proposals[at].TrySetResult(new Proposal.Done(outcomes[Math.Min(at, outcomes.Count - 1)], entry.Index, entry.Term));
+                stale
+                    .Proposals[at]
+                    .TrySetResult(
+                        new Proposal.Done(outcomes[Math.Min(at, outcomes.Count - 1)], entry.Index, entry.Term)
+                    );
             }
 
             return;
@@ -281,7 +302,9 @@ internal sealed partial class Proposer(
         var now = UnixTime.ToMicroseconds(time.GetUtcNow());
         var term = leaderTerm();
         var entry = new ProposedEntry(
-            term, EntryCodec.ComposeEntryForVersion(versions.Current, batch.Id, now, transactions));
+            term,
+            EntryCodec.ComposeEntryForVersion(versions.Current, batch.Id, now, transactions)
+        );
         batch.Term = term;
         _batches[batch.Id] = batch;
         var started = batch.ProposedAt = time.GetTimestamp();
@@ -299,7 +322,8 @@ internal sealed partial class Proposer(
             await replication.ConfigureAwait(false);
             options.Measures.CommitTook?.Invoke(time.GetElapsedTime(started));
         }
-        catch (Exception lost) when (lost is NotLeaderException or OperationCanceledException or ObjectDisposedException)
+        catch (Exception lost)
+            when (lost is NotLeaderException or OperationCanceledException or ObjectDisposedException)
         {
             if (entry.Index == 0)
             {

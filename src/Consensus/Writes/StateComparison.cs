@@ -8,7 +8,11 @@ namespace RaftCluster.Node.Consensus.Writes;
 /// different hashes mean a bug, bad memory or a bad disk on one of the two. This node then stops rather than serve its
 /// rows.
 /// </summary>
-internal sealed class StateComparison(Func<AppliedPosition> applied, ConsensusMeasures measures, Action<int, string> stop)
+internal sealed class StateComparison(
+    Func<AppliedPosition> applied,
+    ConsensusMeasures measures,
+    Action<int, string> stop
+)
 {
     private const int HistoryLength = 4096;
 
@@ -17,7 +21,8 @@ internal sealed class StateComparison(Func<AppliedPosition> applied, ConsensusMe
     private (string Leader, StateAt State) _pendingCheck = ("", default);
 
     /// <summary>This node's current state, which it sends to the others when it leads.</summary>
-    public StateAt Now => applied() is { Index: > 0 } position ? new StateAt(position.Index, position.StateHash) : default;
+    public StateAt Now =>
+        applied() is { Index: > 0 } position ? new StateAt(position.Index, position.StateHash) : default;
 
     /// <summary>
     /// The state after the newest entry whose index is a multiple of <see cref="ConsensusFigures.StateCheckEvery"/>, so
@@ -85,8 +90,9 @@ internal sealed class StateComparison(Func<AppliedPosition> applied, ConsensusMe
             stop(
                 ExitCode.Corrupt,
                 $"after entry {mine.Index} this node's rows have the state hash {mine.Hash}, and those of the leader {leader} "
-                + $"{theirs.Hash}: one of the two replicas is wrong, and this one stops; compare with a third node's "
-                + "state hash, and start the wrong one with --rebuild");
+                    + $"{theirs.Hash}: one of the two replicas is wrong, and this one stops; compare with a third node's "
+                    + "state hash, and start the wrong one with --rebuild"
+            );
         }
     }
 }

@@ -14,7 +14,8 @@ internal sealed class StateVersionGate(
     ConfigurationStore configurations,
     Func<bool> leads,
     Func<long> revision,
-    TimeProvider time)
+    TimeProvider time
+)
 {
     private readonly AsyncLock _raising = new();
 
@@ -27,14 +28,17 @@ internal sealed class StateVersionGate(
     /// <summary>The newest entry format that may be proposed.</summary>
     public int Current => options.StateVersionOf(configurations.Newest(log).Configuration);
 
-    /// <summary>Whether this node, once it leads, must call <see cref="InitializeAsync"/> before its first write.</summary>
+    /// <summary>
+    /// Whether this node, once it leads, must call <see cref="InitializeAsync"/> before its first write.
+    /// </summary>
     public bool MayBeNew => _mayBeNew;
 
     /// <summary>Whether a write of any format must pass <see cref="AllowAsync"/>.</summary>
     public bool ChecksEveryWrite => _mayBeNew || !_hasAllowedWrite;
 
     /// <summary>Whether the cluster is new, and waits for a member to state its version.</summary>
-    public bool IsUndecided => options.BeginsWithNewest
+    public bool IsUndecided =>
+        options.BeginsWithNewest
         && configurations.Newest(log).Configuration.StateVersion == ClusterConfiguration.Undecided;
 
     /// <summary>

@@ -16,8 +16,12 @@ public static class RaftClusterBuilderExtensions
     /// A folder that preserves the data between runs, which requires a port; null starts empty each time.
     /// </param>
     public static IResourceBuilder<RaftClusterResource> AddRaftCluster(
-        this IDistributedApplicationBuilder builder, [ResourceName] string name, int nodes = 3, int? port = null,
-        string? dataFolder = null)
+        this IDistributedApplicationBuilder builder,
+        [ResourceName] string name,
+        int nodes = 3,
+        int? port = null,
+        string? dataFolder = null
+    )
     {
         ArgumentNullException.ThrowIfNull(builder);
         ArgumentException.ThrowIfNullOrEmpty(name);
@@ -34,15 +38,20 @@ public static class RaftClusterBuilderExtensions
         }
 
         var ports = port is { } first ? [.. Enumerable.Range(first, 2 * nodes)] : FreePorts.Find(2 * nodes);
-        var addresses = Enumerable.Range(0, nodes).Select(
-            i => new Place($"n{i + 1}", ports[i], ports[nodes + i])).ToList();
-        var cluster = builder.AddResource(new RaftClusterResource(name, addresses.ConvertAll(address => address.Http)))
-            .WithInitialState(new()
-            {
-                ResourceType = "RaftCluster",
-                State = KnownResourceStates.Starting,
-                Properties = [],
-            })
+        var addresses = Enumerable
+            .Range(0, nodes)
+            .Select(i => new Place($"n{i + 1}", ports[i], ports[nodes + i]))
+            .ToList();
+        var cluster = builder
+            .AddResource(new RaftClusterResource(name, addresses.ConvertAll(address => address.Http)))
+            .WithInitialState(
+                new()
+                {
+                    ResourceType = "RaftCluster",
+                    State = KnownResourceStates.Starting,
+                    Properties = [],
+                }
+            )
             .ExcludeFromManifest();
         if (!builder.ExecutionContext.IsRunMode)
         {
@@ -51,39 +60,58 @@ public static class RaftClusterBuilderExtensions
 
         _ = builder.Services.AddKeyedSingleton<TemporaryFolder>(name);
         var started = addresses.ConvertAll(address => AddNode(cluster, address, addresses, dataFolder));
-        return cluster.OnInitializeResource(async (resource, initializing, cancellationToken) =>
-        {
-            await Task.WhenAll(started.Select(
-                node => initializing.Notifications.WaitForResourceHealthyAsync(node, cancellationToken)));
-            await initializing.Eventing.PublishAsync(
-                new ConnectionStringAvailableEvent(resource, initializing.Services), cancellationToken);
-            await initializing.Notifications.PublishUpdateAsync(
-                resource, state => state with { State = KnownResourceStates.Running });
-        });
+        return cluster.OnInitializeResource(
+            async (resource, initializing, cancellationToken) =>
+            {
+                await Task.WhenAll(
+                    started.Select(node =>
+                        initializing.Notifications.WaitForResourceHealthyAsync(node, cancellationToken)
+                    )
+                );
+                await initializing.Eventing.PublishAsync(
+                    new ConnectionStringAvailableEvent(resource, initializing.Services),
+                    cancellationToken
+                );
+                await initializing.Notifications.PublishUpdateAsync(
+                    resource,
+                    state => state with { State = KnownResourceStates.Running }
+                );
+            }
+        );
     }
 
     /// <returns>The name of the node's resource.</returns>
     private static string AddNode(
-        IResourceBuilder<RaftClusterResource> cluster, Place address, List<Place> all, string? dataFolder)
+        IResourceBuilder<RaftClusterResource> cluster,
+        Place address,
+        List<Place> all,
+        string? dataFolder
+    )
     {
         var builder = cluster.ApplicationBuilder;
-var name = cluster.Resource.Name;
-var command = NodeCommand.Find();
+        var name = cluster.Resource.Name;
+        var command = NodeCommand.Find();
         string[] arguments =
         [
             .. command.Arguments,
-            "--node", address.Id,
-            "--http", address.Http,
-            "--peer", address.Peer,
-            "--members", string.Join(',', all.Select(member => $"{member.Id}={member.Http}/{member.Peer}")),
+            "--node",
+            address.Id,
+            "--http",
+            address.Http,
+            "--peer",
+            address.Peer,
+            "--members",
+            string.Join(',', all.Select(member => $"{member.Id}={member.Http}/{member.Peer}")),
         ];
-        return builder.AddExecutable($"{name}-{address.Id}", command.FileName, builder.AppHostDirectory, arguments)
+        return builder
+            .AddExecutable($"{name}-{address.Id}", command.FileName, builder.AppHostDirectory, arguments)
             .WithArgs(context =>
             {
-                var folder = dataFolder
-                    ?? context.ExecutionContext.Services.GetRequiredKeyedService<TemporaryFolder>(name).Path;
+                var folder =
+                    dataFolder ?? context.ExecutionContext.Services.GetRequiredKeyedService<TemporaryFolder>(name).Path;
                 context.Args.Add(
-                    $"--data={Path.GetFullPath(Path.Combine(folder, address.Id), builder.AppHostDirectory)}");
+                    $"--data={Path.GetFullPath(Path.Combine(folder, address.Id), builder.AppHostDirectory)}"
+                );
             })
             // Nodes advertise their own addresses to clients, so they are not proxied.
             .WithHttpEndpoint(address.HttpPort, address.HttpPort, isProxied: false)

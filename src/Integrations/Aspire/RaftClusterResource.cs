@@ -4,7 +4,8 @@ namespace Aspire.Hosting.ApplicationModel;
 /// <param name="name">The resource's name, which is that of its connection string.</param>
 /// <param name="endpoints">The nodes' HTTP endpoints.</param>
 public sealed class RaftClusterResource(string name, IReadOnlyList<string> endpoints)
-    : Resource(name), IResourceWithConnectionString
+    : Resource(name),
+        IResourceWithConnectionString
 {
     /// <summary>The nodes' HTTP endpoints.</summary>
     public IReadOnlyList<string> Endpoints { get; } = endpoints;

@@ -27,7 +27,8 @@ internal readonly record struct CacheKey(string Instance, string Key)
 
     private string InstancePrefix => Instance.Length <= MaxInstanceLength && IsPlain(Instance) ? Instance : "";
 
-    private static bool IsPlain(string key) => key is [not '~', ..]
+    private static bool IsPlain(string key) =>
+        key is [not '~', ..]
         && !key.AsSpan().ContainsAnyInRange('\0', '\u001f')
         && !key.AsSpan().ContainsAnyInRange('\ud800', '\udfff')
         && Encoding.UTF8.GetByteCount(key) <= MaxLength;

@@ -28,6 +28,7 @@ internal sealed record CacheRow(ReadOnlyMemory<byte> Value, long? Until, long? S
 
 [JsonSourceGenerationOptions(
     PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
-    DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingDefault)]
+    DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingDefault
+)]
 [JsonSerializable(typeof(CacheRow))]
 internal sealed partial class CacheJson : JsonSerializerContext;

@@ -19,7 +19,11 @@ internal sealed class CacheTable(RaftClusterClient client, string name, TimeSpan
 
     /// <returns>Null if another write during this call has replaced it.</returns>
     internal async Task<PutResult.Written?> PutAsync(
-        string key, CacheRow row, TimeSpan timeToLive, CancellationToken cancellationToken)
+        string key,
+        CacheRow row,
+        TimeSpan timeToLive,
+        CancellationToken cancellationToken
+    )
     {
         try
         {
@@ -70,10 +74,17 @@ internal sealed class CacheTable(RaftClusterClient client, string name, TimeSpan
         repeated.Problem is { Code: "copies-timeout", Field: "Idempotency-Repeat" };
 
     private async Task<PutResult.Written> WriteAsync(
-        string key, CacheRow row, TimeSpan timeToLive, CancellationToken cancellationToken)
+        string key,
+        CacheRow row,
+        TimeSpan timeToLive,
+        CancellationToken cancellationToken
+    )
     {
         // Without a TTL the table's default applies, which lets an operator bound entries that would never expire.
-        var options = _write with { TimeToLive = timeToLive == Timeout.InfiniteTimeSpan ? null : timeToLive };
+        var options = _write with
+        {
+            TimeToLive = timeToLive == Timeout.InfiniteTimeSpan ? null : timeToLive,
+        };
         var json = row.ToJson();
         var result = await OrNothingAsync(_rows.PutAsync(key, json, options, cancellationToken));
         if (result is null)
@@ -85,20 +96,22 @@ internal sealed class CacheTable(RaftClusterClient client, string name, TimeSpan
         return result is PutResult.Written { Copies: not null } written
             ? written
             : throw new InvalidOperationException(
-                $"{nameof(RaftClusterCacheOptions)}.Table is '{name}', which has a leader: name a table without one.");
+                $"{nameof(RaftClusterCacheOptions)}.Table is '{name}', which has a leader: name a table without one."
+            );
     }
 
     private async Task CreateAsync(CancellationToken cancellationToken)
     {
         var table = new TableDefinition { Leaderless = new() };
-var once = _write with { When = Precondition.Absent };
+        var once = _write with { When = Precondition.Absent };
         try
         {
             _ = await client.Tables.DefineAsync(name, table, once, cancellationToken);
         }
         catch (RaftClusterException rejected) when (rejected.Problem is { Code: "forbidden" } problem)
         {
-            var detail = "the cache's table is missing, and this token may not make it: an operator runs "
+            var detail =
+                "the cache's table is missing, and this token may not make it: an operator runs "
                 + $"'raftctl table create {name} --leaderless'";
             throw new RaftClusterException(problem with { Detail = detail }, rejected.Endpoint);
         }

@@ -34,10 +34,14 @@ internal sealed class ChunkedValues(CacheTable table)
 
     /// <returns>The entry that names the parts.</returns>
     internal async Task<CacheRow> WriteAsync(
-        CacheKey key, CacheRow whole, long now, CancellationToken cancellationToken)
+        CacheKey key,
+        CacheRow whole,
+        long now,
+        CancellationToken cancellationToken
+    )
     {
         var value = whole.Value;
-var timeToLive = whole.Expiry.TimeToLive(now, ChunkGraceMs);
+        var timeToLive = whole.Expiry.TimeToLive(now, ChunkGraceMs);
         var parts = (value.Length + ChunkLength - 1) / ChunkLength;
         var entry = whole with { Value = default, Id = Guid.NewGuid().ToString("N"), Parts = parts };
         MarkSeen(key);
@@ -95,7 +99,12 @@ var timeToLive = whole.Expiry.TimeToLive(now, ChunkGraceMs);
     /// <param name="written">The time of the write.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     internal async Task RemoveUnusedAsync(
-        CacheKey key, CacheRow own, CacheRow? replaced, long written, CancellationToken cancellationToken)
+        CacheKey key,
+        CacheRow own,
+        CacheRow? replaced,
+        long written,
+        CancellationToken cancellationToken
+    )
     {
         if (own.Parts == 0)
         {
@@ -116,8 +125,12 @@ var timeToLive = whole.Expiry.TimeToLive(now, ChunkGraceMs);
             }
 
             // An entry that was written and is not the current one never comes back.
-            var finished = parts.Where(part => part.Key.EndsWith(Finished, StringComparison.Ordinal)).Select(IdOf)
-                .Append(own.Id).Append(replaced?.Id).ToHashSet();
+            var finished = parts
+                .Where(part => part.Key.EndsWith(Finished, StringComparison.Ordinal))
+                .Select(IdOf)
+                .Append(own.Id)
+                .Append(replaced?.Id)
+                .ToHashSet();
             var row = await table.GetAsync(key.Row, cancellationToken);
             // A table that reads from one replica may still show the entry from before.
             var current = row is null || row.Revision < written ? own : CacheRow.Read(row);
@@ -154,7 +167,8 @@ var timeToLive = whole.Expiry.TimeToLive(now, ChunkGraceMs);
 
             var row = await table.GetAsync(key.Row, cancellationToken);
             var current = row?.Revision > written ? CacheRow.Read(row)?.Id : null;
-            var older = parts.GroupBy(part => IdOf(key, part))
+            var older = parts
+                .GroupBy(part => IdOf(key, part))
                 .Where(value => value.Key != current && value.All(part => part.Revision < written));
             foreach (var part in older.SelectMany(value => value))
             {

@@ -18,17 +18,22 @@ internal readonly record struct Expiry(long? Until, long? Sliding)
             throw new ArgumentOutOfRangeException(
                 nameof(options.AbsoluteExpiration),
                 options.AbsoluteExpiration.Value,
-                "The absolute expiration value must be in the future.");
+                "The absolute expiration value must be in the future."
+            );
 #pragma warning restore CA2208
         }
 
         var until = now.ToUnixTimeMilliseconds() + Milliseconds(options.AbsoluteExpirationRelativeToNow);
         return new(
-            until ?? options.AbsoluteExpiration?.ToUnixTimeMilliseconds(), Milliseconds(options.SlidingExpiration));
+            until ?? options.AbsoluteExpiration?.ToUnixTimeMilliseconds(),
+            Milliseconds(options.SlidingExpiration)
+        );
     }
 
     /// <summary>Whether an access must extend the expiry of a row with this much time left.</summary>
-    internal bool MustSlide(TimeSpan? left, long now) => Sliding is { } sliding && left is { } time
+    internal bool MustSlide(TimeSpan? left, long now) =>
+        Sliding is { } sliding
+        && left is { } time
         && time.TotalMilliseconds < Math.Min(sliding, (Until ?? long.MaxValue) - now - Slack(sliding));
 
     /// <summary>Returns the TTL for the entry's row, within the range that a node accepts.</summary>

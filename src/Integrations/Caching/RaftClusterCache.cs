@@ -27,7 +27,10 @@ public sealed class RaftClusterCache : IBufferDistributedCache
     /// <param name="timeProvider">The clock of absolute expiration; null for the system's.</param>
     /// <exception cref="OptionsValidationException">An option is wrong; the message names it.</exception>
     public RaftClusterCache(
-        RaftClusterClient client, IOptions<RaftClusterCacheOptions>? options = null, TimeProvider? timeProvider = null)
+        RaftClusterClient client,
+        IOptions<RaftClusterCacheOptions>? options = null,
+        TimeProvider? timeProvider = null
+    )
     {
         ArgumentNullException.ThrowIfNull(client);
         var stated = options?.Value ?? new RaftClusterCacheOptions();
@@ -38,8 +41,8 @@ public sealed class RaftClusterCache : IBufferDistributedCache
 
         _table = new CacheTable(client, stated.Table, stated.Timeout);
         _chunkedValues = new(_table);
-_instance = stated.InstanceName;
-_time = timeProvider ?? TimeProvider.System;
+        _instance = stated.InstanceName;
+        _time = timeProvider ?? TimeProvider.System;
     }
 
     private long Now => _time.GetUtcNow().ToUnixTimeMilliseconds();
@@ -54,9 +57,10 @@ _time = timeProvider ?? TimeProvider.System;
         var found = await FindAsync(cacheKey, token).ConfigureAwait(false);
         while (found is var (row, entry))
         {
-            var value = entry.Parts == 0
-                ? ArrayOf(entry.Value)
-                : await _chunkedValues.ReadAsync(cacheKey, entry, token).ConfigureAwait(false);
+            var value =
+                entry.Parts == 0
+                    ? ArrayOf(entry.Value)
+                    : await _chunkedValues.ReadAsync(cacheKey, entry, token).ConfigureAwait(false);
             if (value is not null)
             {
                 await TrySlideAsync(cacheKey, row, entry, token).ConfigureAwait(false);
@@ -76,8 +80,10 @@ _time = timeProvider ?? TimeProvider.System;
 
     /// <inheritdoc/>
     public async ValueTask<bool> TryGetAsync(
-        string key, IBufferWriter<byte> destination, CancellationToken token = default) =>
-        CopyTo(destination, await GetAsync(key, token).ConfigureAwait(false));
+        string key,
+        IBufferWriter<byte> destination,
+        CancellationToken token = default
+    ) => CopyTo(destination, await GetAsync(key, token).ConfigureAwait(false));
 
     /// <inheritdoc/>
     public void Set(string key, byte[] value, DistributedCacheEntryOptions options) =>
@@ -85,7 +91,11 @@ _time = timeProvider ?? TimeProvider.System;
 
     /// <inheritdoc/>
     public Task SetAsync(
-        string key, byte[] value, DistributedCacheEntryOptions options, CancellationToken token = default)
+        string key,
+        byte[] value,
+        DistributedCacheEntryOptions options,
+        CancellationToken token = default
+    )
     {
         ArgumentNullException.ThrowIfNull(value);
         return SetAsync(key, new ReadOnlySequence<byte>(value), options, token).AsTask();
@@ -97,15 +107,23 @@ _time = timeProvider ?? TimeProvider.System;
 
     /// <inheritdoc/>
     public async ValueTask SetAsync(
-        string key, ReadOnlySequence<byte> value, DistributedCacheEntryOptions options,
-        CancellationToken token = default)
+        string key,
+        ReadOnlySequence<byte> value,
+        DistributedCacheEntryOptions options,
+        CancellationToken token = default
+    )
     {
         var cacheKey = KeyOf(key);
         ArgumentNullException.ThrowIfNull(options);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(value.Length, MaximumValueLength, nameof(value));
         var expiry = Expiry.Of(options, _time.GetUtcNow());
         var entry = new CacheRow(
-            value.IsSingleSegment ? value.First : value.ToArray(), expiry.Until, expiry.Sliding, Id: null, Parts: 0);
+            value.IsSingleSegment ? value.First : value.ToArray(),
+            expiry.Until,
+            expiry.Sliding,
+            Id: null,
+            Parts: 0
+        );
         var isLong = value.Length > ChunkedValues.ChunkLength;
         if (isLong)
         {
@@ -120,7 +138,8 @@ _time = timeProvider ?? TimeProvider.System;
         var written = await _table.PutAsync(cacheKey.Row, entry, expiry.TimeToLive(Now), token).ConfigureAwait(false);
         if (mayHaveParts)
         {
-            await _chunkedValues.RemoveUnusedAsync(cacheKey, entry, replaced, written?.Revision ?? 0, token)
+            await _chunkedValues
+                .RemoveUnusedAsync(cacheKey, entry, replaced, written?.Revision ?? 0, token)
                 .ConfigureAwait(false);
         }
         else if (written is not null && !_short.ReplacedNoChunks(cacheKey, written))
@@ -209,15 +228,17 @@ _time = timeProvider ?? TimeProvider.System;
             }
 
             // The touch gave a newer entry the old entry's expiry. Restore its own, unless it was replaced in turn.
-            if (await FindAsync(key, CancellationToken.None).ConfigureAwait(false) is not { } newer
-                || newer.Row.Revision != moved)
+            if (
+                await FindAsync(key, CancellationToken.None).ConfigureAwait(false) is not { } newer
+                || newer.Row.Revision != moved
+            )
             {
                 return;
             }
 
             row = newer.Row;
-entry = newer.Entry;
-token = CancellationToken.None;
+            entry = newer.Entry;
+            token = CancellationToken.None;
         }
     }
 

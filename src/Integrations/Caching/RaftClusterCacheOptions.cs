@@ -25,8 +25,10 @@ internal sealed partial class CacheOptionsValidation : IValidateOptions<RaftClus
     {
         if (options.Table is null or "kv" || !TableName().IsMatch(options.Table))
         {
-            return ValidateOptionsResult.Fail($"{nameof(RaftClusterCacheOptions)}.Table is '{options.Table}': write a "
-                + "letter or _ and up to 127 letters, digits and _ . - but not kv.");
+            return ValidateOptionsResult.Fail(
+                $"{nameof(RaftClusterCacheOptions)}.Table is '{options.Table}': write a "
+                    + "letter or _ and up to 127 letters, digits and _ . - but not kv."
+            );
         }
 
         return options.Timeout <= TimeSpan.Zero && options.Timeout != Timeout.InfiniteTimeSpan

@@ -16,17 +16,23 @@ public static class RaftClusterCacheServices
     /// <param name="services">The services.</param>
     /// <param name="configure">Configures the options; null keeps the defaults.</param>
     public static IServiceCollection AddRaftClusterCache(
-        this IServiceCollection services, Action<RaftClusterCacheOptions>? configure = null)
+        this IServiceCollection services,
+        Action<RaftClusterCacheOptions>? configure = null
+    )
     {
-        _ = services.TryAddRaftCluster().AddOptions<RaftClusterCacheOptions>()
+        _ = services
+            .TryAddRaftCluster()
+            .AddOptions<RaftClusterCacheOptions>()
             .Configure(options => configure?.Invoke(options))
             .ValidateOnStart();
         services.TryAddEnumerable(
-            ServiceDescriptor.Singleton<IValidateOptions<RaftClusterCacheOptions>, CacheOptionsValidation>());
+            ServiceDescriptor.Singleton<IValidateOptions<RaftClusterCacheOptions>, CacheOptionsValidation>()
+        );
         services.TryAddSingleton(provider => new RaftClusterCache(
             provider.GetRequiredService<RaftClusterClient>(),
             provider.GetRequiredService<IOptions<RaftClusterCacheOptions>>(),
-            provider.GetService<TimeProvider>()));
+            provider.GetService<TimeProvider>()
+        ));
         return services
             .AddSingleton<IDistributedCache>(provider => provider.GetRequiredService<RaftClusterCache>())
             .AddSingleton<IBufferDistributedCache>(provider => provider.GetRequiredService<RaftClusterCache>());

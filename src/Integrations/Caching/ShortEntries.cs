@@ -15,9 +15,14 @@ internal sealed class ShortEntries
         _slots[SlotOf(key.Row)] = new Known(key.Row, revision, version);
 
     /// <summary>Whether a write is known not to have replaced a chunked value.</summary>
-    internal bool ReplacedNoChunks(CacheKey key, PutResult.Written written) => written.Version == 1
-        || (_slots[SlotOf(key.Row)] is { } known && known.Key == key.Row && known.Version == written.Version - 1
-            && known.Revision >= written.CreatedRevision);
+    internal bool ReplacedNoChunks(CacheKey key, PutResult.Written written) =>
+        written.Version == 1
+        || (
+            _slots[SlotOf(key.Row)] is { } known
+            && known.Key == key.Row
+            && known.Version == written.Version - 1
+            && known.Revision >= written.CreatedRevision
+        );
 
     private int SlotOf(string key) => key.GetHashCode(StringComparison.Ordinal) & (_slots.Length - 1);
 

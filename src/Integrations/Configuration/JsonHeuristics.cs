@@ -61,11 +61,12 @@ internal static partial class JsonHeuristics
     /// <summary>Matches an unquoted property name, but not a format item or route constraint.</summary>
     [GeneratedRegex(
         """
-        ^\{ \s* [^\W\d][\w.-]*
-        ( \s* [:=]? \s* ["\u201c\u201d\u201e]
-        | \s* : ( [\s'\u2018\[{] | ( -?[1-9][\d.]* | true | false | null ) \s* ( [,}] | \z ) ) )
-        """,
-        Options)]
+            ^\{ \s* [^\W\d][\w.-]*
+            ( \s* [:=]? \s* ["\u201c\u201d\u201e]
+            | \s* : ( [\s'\u2018\[{] | ( -?[1-9][\d.]* | true | false | null ) \s* ( [,}] | \z ) ) )
+            """,
+        Options
+    )]
     private static partial Regex BareName();
 
     /// <summary>A placeholder with more text behind it.</summary>
@@ -74,12 +75,13 @@ internal static partial class JsonHeuristics
 
     [GeneratedRegex(
         """
-        ^( ["\u201c\u201d\u201e\u2018] | \z
-        | '[^']*' \s* ( [,\]] | \z )
-        | ( -?\d+(\.\d+)? | true | false | null ) ( \s* ( , | \z ) | \s+ \d [\d\s,]* \]? \s* \z )
-        | [\w.-]+ ( , \s+ [\w.-]+ )+ \s* \]? \s* \z )
-        """,
-        Options)]
+            ^( ["\u201c\u201d\u201e\u2018] | \z
+            | '[^']*' \s* ( [,\]] | \z )
+            | ( -?\d+(\.\d+)? | true | false | null ) ( \s* ( , | \z ) | \s+ \d [\d\s,]* \]? \s* \z )
+            | [\w.-]+ ( , \s+ [\w.-]+ )+ \s* \]? \s* \z )
+            """,
+        Options
+    )]
     private static partial Regex FirstItem();
 
     /// <summary>A range of numbers or versions, as NuGet and Maven write them.</summary>

@@ -60,7 +60,11 @@ internal sealed partial class LocalReplica(string path, string prefix, Action<Ex
             {
                 using (var file = new FileStream(draft, options))
                 {
-                    JsonSerializer.Serialize(file, new Saved(Version, prefix, new(rows.Rows)), ReplicaJson.Default.Saved);
+                    JsonSerializer.Serialize(
+                        file,
+                        new Saved(Version, prefix, new(rows.Rows)),
+                        ReplicaJson.Default.Saved
+                    );
                     file.Flush(flushToDisk: true);
                 }
 
@@ -81,7 +85,9 @@ internal sealed partial class LocalReplica(string path, string prefix, Action<Ex
     private static string? DefaultPath(RaftClusterConfigurationSource source)
     {
         var folder = Environment.GetFolderPath(
-            Environment.SpecialFolder.LocalApplicationData, Environment.SpecialFolderOption.DoNotVerify);
+            Environment.SpecialFolder.LocalApplicationData,
+            Environment.SpecialFolderOption.DoNotVerify
+        );
         var identity = string.Join('\n', source.Settings.Endpoints.Order(StringComparer.Ordinal).Append(source.Prefix));
         var name = Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(identity)), 0, 16);
         return folder.Length == 0 ? null : Path.Combine(folder, "RaftCluster", "configuration", $"{name}.json");

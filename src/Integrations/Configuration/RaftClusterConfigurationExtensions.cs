@@ -14,7 +14,10 @@ public static class RaftClusterConfigurationExtensions
     /// <param name="configure">Changes the source; null for its defaults.</param>
     /// <exception cref="Options.OptionsValidationException">A setting is wrong; the message names it.</exception>
     public static IConfigurationBuilder AddRaftCluster(
-        this IConfigurationBuilder builder, string prefix, Action<RaftClusterConfigurationSource>? configure = null)
+        this IConfigurationBuilder builder,
+        string prefix,
+        Action<RaftClusterConfigurationSource>? configure = null
+    )
     {
         ArgumentNullException.ThrowIfNull(builder);
         var source = new RaftClusterConfigurationSource(prefix);

@@ -69,11 +69,18 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
             _ = SetRows(rows, stopped);
             return next;
         }
-        catch (RaftClusterException unavailable) when ((unavailable is ClusterUnavailableException || unavailable.Retryable)
-            && (HasValues(_rows) || _source.Optional))
+        catch (RaftClusterException unavailable)
+            when ((unavailable is ClusterUnavailableException || unavailable.Retryable)
+                && (HasValues(_rows) || _source.Optional)
+            )
         {
             var values = _rows is null ? "no values" : "the last known values";
-            Report(new IOException($"'{_source.Prefix}' has {values} until the cluster responds. {unavailable.Message}", unavailable));
+            Report(
+                new IOException(
+                    $"'{_source.Prefix}' has {values} until the cluster responds. {unavailable.Message}",
+                    unavailable
+                )
+            );
             Data = (_rows ?? ConfigurationRows.None).Flatten();
             return null;
         }
@@ -116,7 +123,12 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
                     Publish(rows, stopped);
                 }
 
-                var query = new FeedQuery { From = next, Table = "kv", Prefix = _source.Prefix };
+                var query = new FeedQuery
+                {
+                    From = next,
+                    Table = "kv",
+                    Prefix = _source.Prefix,
+                };
                 await foreach (var change in _client.Follow(query).WithCancellation(stopped))
                 {
                     reported = null;
@@ -125,8 +137,11 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
             }
             catch (Exception failed)
             {
-                if (!stopped.IsCancellationRequested && failed.Message != reported
-                    && failed is not ClusterUnavailableException and not RaftClusterException { Code: "compacted" })
+                if (
+                    !stopped.IsCancellationRequested
+                    && failed.Message != reported
+                    && failed is not ClusterUnavailableException and not RaftClusterException { Code: "compacted" }
+                )
                 {
                     Report(new IOException($"'{_source.Prefix}' keeps its values. {failed.Message}", failed));
                     reported = failed.Message;
@@ -140,7 +155,7 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
     private async Task<(ConfigurationRows Rows, long Next)> ListAsync(CancellationToken stopped)
     {
         var before = _rows ?? ConfigurationRows.None;
-var rows = ConfigurationRows.None;
+        var rows = ConfigurationRows.None;
         var options = new ReadOptions { Consistency = Consistency.Linearizable };
         RangePage? page = null;
         do
@@ -150,15 +165,16 @@ var rows = ConfigurationRows.None;
             {
                 rows = With(rows, before, row.Key, new RowValue(row.Value, row.ContentType));
             }
-        }
-        while (page.Next is not null);
+        } while (page.Next is not null);
 
         return (rows, page.Revision + 1);
     }
 
-    private ConfigurationRows Apply(ChangeEvent transaction) => transaction.Changes.Aggregate(
-        _rows ?? ConfigurationRows.None,
-        (rows, change) => change.After is { } value ? With(rows, rows, change.Key, value) : rows.Without(change.Key));
+    private ConfigurationRows Apply(ChangeEvent transaction) =>
+        transaction.Changes.Aggregate(
+            _rows ?? ConfigurationRows.None,
+            (rows, change) => change.After is { } value ? With(rows, rows, change.Key, value) : rows.Without(change.Key)
+        );
 
     private ConfigurationRows With(ConfigurationRows rows, ConfigurationRows before, string key, RowValue value)
     {
@@ -178,8 +194,9 @@ var rows = ConfigurationRows.None;
         }
         catch (FormatException unreadable) when (before.Rows.TryGetValue(key, out var good))
         {
-            Report(new FormatException(
-                $"The row '{key}' keeps its last good values. {unreadable.Message}", unreadable));
+            Report(
+                new FormatException($"The row '{key}' keeps its last good values. {unreadable.Message}", unreadable)
+            );
             return rows.With(key, good);
         }
         catch (FormatException unreadable)
@@ -228,9 +245,9 @@ var rows = ConfigurationRows.None;
             }
 
             var before = Data;
-var now = rows.Flatten();
+            var now = rows.Flatten();
             _rows = rows;
-Data = now;
+            Data = now;
             return before.Count != now.Count || !now.All(before.Contains);
         }
     }

@@ -8,7 +8,9 @@ namespace RaftCluster.Extensions.Configuration;
 internal static class RowReader
 {
     private static readonly UTF8Encoding _strict = new(
-        encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
+        encoderShouldEmitUTF8Identifier: false,
+        throwOnInvalidBytes: true
+    );
 
     private static readonly JsonDocumentOptions _lenient = new()
     {
@@ -32,7 +34,9 @@ internal static class RowReader
     internal static Dictionary<string, string?> Read(string path, RowValue row)
     {
         var text = Text(row.Value);
-        var mustBeJson = path.Length == 0 || JsonHeuristics.IsMeantAsJson(text)
+        var mustBeJson =
+            path.Length == 0
+            || JsonHeuristics.IsMeantAsJson(text)
             || row.ContentType?.Contains("json", StringComparison.OrdinalIgnoreCase) == true;
         if (mustBeJson || JsonHeuristics.MayBeJson(text))
         {

@@ -5,15 +5,18 @@ namespace Medallion.Threading.RaftCluster;
 /// <summary>Tries to acquire a lock within a timeout; returns null if it expires.</summary>
 internal delegate Task<LockHandle?> TryAcquireLock(TimeSpan timeout, CancellationToken cancellationToken);
 
-/// <summary>Implements DistributedLock's four acquire methods on top of one <see cref="TryAcquireLock"/> delegate.</summary>
+/// <summary>
+/// Implements DistributedLock's four acquire methods on top of one <see cref="TryAcquireLock"/> delegate.
+/// </summary>
 internal sealed class Acquisition(string name, TryAcquireLock hold)
 {
     internal IDistributedSynchronizationHandle Acquire(TimeSpan? timeout, CancellationToken cancellationToken) =>
         TryAcquire(timeout ?? Timeout.InfiniteTimeSpan, cancellationToken) ?? throw TimedOut();
 
     internal ValueTask<IDistributedSynchronizationHandle> AcquireAsync(
-        TimeSpan? timeout, CancellationToken cancellationToken) =>
-        OrTimeoutAsync(TryAcquireAsync(timeout ?? Timeout.InfiniteTimeSpan, cancellationToken));
+        TimeSpan? timeout,
+        CancellationToken cancellationToken
+    ) => OrTimeoutAsync(TryAcquireAsync(timeout ?? Timeout.InfiniteTimeSpan, cancellationToken));
 
     internal IDistributedSynchronizationHandle? TryAcquire(TimeSpan timeout, CancellationToken cancellationToken)
     {
@@ -22,7 +25,9 @@ internal sealed class Acquisition(string name, TryAcquireLock hold)
     }
 
     internal ValueTask<IDistributedSynchronizationHandle?> TryAcquireAsync(
-        TimeSpan timeout, CancellationToken cancellationToken)
+        TimeSpan timeout,
+        CancellationToken cancellationToken
+    )
     {
         Check(timeout);
         // On the pool, so that a caller who blocks its synchronization context does not wait for itself.
@@ -39,15 +44,17 @@ internal sealed class Acquisition(string name, TryAcquireLock hold)
     }
 
     private async Task<IDistributedSynchronizationHandle?> HoldAsync(
-        TimeSpan timeout, CancellationToken cancellationToken)
+        TimeSpan timeout,
+        CancellationToken cancellationToken
+    )
     {
         cancellationToken.ThrowIfCancellationRequested();
         return await hold(timeout, cancellationToken) is { } held ? new RaftClusterLockHandle(held) : null;
     }
 
     private async ValueTask<IDistributedSynchronizationHandle> OrTimeoutAsync(
-        ValueTask<IDistributedSynchronizationHandle?> acquiring) =>
-        await acquiring.ConfigureAwait(false) ?? throw TimedOut();
+        ValueTask<IDistributedSynchronizationHandle?> acquiring
+    ) => await acquiring.ConfigureAwait(false) ?? throw TimedOut();
 
     private TimeoutException TimedOut() => new($"'{name}' was not free in time.");
 }

@@ -24,8 +24,8 @@ internal sealed class NamedLock
         }
 
         Name = SafeName(name);
-Client = client;
-Options = new LockOptions { TimeToLive = options.Expiry };
+        Client = client;
+        Options = new LockOptions { TimeToLive = options.Expiry };
     }
 
     internal string Name { get; }
@@ -35,8 +35,10 @@ Options = new LockOptions { TimeToLive = options.Expiry };
     internal LockOptions Options { get; }
 
     internal async Task<LockHandle?> TryAcquireAsync(TimeSpan timeout, CancellationToken cancellationToken) =>
-        (await Client.Locks.TryAcquireAsync(Name, Options with { Wait = timeout }, cancellationToken)
-            as LockResult.Acquired)?.Handle;
+        (
+            await Client.Locks.TryAcquireAsync(Name, Options with { Wait = timeout }, cancellationToken)
+            as LockResult.Acquired
+        )?.Handle;
 
     /// <summary>
     /// Returns the name if it is valid, or else its start plus a hash, so that a token limited to a prefix still covers

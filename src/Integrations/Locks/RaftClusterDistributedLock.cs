@@ -13,12 +13,11 @@ public sealed class RaftClusterDistributedLock : IDistributedLock
     /// <param name="name">The name, which may be any string.</param>
     /// <param name="client">The client for the cluster.</param>
     /// <param name="options">The lock options; null for the defaults.</param>
-    public RaftClusterDistributedLock(
-        string name, RaftClusterClient client, RaftClusterLockOptions? options = null)
+    public RaftClusterDistributedLock(string name, RaftClusterClient client, RaftClusterLockOptions? options = null)
     {
         var namedLock = new NamedLock(name, client, options);
         Name = name;
-_lock = new Acquisition(name, namedLock.TryAcquireAsync);
+        _lock = new Acquisition(name, namedLock.TryAcquireAsync);
     }
 
     /// <inheritdoc/>
@@ -26,21 +25,25 @@ _lock = new Acquisition(name, namedLock.TryAcquireAsync);
 
     /// <inheritdoc/>
     public IDistributedSynchronizationHandle Acquire(
-        TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
-        _lock.Acquire(timeout, cancellationToken);
+        TimeSpan? timeout = null,
+        CancellationToken cancellationToken = default
+    ) => _lock.Acquire(timeout, cancellationToken);
 
     /// <inheritdoc/>
     public ValueTask<IDistributedSynchronizationHandle> AcquireAsync(
-        TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
-        _lock.AcquireAsync(timeout, cancellationToken);
+        TimeSpan? timeout = null,
+        CancellationToken cancellationToken = default
+    ) => _lock.AcquireAsync(timeout, cancellationToken);
 
     /// <inheritdoc/>
     public IDistributedSynchronizationHandle? TryAcquire(
-        TimeSpan timeout = default, CancellationToken cancellationToken = default) =>
-        _lock.TryAcquire(timeout, cancellationToken);
+        TimeSpan timeout = default,
+        CancellationToken cancellationToken = default
+    ) => _lock.TryAcquire(timeout, cancellationToken);
 
     /// <inheritdoc/>
     public ValueTask<IDistributedSynchronizationHandle?> TryAcquireAsync(
-        TimeSpan timeout = default, CancellationToken cancellationToken = default) =>
-        _lock.TryAcquireAsync(timeout, cancellationToken);
+        TimeSpan timeout = default,
+        CancellationToken cancellationToken = default
+    ) => _lock.TryAcquireAsync(timeout, cancellationToken);
 }

@@ -16,7 +16,10 @@ public sealed class RaftClusterDistributedReaderWriterLock : IDistributedReaderW
     /// <param name="client">The client for the cluster.</param>
     /// <param name="options">The lock options; null for the defaults.</param>
     public RaftClusterDistributedReaderWriterLock(
-        string name, RaftClusterClient client, RaftClusterLockOptions? options = null)
+        string name,
+        RaftClusterClient client,
+        RaftClusterLockOptions? options = null
+    )
     {
         var queue = new TicketQueue(new NamedLock(name, client, options), "rw");
         Name = name;
@@ -29,41 +32,49 @@ public sealed class RaftClusterDistributedReaderWriterLock : IDistributedReaderW
 
     /// <inheritdoc/>
     public IDistributedSynchronizationHandle AcquireReadLock(
-        TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
-        _read.Acquire(timeout, cancellationToken);
+        TimeSpan? timeout = null,
+        CancellationToken cancellationToken = default
+    ) => _read.Acquire(timeout, cancellationToken);
 
     /// <inheritdoc/>
     public ValueTask<IDistributedSynchronizationHandle> AcquireReadLockAsync(
-        TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
-        _read.AcquireAsync(timeout, cancellationToken);
+        TimeSpan? timeout = null,
+        CancellationToken cancellationToken = default
+    ) => _read.AcquireAsync(timeout, cancellationToken);
 
     /// <inheritdoc/>
     public IDistributedSynchronizationHandle? TryAcquireReadLock(
-        TimeSpan timeout = default, CancellationToken cancellationToken = default) =>
-        _read.TryAcquire(timeout, cancellationToken);
+        TimeSpan timeout = default,
+        CancellationToken cancellationToken = default
+    ) => _read.TryAcquire(timeout, cancellationToken);
 
     /// <inheritdoc/>
     public ValueTask<IDistributedSynchronizationHandle?> TryAcquireReadLockAsync(
-        TimeSpan timeout = default, CancellationToken cancellationToken = default) =>
-        _read.TryAcquireAsync(timeout, cancellationToken);
+        TimeSpan timeout = default,
+        CancellationToken cancellationToken = default
+    ) => _read.TryAcquireAsync(timeout, cancellationToken);
 
     /// <inheritdoc/>
     public IDistributedSynchronizationHandle AcquireWriteLock(
-        TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
-        _write.Acquire(timeout, cancellationToken);
+        TimeSpan? timeout = null,
+        CancellationToken cancellationToken = default
+    ) => _write.Acquire(timeout, cancellationToken);
 
     /// <inheritdoc/>
     public ValueTask<IDistributedSynchronizationHandle> AcquireWriteLockAsync(
-        TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
-        _write.AcquireAsync(timeout, cancellationToken);
+        TimeSpan? timeout = null,
+        CancellationToken cancellationToken = default
+    ) => _write.AcquireAsync(timeout, cancellationToken);
 
     /// <inheritdoc/>
     public IDistributedSynchronizationHandle? TryAcquireWriteLock(
-        TimeSpan timeout = default, CancellationToken cancellationToken = default) =>
-        _write.TryAcquire(timeout, cancellationToken);
+        TimeSpan timeout = default,
+        CancellationToken cancellationToken = default
+    ) => _write.TryAcquire(timeout, cancellationToken);
 
     /// <inheritdoc/>
     public ValueTask<IDistributedSynchronizationHandle?> TryAcquireWriteLockAsync(
-        TimeSpan timeout = default, CancellationToken cancellationToken = default) =>
-        _write.TryAcquireAsync(timeout, cancellationToken);
+        TimeSpan timeout = default,
+        CancellationToken cancellationToken = default
+    ) => _write.TryAcquireAsync(timeout, cancellationToken);
 }

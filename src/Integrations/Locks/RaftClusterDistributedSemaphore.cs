@@ -15,12 +15,16 @@ public sealed class RaftClusterDistributedSemaphore : IDistributedSemaphore
     /// <param name="client">The client for the cluster.</param>
     /// <param name="options">The lock options; null for the defaults.</param>
     public RaftClusterDistributedSemaphore(
-        string name, int maxCount, RaftClusterClient client, RaftClusterLockOptions? options = null)
+        string name,
+        int maxCount,
+        RaftClusterClient client,
+        RaftClusterLockOptions? options = null
+    )
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(maxCount, 1);
         var queue = new TicketQueue(new NamedLock(name, client, options), "semaphore");
         Name = name;
-MaxCount = maxCount;
+        MaxCount = maxCount;
         _ticket = new Acquisition(name, queue.Of("ticket", ahead => ahead.Count() < maxCount));
     }
 
@@ -32,21 +36,25 @@ MaxCount = maxCount;
 
     /// <inheritdoc/>
     public IDistributedSynchronizationHandle Acquire(
-        TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
-        _ticket.Acquire(timeout, cancellationToken);
+        TimeSpan? timeout = null,
+        CancellationToken cancellationToken = default
+    ) => _ticket.Acquire(timeout, cancellationToken);
 
     /// <inheritdoc/>
     public ValueTask<IDistributedSynchronizationHandle> AcquireAsync(
-        TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
-        _ticket.AcquireAsync(timeout, cancellationToken);
+        TimeSpan? timeout = null,
+        CancellationToken cancellationToken = default
+    ) => _ticket.AcquireAsync(timeout, cancellationToken);
 
     /// <inheritdoc/>
     public IDistributedSynchronizationHandle? TryAcquire(
-        TimeSpan timeout = default, CancellationToken cancellationToken = default) =>
-        _ticket.TryAcquire(timeout, cancellationToken);
+        TimeSpan timeout = default,
+        CancellationToken cancellationToken = default
+    ) => _ticket.TryAcquire(timeout, cancellationToken);
 
     /// <inheritdoc/>
     public ValueTask<IDistributedSynchronizationHandle?> TryAcquireAsync(
-        TimeSpan timeout = default, CancellationToken cancellationToken = default) =>
-        _ticket.TryAcquireAsync(timeout, cancellationToken);
+        TimeSpan timeout = default,
+        CancellationToken cancellationToken = default
+    ) => _ticket.TryAcquireAsync(timeout, cancellationToken);
 }

@@ -6,8 +6,9 @@ namespace Medallion.Threading.RaftCluster;
 /// <param name="client">The client for the cluster.</param>
 /// <param name="options">How they are held; null for the defaults.</param>
 public sealed class RaftClusterDistributedSynchronizationProvider(
-    RaftClusterClient client, RaftClusterLockOptions? options = null)
-    : IDistributedLockProvider, IDistributedReaderWriterLockProvider, IDistributedSemaphoreProvider
+    RaftClusterClient client,
+    RaftClusterLockOptions? options = null
+) : IDistributedLockProvider, IDistributedReaderWriterLockProvider, IDistributedSemaphoreProvider
 {
     /// <inheritdoc/>
     public IDistributedLock CreateLock(string name) => new RaftClusterDistributedLock(name, client, options);

@@ -9,7 +9,8 @@ public static class RaftClusterHandleExtensions
     /// <inheritdoc cref="RaftClusterLockHandle.Fence"/>
     /// <param name="handle">A handle of this package.</param>
     /// <exception cref="ArgumentException">Another provider made the handle.</exception>
-    public static Fence GetFence(this IDistributedSynchronizationHandle handle) => handle is RaftClusterLockHandle ours
-        ? ours.Fence
-        : throw new ArgumentException("Only the handle of a RaftCluster's lock has a fence.", nameof(handle));
+    public static Fence GetFence(this IDistributedSynchronizationHandle handle) =>
+        handle is RaftClusterLockHandle ours
+            ? ours.Fence
+            : throw new ArgumentException("Only the handle of a RaftCluster's lock has a fence.", nameof(handle));
 }

@@ -10,11 +10,11 @@ public sealed class RaftClusterLockHandle : IDistributedSynchronizationHandle
 {
     private LockHandle? _held;
 
-    internal RaftClusterLockHandle(LockHandle held) 
-{
-_held = held;
-Fence = held.Fence;
-}
+    internal RaftClusterLockHandle(LockHandle held)
+    {
+        _held = held;
+        Fence = held.Fence;
+    }
 
     /// <summary>Releases an unreachable handle, which would otherwise be renewed forever.</summary>
     ~RaftClusterLockHandle() => _ = ReleaseAsync();
@@ -46,7 +46,8 @@ Fence = held.Fence;
         return new ValueTask(ReleaseAsync());
     }
 
-    private Task ReleaseAsync() => Interlocked.Exchange(ref _held, null) is { } held
-        ? Task.Run(() => held.DisposeAsync().AsTask())
-        : Task.CompletedTask;
+    private Task ReleaseAsync() =>
+        Interlocked.Exchange(ref _held, null) is { } held
+            ? Task.Run(() => held.DisposeAsync().AsTask())
+            : Task.CompletedTask;
 }

@@ -17,15 +17,20 @@ public static class RaftClusterLockServices
     /// <param name="services">The services.</param>
     /// <param name="configure">Configures the options; null keeps the defaults.</param>
     public static IServiceCollection AddRaftClusterLocks(
-        this IServiceCollection services, Action<RaftClusterLockOptions>? configure = null)
+        this IServiceCollection services,
+        Action<RaftClusterLockOptions>? configure = null
+    )
     {
-        _ = services.TryAddRaftCluster().AddOptions<RaftClusterLockOptions>()
+        _ = services
+            .TryAddRaftCluster()
+            .AddOptions<RaftClusterLockOptions>()
             .Configure(options => configure?.Invoke(options))
             .Validate(options => options.IsValid, RaftClusterLockOptions.Rule)
             .ValidateOnStart();
         services.TryAddSingleton(provider => new Provider(
             provider.GetRequiredService<RaftClusterClient>(),
-            provider.GetRequiredService<IOptions<RaftClusterLockOptions>>().Value));
+            provider.GetRequiredService<IOptions<RaftClusterLockOptions>>().Value
+        ));
         return services
             .AddSingleton<IDistributedLockProvider>(provider => provider.GetRequiredService<Provider>())
             .AddSingleton<IDistributedReaderWriterLockProvider>(provider => provider.GetRequiredService<Provider>())

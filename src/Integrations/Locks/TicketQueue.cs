@@ -18,13 +18,18 @@ internal sealed class TicketQueue(NamedLock namedLock, string kind)
     /// <summary>Returns the acquire function for tickets of one role.</summary>
     /// <param name="role">The role, which other waiters see in the ticket's name.</param>
     /// <param name="admits">Decides from the roles of the tickets ahead whether this ticket holds the lock.</param>
-    internal TryAcquireLock Of(string role, Func<IEnumerable<string>, bool> admits) => (timeout, cancellationToken) =>
-        TryHoldAsync(role, ahead => admits(ahead.Select(RoleOf)), timeout, cancellationToken);
+    internal TryAcquireLock Of(string role, Func<IEnumerable<string>, bool> admits) =>
+        (timeout, cancellationToken) =>
+            TryHoldAsync(role, ahead => admits(ahead.Select(RoleOf)), timeout, cancellationToken);
 
     private string RoleOf(string ticket) => ticket[_prefix.Length..].Split('/')[0];
 
     private async Task<LockHandle?> TryHoldAsync(
-        string role, Func<HashSet<string>, bool> admits, TimeSpan timeout, CancellationToken cancellationToken)
+        string role,
+        Func<HashSet<string>, bool> admits,
+        TimeSpan timeout,
+        CancellationToken cancellationToken
+    )
     {
         // A ticket that will not wait must not stand in the way of others who would be admitted.
         if (timeout == TimeSpan.Zero && !admits(await ListAsync(long.MaxValue, cancellationToken)))
@@ -44,7 +49,9 @@ internal sealed class TicketQueue(NamedLock namedLock, string kind)
             {
                 // Always check once, whatever the timeout.
                 var ahead = await ListAheadAsync(ticket, cancellationToken);
-                isHeld = ahead is not null && (admits(ahead) || await WaitAsync(ticket, ahead, admits, wait.Token))
+                isHeld =
+                    ahead is not null
+                    && (admits(ahead) || await WaitAsync(ticket, ahead, admits, wait.Token))
                     && !ticket.Lost.IsCancellationRequested;
                 if (isHeld)
                 {
@@ -60,16 +67,21 @@ internal sealed class TicketQueue(NamedLock namedLock, string kind)
             }
 
             cancellationToken.ThrowIfCancellationRequested();
-        }
-        while (!wait.IsCancellationRequested
-            && (timeout == Timeout.InfiniteTimeSpan || Stopwatch.GetElapsedTime(started) < timeout));
+        } while (
+            !wait.IsCancellationRequested
+            && (timeout == Timeout.InfiniteTimeSpan || Stopwatch.GetElapsedTime(started) < timeout)
+        );
 
         return null;
     }
 
     /// <returns>False if the wait timed out or the ticket was lost.</returns>
     private async Task<bool> WaitAsync(
-        LockHandle ticket, HashSet<string>? ahead, Func<HashSet<string>, bool> admits, CancellationToken waiting)
+        LockHandle ticket,
+        HashSet<string>? ahead,
+        Func<HashSet<string>, bool> admits,
+        CancellationToken waiting
+    )
     {
         using var either = CancellationTokenSource.CreateLinkedTokenSource(waiting, ticket.Lost);
         try
@@ -96,7 +108,11 @@ internal sealed class TicketQueue(NamedLock namedLock, string kind)
     }
 
     private async Task<bool> FollowAsync(
-        LockHandle ticket, HashSet<string> ahead, Func<HashSet<string>, bool> admits, CancellationToken waiting)
+        LockHandle ticket,
+        HashSet<string> ahead,
+        Func<HashSet<string>, bool> admits,
+        CancellationToken waiting
+    )
     {
         // A fence is the revision of its grant.
         var query = new FeedQuery
@@ -131,7 +147,8 @@ internal sealed class TicketQueue(NamedLock namedLock, string kind)
     }
 
     private ValueTask<HashSet<string>> ListAsync(long lastFence, CancellationToken cancellationToken) =>
-        namedLock.Client.Locks.ListAsync(_prefix, _fresh, cancellationToken)
+        namedLock
+            .Client.Locks.ListAsync(_prefix, _fresh, cancellationToken)
             .Where(other => other.Fence <= lastFence)
             .Select(other => other.Name)
             .ToHashSetAsync(cancellationToken: cancellationToken);

@@ -18,7 +18,8 @@ internal static class FreePorts
     {
         int[] ports =
         [
-            .. Enumerable.Range(0, Count)
+            .. Enumerable
+                .Range(0, Count)
                 .Select(_ => First + (Interlocked.Increment(ref _given) % Count))
                 .Where(IsFree)
                 .Take(count),

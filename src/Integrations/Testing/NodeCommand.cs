@@ -17,12 +17,18 @@ public sealed record NodeCommand(string FileName, IReadOnlyList<string> Argument
     {
         var stated = path ?? Environment.GetEnvironmentVariable(Variable);
         string[] candidates = string.IsNullOrEmpty(stated)
-            ? [Path.Combine(AppContext.BaseDirectory, "raftcluster", Assembly),
-                Path.Combine(AppContext.BaseDirectory, Assembly)]
+            ?
+            [
+                Path.Combine(AppContext.BaseDirectory, "raftcluster", Assembly),
+                Path.Combine(AppContext.BaseDirectory, Assembly),
+            ]
             : [Path.GetFullPath(stated)];
-        var found = candidates.FirstOrDefault(File.Exists) ?? throw new FileNotFoundException(
-            $"There is no node at {candidates[0]}. Refer to the package RaftCluster.Testing, or name a node in "
-            + $"{Variable}.");
+        var found =
+            candidates.FirstOrDefault(File.Exists)
+            ?? throw new FileNotFoundException(
+                $"There is no node at {candidates[0]}. Refer to the package RaftCluster.Testing, or name a node in "
+                    + $"{Variable}."
+            );
         return found.EndsWith(".dll", StringComparison.OrdinalIgnoreCase) ? new(Host(), [found]) : new(found, []);
     }
 

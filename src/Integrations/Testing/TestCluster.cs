@@ -24,23 +24,34 @@ public sealed class TestCluster : IAsyncDisposable
         var ports = options.FirstPort is { } first
             ? [.. Enumerable.Range(first, 2 * nodes)]
             : FreePorts.Find(2 * nodes);
-        var addresses = Enumerable.Range(0, nodes)
+        var addresses = Enumerable
+            .Range(0, nodes)
             .Select(i => (Id: $"n{i + 1}", Http: $"http://127.0.0.1:{ports[i]}", Peer: $"127.0.0.1:{ports[nodes + i]}"))
             .ToList();
         var members = string.Join(',', addresses.Select(address => $"{address.Id}={address.Http}/{address.Peer}"));
         _timeout = options.Timeout;
-_folder = Directory.CreateTempSubdirectory("raftcluster-");
-        Nodes = addresses.ConvertAll(address => new TestClusterNode(this, address.Id, new Uri(address.Http), command.FileName,
-        [
-            .. command.Arguments,
-            "--node", address.Id,
-            "--data", Path.Combine(_folder.FullName, address.Id),
-            "--http", address.Http,
-            "--peer", address.Peer,
-            "--members", members,
-            "--exit-with-parent",
-            .. options.Arguments,
-        ]));
+        _folder = Directory.CreateTempSubdirectory("raftcluster-");
+        Nodes = addresses.ConvertAll(address => new TestClusterNode(
+            this,
+            address.Id,
+            new Uri(address.Http),
+            command.FileName,
+            [
+                .. command.Arguments,
+                "--node",
+                address.Id,
+                "--data",
+                Path.Combine(_folder.FullName, address.Id),
+                "--http",
+                address.Http,
+                "--peer",
+                address.Peer,
+                "--members",
+                members,
+                "--exit-with-parent",
+                .. options.Arguments,
+            ]
+        ));
         Endpoints = [.. Nodes.Select(node => node.Endpoint)];
         ConnectionString = $"Endpoints={string.Join(',', addresses.Select(address => address.Http))}";
         Client = CreateClient();
@@ -65,7 +76,10 @@ _folder = Directory.CreateTempSubdirectory("raftcluster-");
     /// <exception cref="InvalidOperationException">A node ended; the message has its log.</exception>
     /// <exception cref="TimeoutException">A node was not ready in time; the message has the logs.</exception>
     public static async Task<TestCluster> StartAsync(
-        int nodes = 3, TestClusterOptions? options = null, CancellationToken cancellationToken = default)
+        int nodes = 3,
+        TestClusterOptions? options = null,
+        CancellationToken cancellationToken = default
+    )
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(nodes, 1);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(nodes, MaxNodes);
@@ -84,8 +98,11 @@ _folder = Directory.CreateTempSubdirectory("raftcluster-");
             {
                 await cluster.DisposeAsync().ConfigureAwait(false);
                 // Another process may take a port between its choice and its use.
-                if (tries == MaxTries || options.FirstPort is not null
-                    || !failed.Message.Contains(PortTaken, StringComparison.Ordinal))
+                if (
+                    tries == MaxTries
+                    || options.FirstPort is not null
+                    || !failed.Message.Contains(PortTaken, StringComparison.Ordinal)
+                )
                 {
                     throw;
                 }
@@ -99,19 +116,21 @@ _folder = Directory.CreateTempSubdirectory("raftcluster-");
     /// <summary>Waits until a running node leads, and returns it.</summary>
     /// <param name="cancellationToken">Cancels the call.</param>
     /// <exception cref="InvalidOperationException">No majority runs.</exception>
-    public Task<TestClusterNode> GetLeaderAsync(CancellationToken cancellationToken = default) => UntilAsync(
-        "No node leads",
-        async () =>
-        {
-            if (!HasMajority)
+    public Task<TestClusterNode> GetLeaderAsync(CancellationToken cancellationToken = default) =>
+        UntilAsync(
+            "No node leads",
+            async () =>
             {
-                throw new InvalidOperationException("No node can lead, because no majority runs.");
-            }
+                if (!HasMajority)
+                {
+                    throw new InvalidOperationException("No node can lead, because no majority runs.");
+                }
 
-            var status = await Client.GetStatusAsync(cancellationToken).ConfigureAwait(false);
-            return Nodes.FirstOrDefault(node => node.IsRunning && node.Id == status.Leader?.Id);
-        },
-        cancellationToken);
+                var status = await Client.GetStatusAsync(cancellationToken).ConfigureAwait(false);
+                return Nodes.FirstOrDefault(node => node.IsRunning && node.Id == status.Leader?.Id);
+            },
+            cancellationToken
+        );
 
     /// <summary>Kills the leader, and returns it. This does not wait for the next one.</summary>
     /// <param name="cancellationToken">Cancels the call.</param>
@@ -144,14 +163,18 @@ _folder = Directory.CreateTempSubdirectory("raftcluster-");
 
     internal void ThrowIfDisposed() => ObjectDisposedException.ThrowIf(_isDisposed, this);
 
-    internal Task AwaitReadyAsync(TestClusterNode node, CancellationToken cancellationToken) => UntilAsync(
-        $"{node.Id} is not ready",
-        async () =>
-        {
-            var health = await Client.GetHealthAsync(node.Endpoint, _healthTimeout, cancellationToken).ConfigureAwait(false);
-            return health.Ready || !HasMajority ? node : null;
-        },
-        cancellationToken);
+    internal Task AwaitReadyAsync(TestClusterNode node, CancellationToken cancellationToken) =>
+        UntilAsync(
+            $"{node.Id} is not ready",
+            async () =>
+            {
+                var health = await Client
+                    .GetHealthAsync(node.Endpoint, _healthTimeout, cancellationToken)
+                    .ConfigureAwait(false);
+                return health.Ready || !HasMajority ? node : null;
+            },
+            cancellationToken
+        );
 
     private bool HasMajority => Nodes.Count(node => node.IsRunning) > Nodes.Count / 2;
 
@@ -179,9 +202,12 @@ _folder = Directory.CreateTempSubdirectory("raftcluster-");
     }
 
     private async Task<TestClusterNode> UntilAsync(
-        string timeoutMessage, Func<Task<TestClusterNode?>> poll, CancellationToken cancellationToken)
+        string timeoutMessage,
+        Func<Task<TestClusterNode?>> poll,
+        CancellationToken cancellationToken
+    )
     {
-        for (var started = Stopwatch.GetTimestamp(); Stopwatch.GetElapsedTime(started) < _timeout;)
+        for (var started = Stopwatch.GetTimestamp(); Stopwatch.GetElapsedTime(started) < _timeout; )
         {
             ThrowIfDisposed();
             try

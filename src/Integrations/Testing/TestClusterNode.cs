@@ -14,11 +14,16 @@ public sealed class TestClusterNode
     private Process? _process;
 
     internal TestClusterNode(
-        TestCluster cluster, string id, Uri endpoint, string program, IEnumerable<string> arguments)
+        TestCluster cluster,
+        string id,
+        Uri endpoint,
+        string program,
+        IEnumerable<string> arguments
+    )
     {
         _cluster = cluster;
-Id = id;
-Endpoint = endpoint;
+        Id = id;
+        Endpoint = endpoint;
         _start = new ProcessStartInfo(program, arguments)
         {
             // The node ends when this pipe does, however the test ends.

@@ -64,23 +64,23 @@ internal class CallerOptions
     public virtual bool SpecifiesDurability => false;
 
     /// <summary>The name of the conditional header that is specified; null for none.</summary>
-    public string? Condition 
-{
-get
-{
-if (IfMatch is not null)
-{
-return HeaderNames.IfMatch;
-}
+    public string? Condition
+    {
+        get
+        {
+            if (IfMatch is not null)
+            {
+                return HeaderNames.IfMatch;
+            }
 
-if (IfNoneMatch is not null)
-{
-return HeaderNames.IfNoneMatch;
-}
+            if (IfNoneMatch is not null)
+            {
+                return HeaderNames.IfNoneMatch;
+            }
 
-return null;
-}
-}
+            return null;
+        }
+    }
 
     /// <summary>How long the node may wait.</summary>
     public TimeSpan Wait { get; set; }
@@ -88,23 +88,23 @@ return null;
     public ReadFreshness ReadFreshness => new(Consistency, SeenRevision, MaxStaleness);
 
     /// <summary>What must be true of the row.</summary>
-    public Precondition When 
-{
-get
-{
-if (IfMatch is { } match)
-{
-return match.IfMatch();
-}
+    public Precondition When
+    {
+        get
+        {
+            if (IfMatch is { } match)
+            {
+                return match.IfMatch();
+            }
 
-if (IfNoneMatch is { } none)
-{
-return none.IfNoneMatch();
-}
+            if (IfNoneMatch is { } none)
+            {
+                return none.IfNoneMatch();
+            }
 
-return Precondition.None;
-}
-}
+            return Precondition.None;
+        }
+    }
 
     /// <summary>Makes the read linearizable, whatever the caller specified.</summary>
     public void ReadNewest() => Consistency = ReadConsistency.Linearizable;

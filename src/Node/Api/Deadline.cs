@@ -17,13 +17,13 @@ internal readonly struct Deadline : IDisposable
     private readonly long _startedAt;
     private readonly TimeSpan _wait;
 
-    private Deadline(CancellationTokenSource source, TimeProvider time, TimeSpan wait) 
-{
-_source = source;
-_time = time;
-_startedAt = time.GetTimestamp();
-_wait = wait;
-}
+    private Deadline(CancellationTokenSource source, TimeProvider time, TimeSpan wait)
+    {
+        _source = source;
+        _time = time;
+        _startedAt = time.GetTimestamp();
+        _wait = wait;
+    }
 
     /// <summary>Starts a deadline that expires after <paramref name="wait"/>.</summary>
     public static Deadline Start(TimeSpan wait, TimeProvider time)
@@ -58,8 +58,8 @@ _wait = wait;
     public TimeSpan Remaining => _wait - _time.GetElapsedTime(_startedAt) is { Ticks: > 0 } left ? left : TimeSpan.Zero;
 
     /// <summary>
-    /// The timeout for a request that is forwarded to the leader. It is shorter than <see cref="Remaining"/>, so that the
-    /// leader times out first: its response gives the outcome of a write, while this node could only say unknown. A
+    /// The timeout for a request that is forwarded to the leader. It is shorter than <see cref="Remaining"/>, so that
+    /// the leader times out first: its response gives the outcome of a write, while this node could only say unknown. A
     /// long timeout is rounded down to tenths of a second, so that requests which arrived together can share a timer on
     /// the leader.
     /// </summary>
@@ -69,7 +69,9 @@ _wait = wait;
         {
             var ticks = Remaining.Ticks;
             ticks -= Math.Min(ticks / 5, TimeSpan.TicksPerSecond / 4);
-            return TimeSpan.FromTicks(ticks < TimeSpan.TicksPerSecond ? ticks : ticks - (ticks % (TimeSpan.TicksPerSecond / 10)));
+            return TimeSpan.FromTicks(
+                ticks < TimeSpan.TicksPerSecond ? ticks : ticks - (ticks % (TimeSpan.TicksPerSecond / 10))
+            );
         }
     }
 

@@ -6,8 +6,8 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// Rejects writes that add data while disks are low on free space. This is an early check: <c>DiskAdmission</c> checks the
-/// cost of each write when the leader builds its log entry.
+/// Rejects writes that add data while disks are low on free space. This is an early check: <c>DiskAdmission</c> checks
+/// the cost of each write when the leader builds its log entry.
 /// </summary>
 internal static class DiskSpaceChecks
 {
@@ -38,15 +38,17 @@ internal static class DiskSpaceChecks
         {
             return Full(
                 $"the disk of {local.Node}, which leads, has {ByteSize.Format(local.Free)} left for {local.Folder}, below the "
-                + $"{ByteSize.Format(needed)} that the reserve (--disk-reserve) and rewriting its files need; "
-                + $"nothing was done: {Advice}",
-                full);
+                    + $"{ByteSize.Format(needed)} that the reserve (--disk-reserve) and rewriting its files need; "
+                    + $"nothing was done: {Advice}",
+                full
+            );
         }
 
         return Full(
             $"the disks of {string.Join(" and ", full.Select(disk => $"{disk.Node} ({ByteSize.Format(disk.Free)} left)"))} are below their reserves, "
-            + $"which leaves no majority of voters with free space; nothing was done: {Advice}",
-            full);
+                + $"which leaves no majority of voters with free space; nothing was done: {Advice}",
+            full
+        );
     }
 
     /// <summary>
@@ -81,7 +83,8 @@ internal static class DiskSpaceChecks
                     + $"dropped, {ByteSize.Format(max)} may go at once; nothing was done: change less at once, "
                     + "and drop history (raftctl compact, POST /v1/compact) before the next"
                 : $"{left}, which is below its reserve (--disk-reserve); nothing was done: {Advice}",
-            [new FullDisk(full.Node, null, full.Free, null)]);
+            [new FullDisk(full.Node, null, full.Free, null)]
+        );
     }
 
     /// <summary>
@@ -103,7 +106,9 @@ internal static class DiskSpaceChecks
     /// The free space that a low disk needs. A disk stays low until it is a little above the threshold.
     /// </summary>
     private static long NeededBy(Room low) =>
-        low.Free < low.Reserve + low.Working ? low.Reserve + low.Working : Reserve.RecoveryThreshold(low.Reserve, low.Working);
+        low.Free < low.Reserve + low.Working
+            ? low.Reserve + low.Working
+            : Reserve.RecoveryThreshold(low.Reserve, low.Working);
 
     private static Problem Full(string detail, IReadOnlyList<FullDisk> disks) =>
         new(ProblemCode.DiskFull, detail) { Retryable = true, FullDisks = disks };

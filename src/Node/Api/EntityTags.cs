@@ -77,8 +77,7 @@ internal readonly record struct EntityTags(bool Any, ImmutableArray<long> Strong
     /// <summary>
     /// The precondition of <c>If-Match</c>. It uses the strong comparison, so a weak tag never matches.
     /// </summary>
-    public Precondition IfMatch() =>
-        Any ? Precondition.Exists : new Precondition(PreconditionKind.RevisionIn, Strong);
+    public Precondition IfMatch() => Any ? Precondition.Exists : new Precondition(PreconditionKind.RevisionIn, Strong);
 
     /// <summary>
     /// The precondition of <c>If-None-Match</c>. It uses the weak comparison, so a weak tag matches like a strong one.
@@ -87,16 +86,16 @@ internal readonly record struct EntityTags(bool Any, ImmutableArray<long> Strong
     {
         var revisions = Weak.IsEmpty ? Strong : Strong.AddRange(Weak);
         if (Any)
-{
-return Precondition.Absent;
-}
+        {
+            return Precondition.Absent;
+        }
 
-if (revisions.IsEmpty)
-{
-return Precondition.None;
-}
+        if (revisions.IsEmpty)
+        {
+            return Precondition.None;
+        }
 
-return new Precondition(PreconditionKind.RevisionNotIn, revisions);
+        return new Precondition(PreconditionKind.RevisionNotIn, revisions);
     }
 
     /// <summary>Accepts only the canonical form of a revision: "042" is a different tag from "42".</summary>

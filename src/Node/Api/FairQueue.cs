@@ -141,9 +141,10 @@ internal sealed class FairQueue<TLane>(long capacity)
         /// <summary>The virtual time at which its next waiter is due.</summary>
         public long Start { get; set; }
 
-        public bool IsBefore(Lane other) => Start == other.Start
-            ? Waiters.First!.Value.Arrival > other.Waiters.First!.Value.Arrival
-            : Start < other.Start;
+        public bool IsBefore(Lane other) =>
+            Start == other.Start
+                ? Waiters.First!.Value.Arrival > other.Waiters.First!.Value.Arrival
+                : Start < other.Start;
     }
 
     private sealed class Waiter(long cost, long arrival)

@@ -26,7 +26,9 @@ internal abstract class Lookup : GatedRead
     {
         using (view)
         {
-            return CheckHistory(view) is { } compacted ? request.RejectAsync(compacted) : request.RespondAsync(Find(request, view, RevisionIn(view)));
+            return CheckHistory(view) is { } compacted
+                ? request.RejectAsync(compacted)
+                : request.RespondAsync(Find(request, view, RevisionIn(view)));
         }
     }
 

@@ -40,11 +40,14 @@ internal sealed class LongKeyLimit
 
         lock (_gate)
         {
-            if (_acceptedSinceMeasurement > MaxBytes / MeasurementsPerBudget || node.Time.GetElapsedTime(_measuredAt) > _measurementLifetime)
+            if (
+                _acceptedSinceMeasurement > MaxBytes / MeasurementsPerBudget
+                || node.Time.GetElapsedTime(_measuredAt) > _measurementLifetime
+            )
             {
                 _measured = node.Store.MemoryOfFiles;
-_measuredAt = node.Time.GetTimestamp();
-_acceptedSinceMeasurement = 0;
+                _measuredAt = node.Time.GetTimestamp();
+                _acceptedSinceMeasurement = 0;
             }
 
             if (_measured <= MaxBytes)
@@ -57,7 +60,8 @@ _acceptedSinceMeasurement = 0;
         return new Problem(
             ProblemCode.TooLarge,
             $"keys of more than {FieldLimits.MaximumKeyLength} bytes are rejected, because the keys of the store's "
-            + $"files take more than {ByteSize.Format(MaxBytes)} of memory; nothing was done: delete such keys and run "
-            + "'raftctl compact', or give the nodes more memory");
+                + $"files take more than {ByteSize.Format(MaxBytes)} of memory; nothing was done: delete such keys and run "
+                + "'raftctl compact', or give the nodes more memory"
+        );
     }
 }

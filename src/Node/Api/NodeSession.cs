@@ -20,7 +20,7 @@ internal sealed class NodeSession(NodeServices node)
     /// <summary>Records a revision that is acknowledged to a client.</summary>
     public void Acknowledge(long revision)
     {
-        for (var known = Volatile.Read(ref _acknowledged); known < revision;)
+        for (var known = Volatile.Read(ref _acknowledged); known < revision; )
         {
             known = Interlocked.CompareExchange(ref _acknowledged, revision, known);
         }
@@ -43,7 +43,9 @@ internal sealed class NodeSession(NodeServices node)
 
     /// <summary>Waits until this node has every write that any node has acknowledged so far.</summary>
     public ValueTask<ReadGateResult> ConfirmAsync(Deadline deadline) =>
-        node.Consensus.Leadership.IsRebuilding ? new(ReadGateResult.NotCaughtUp) : node.Gate.ConfirmAsync(deadline.Token);
+        node.Consensus.Leadership.IsRebuilding
+            ? new(ReadGateResult.NotCaughtUp)
+            : node.Gate.ConfirmAsync(deadline.Token);
 
     /// <summary>Waits until this node has a revision; false when the wait was cancelled first.</summary>
     public async ValueTask<bool> WaitForAsync(long revision, CancellationToken cancellation) =>
@@ -82,14 +84,16 @@ internal sealed class NodeSession(NodeServices node)
     /// <param name="request">The request.</param>
     /// <param name="id">The lease.</param>
     /// <param name="renews">Whether the lease is renewed first.</param>
-    public ValueTask ReportLeaseTimeAsync(RequestContext request, long id, bool renews) => LeaderPath.RunAsync(
-        request,
-        async (_, limit) =>
-            await (renews ? LeaseRequests.RenewAsync(node, id, limit) : node.Leases.GetAsync(id, limit)) switch
-        {
-            LeaseAnswer.NotLeader => null,
-            LeaseAnswer.Alive alive => new Result.LeaseKept(id, alive.Ttl, alive.Remaining),
-            LeaseAnswer.NoRoom full => LeaseRequests.Reject(full),
-            _ => new Result.Refused(LeaseChecks.Absent(id)),
-        });
+    public ValueTask ReportLeaseTimeAsync(RequestContext request, long id, bool renews) =>
+        LeaderPath.RunAsync(
+            request,
+            async (_, limit) =>
+                await (renews ? LeaseRequests.RenewAsync(node, id, limit) : node.Leases.GetAsync(id, limit)) switch
+                {
+                    LeaseAnswer.NotLeader => null,
+                    LeaseAnswer.Alive alive => new Result.LeaseKept(id, alive.Ttl, alive.Remaining),
+                    LeaseAnswer.NoRoom full => LeaseRequests.Reject(full),
+                    _ => new Result.Refused(LeaseChecks.Absent(id)),
+                }
+        );
 }

@@ -7,7 +7,9 @@ internal static class Numbers
 {
     /// <returns>Null when it is no number, or out of bounds.</returns>
     public static long? Read(string text, long min, long max) =>
-        long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number) && number >= min && number <= max
+        long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number)
+        && number >= min
+        && number <= max
             ? number
             : null;
 }

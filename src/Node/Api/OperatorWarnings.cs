@@ -10,8 +10,11 @@ internal static partial class OperatorWarnings
     public static partial void Defined(ILogger logger, string table, string warning);
 
     /// <summary>A site was removed.</summary>
-    [LoggerMessage(35, LogLevel.Warning,
+    [LoggerMessage(
+        35,
+        LogLevel.Warning,
         "the site {Site} was removed. If it is lost, so are its writes that had reached no other site, and no site "
-        + "delivers the events that its subscriptions had not finished, except to those with \"origin\":\"any\"")]
+            + "delivers the events that its subscriptions had not finished, except to those with \"origin\":\"any\""
+    )]
     public static partial void SiteRemoved(ILogger logger, string site);
 }

@@ -174,7 +174,9 @@ internal sealed record Problem(ProblemCode Code, string Detail, string? Field = 
     /// <summary>The oldest revision that can be read, for a 410; null otherwise.</summary>
     public long? OldestRevision { get; init; }
 
-    /// <summary>Who holds the lock that the request is about: with which fence, since when (µs since 1970); null otherwise.</summary>
+    /// <summary>
+    /// Who holds the lock that the request is about: with which fence, since when (µs since 1970); null otherwise.
+    /// </summary>
     public (string Owner, long Fence, long Since)? Holder { get; init; }
 
     /// <summary>With out-of-step: the device's last upload here, which has no hash if there is none.</summary>

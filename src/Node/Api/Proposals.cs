@@ -21,8 +21,9 @@ internal static class Proposals
     /// A transaction that looks up an idempotency key. It requires a definition that no table ever has, so it does
     /// nothing and stores no outcome. If the key is known, it returns the stored outcome instead.
     /// </summary>
-    private static readonly byte[] _keyProbe = EntryCodec.EncodeTransaction(new Transaction(
-        [new TableRequirement(SystemTables.Tables, long.MaxValue)], [], [], []));
+    private static readonly byte[] _keyProbe = EntryCodec.EncodeTransaction(
+        new Transaction([new TableRequirement(SystemTables.Tables, long.MaxValue)], [], [], [])
+    );
 
     /// <summary>Proposes a change.</summary>
     /// <param name="request">The request.</param>
@@ -30,14 +31,19 @@ internal static class Proposals
     /// <param name="key">The idempotency key; null for none.</param>
     /// <param name="deadline">How long it may take.</param>
     /// <param name="deferred">
-    /// Whether the proposal may be deferred until <see cref="IProposer.ProposeDeferred"/> is called. This applies only if
-    /// the method proposes before it first waits.
+    /// Whether the proposal may be deferred until <see cref="IProposer.ProposeDeferred"/> is called. This applies only
+    /// if the method proposes before it first waits.
     /// </param>
     public static async ValueTask<Decision> DecideAsync(
-        RequestContext request, Change change, IdempotencyOptions? key, Deadline deadline, bool deferred = false)
+        RequestContext request,
+        Change change,
+        IdempotencyOptions? key,
+        Deadline deadline,
+        bool deferred = false
+    )
     {
         var node = request.Node;
-var options = request.Options;
+        var options = request.Options;
         var isCurrent = false;
         while (true)
         {
@@ -52,9 +58,10 @@ var options = request.Options;
             }
 
             // Deferred items of a batch must keep their order, so they are examined without waiting.
-            var (plan, full, isLarge) = change.RemovesMany && !deferred
-                ? await ExamineRemovalAsync(request, change, deadline)
-                : Examine(request, change, deferred);
+            var (plan, full, isLarge) =
+                change.RemovesMany && !deferred
+                    ? await ExamineRemovalAsync(request, change, deadline)
+                    : Examine(request, change, deferred);
             if (full is null && plan.Rejection is { } rejection)
             {
                 // The rejection may come from stale rows. Catch up once, and prepare again.
@@ -69,7 +76,7 @@ var options = request.Options;
                 }
 
                 isCurrent = true;
-deferred = false;
+                deferred = false;
                 continue;
             }
 
@@ -94,8 +101,11 @@ deferred = false;
                 continue;
             }
 
-            if (proposal is Proposal.NoRoom && key is not null
-                && await CatchUpAsync(request, key, deadline) is { } stored)
+            if (
+                proposal is Proposal.NoRoom
+                && key is not null
+                && await CatchUpAsync(request, key, deadline) is { } stored
+            )
             {
                 return stored;
             }
@@ -107,20 +117,29 @@ deferred = false;
 
             if (deadline.IsExpired)
             {
-                return new Decision(null, new Problem(
-                    ProblemCode.Conflict, "the table's definition kept changing; nothing was done")
-                { Retryable = true });
+                return new Decision(
+                    null,
+                    new Problem(ProblemCode.Conflict, "the table's definition kept changing; nothing was done")
+                    {
+                        Retryable = true,
+                    }
+                );
             }
 
             isCurrent = true;
-deferred = false;
+            deferred = false;
         }
     }
 
     /// <summary>The key and limits with which a request's outcome is stored; null when it is not stored.</summary>
     public static IdempotencyOptions? KeyOf(RequestContext request, string key, Hash128 hash) =>
         (request.Caller is { } caller ? caller.OutcomeKeyFor(key) : key) is { } name
-            ? new(name, hash, (long)request.Node.Options.IdempotencyKeep.TotalMilliseconds, request.Node.Options.IdempotencyKeys)
+            ? new(
+                name,
+                hash,
+                (long)request.Node.Options.IdempotencyKeep.TotalMilliseconds,
+                request.Node.Options.IdempotencyKeys
+            )
             : null;
 
     /// <summary>
@@ -132,13 +151,19 @@ deferred = false;
     /// continue.
     /// </returns>
     public static async ValueTask<Decision?> CatchUpAsync(
-        RequestContext request, IdempotencyOptions? key, Deadline deadline)
+        RequestContext request,
+        IdempotencyOptions? key,
+        Deadline deadline
+    )
     {
         var node = request.Node;
         if (key is not null)
         {
             var probe = await node.Consensus.ProposeAsync(
-                EncodeFramed(key, [], _keyProbe), Durability.Quorum, deadline.Token);
+                EncodeFramed(key, [], _keyProbe),
+                Durability.Quorum,
+                deadline.Token
+            );
             return IsTableChanged(probe) ? null : new Decision(probe, null);
         }
 
@@ -148,7 +173,13 @@ deferred = false;
         }
 
         return deadline.IsExpired
-            ? new Decision(null, new Problem(ProblemCode.NoLeader, "no leader could be confirmed in time; nothing was done") { Retryable = true })
+            ? new Decision(
+                null,
+                new Problem(ProblemCode.NoLeader, "no leader could be confirmed in time; nothing was done")
+                {
+                    Retryable = true,
+                }
+            )
             : new Decision(new Proposal.NotLeader(), null);
     }
 
@@ -158,8 +189,10 @@ deferred = false;
     private static Examined Examine(RequestContext request, Change change, bool deferred)
     {
         var node = request.Node;
-var memory = request.Node.WriteMemoryLimits;
-        var plan = request.RejectionUnlessReplayed is { } pendingRejection ? Plan.Reject(pendingRejection) : change.Prepare(request);
+        var memory = request.Node.WriteMemoryLimits;
+        var plan = request.RejectionUnlessReplayed is { } pendingRejection
+            ? Plan.Reject(pendingRejection)
+            : change.Prepare(request);
         if (plan.Rejection is not null)
         {
             return new Examined(plan, null, IsLarge: false);
@@ -170,12 +203,20 @@ var memory = request.Node.WriteMemoryLimits;
             ? null
             : memory.Reject(request, transaction, mayRemove: change.RemovesMany || change.PutsOnLease);
         return new Examined(
-            plan, full, full is null && !deferred && change.RemovesMany && memory.IsLarge(node.Store, transaction));
+            plan,
+            full,
+            full is null && !deferred && change.RemovesMany && memory.IsLarge(node.Store, transaction)
+        );
     }
 
     /// <summary>Items of a batch bypass the throttle, because the batch has already passed it as a whole.</summary>
     private static ValueTask<Proposal> ProposeAsync(
-        RequestContext request, Change change, ReadOnlyMemory<byte> framed, bool deferred, Deadline deadline) =>
+        RequestContext request,
+        Change change,
+        ReadOnlyMemory<byte> framed,
+        bool deferred,
+        Deadline deadline
+    ) =>
         change is BatchItem
             ? request.Node.Consensus.ProposeAsync(framed, request.Options.Durability, deadline.Token, deferred)
             : request.Node.WriteThrottle.ProposeAsync(request, framed, deadline);
@@ -185,10 +226,14 @@ var memory = request.Node.WriteMemoryLimits;
 
     /// <summary>Wraps a transaction with the idempotency key and the fences, if there are any.</summary>
     public static ReadOnlyMemory<byte> Frame(
-        IdempotencyOptions? key, CallerOptions options, ReadOnlyMemory<byte> transaction) =>
-        key is null && options.Fences.IsEmpty ? transaction : EncodeFramed(key, options.Fences, transaction.Span);
+        IdempotencyOptions? key,
+        CallerOptions options,
+        ReadOnlyMemory<byte> transaction
+    ) => key is null && options.Fences.IsEmpty ? transaction : EncodeFramed(key, options.Fences, transaction.Span);
 
     private static byte[] EncodeFramed(
-        IdempotencyOptions? key, ImmutableArray<Fence> fences, ReadOnlySpan<byte> transaction) =>
-        EntryCodec.EncodeFramed(key, fences.AsSpan(), transaction);
+        IdempotencyOptions? key,
+        ImmutableArray<Fence> fences,
+        ReadOnlySpan<byte> transaction
+    ) => EntryCodec.EncodeFramed(key, fences.AsSpan(), transaction);
 }

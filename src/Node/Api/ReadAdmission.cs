@@ -14,8 +14,11 @@ internal static class ReadAdmission
     public static bool TryAdmitImmediately(RequestContext request, RowsQuery read)
     {
         var node = request.Node;
-        if (request.Options.Consistency != ReadConsistency.Local || read.Revision is not null
-            || node.Consensus.Leadership.IsRebuilding)
+        if (
+            request.Options.Consistency != ReadConsistency.Local
+            || read.Revision is not null
+            || node.Consensus.Leadership.IsRebuilding
+        )
         {
             return false;
         }
@@ -29,7 +32,7 @@ internal static class ReadAdmission
     public static async ValueTask<ReadGateResult> OpenAsync(RequestContext request, RowsQuery read, TimeSpan wait)
     {
         var node = request.Node;
-var options = request.Options;
+        var options = request.Options;
         if (node.Consensus.Leadership.IsRebuilding)
         {
             return ReadGateResult.NotCaughtUp;
@@ -42,16 +45,19 @@ var options = request.Options;
         var passage = await node.Gate.OpenAsync(options.ReadFreshness, deadline.Token);
         // After a linearizable wait, a missing revision does not exist yet. Otherwise it may still be on its way to
         // this node.
-        if (passage == ReadGateResult.Open && read.Revision is { } revision
-            && options.Consistency != ReadConsistency.Linearizable)
+        if (
+            passage == ReadGateResult.Open
+            && read.Revision is { } revision
+            && options.Consistency != ReadConsistency.Linearizable
+        )
         {
             passage = await node.Gate.WaitForRevisionAsync(revision, deadline.Token);
         }
 
         if (span is { IsAllDataRequested: true })
         {
-            _ = span.SetTag(SpanAttributes.Consistency, NameOf(options.Consistency)).SetTag(
-                SpanAttributes.Result, NameOf(passage));
+            _ = span.SetTag(SpanAttributes.Consistency, NameOf(options.Consistency))
+                .SetTag(SpanAttributes.Result, NameOf(passage));
         }
 
         node.Diagnosis.Metrics.Reads.RecordGateCheck(options.Consistency, passage, node.Time.GetElapsedTime(started));
@@ -63,7 +69,7 @@ var options = request.Options;
     public static Problem? Admit(RequestContext request, RowsQuery read)
     {
         var node = request.Node;
-var consistency = request.Options.Consistency;
+        var consistency = request.Options.Consistency;
         request.IsFresh = consistency == ReadConsistency.Linearizable;
         node.Diagnosis.Metrics.Reads.RecordStaleness(consistency, request.IsFresh ? null : node.Freshness.Staleness);
         return read.Revision > node.Store.Applied.Revision ? FutureRevision(read) : null;
@@ -73,30 +79,38 @@ var consistency = request.Options.Consistency;
     public static Problem Rejection(ReadGateResult passage, CallerOptions options) =>
         passage == ReadGateResult.NoLeader && options.FallsBackToLeader
             ? new Problem(ProblemCode.NoLeader, "no leader could be confirmed in time") { Retryable = true }
-            : new Problem(ProblemCode.NotCaughtUp, passage switch
+            : new Problem(
+                ProblemCode.NotCaughtUp,
+                passage switch
+                {
+                    ReadGateResult.NoLeader =>
+                        "no leader could be confirmed in time, so it is unknown how fresh this replica is",
+                    _ => "this replica did not become as fresh as requested in time",
+                }
+            )
             {
-                ReadGateResult.NoLeader => "no leader could be confirmed in time, so it is unknown how fresh this replica is",
-                _ => "this replica did not become as fresh as requested in time",
-            })
-            { Retryable = true };
+                Retryable = true,
+            };
 
     /// <summary>The name of a consistency in the API.</summary>
-    public static string NameOf(ReadConsistency consistency) => consistency switch
-    {
-        ReadConsistency.Linearizable => "linearizable",
-        ReadConsistency.Session => "session",
-        ReadConsistency.Bounded => "bounded",
-        ReadConsistency.Local => "local",
-        _ => throw new InvariantException($"no text for {consistency}"),
-    };
+    public static string NameOf(ReadConsistency consistency) =>
+        consistency switch
+        {
+            ReadConsistency.Linearizable => "linearizable",
+            ReadConsistency.Session => "session",
+            ReadConsistency.Bounded => "bounded",
+            ReadConsistency.Local => "local",
+            _ => throw new InvariantException($"no text for {consistency}"),
+        };
 
-    private static string NameOf(ReadGateResult passage) => passage switch
-    {
-        ReadGateResult.Open => "open",
-        ReadGateResult.NotCaughtUp => "not-caught-up",
-        ReadGateResult.NoLeader => "no-leader",
-        _ => throw new InvariantException($"no word for {passage}"),
-    };
+    private static string NameOf(ReadGateResult passage) =>
+        passage switch
+        {
+            ReadGateResult.Open => "open",
+            ReadGateResult.NotCaughtUp => "not-caught-up",
+            ReadGateResult.NoLeader => "no-leader",
+            _ => throw new InvariantException($"no word for {passage}"),
+        };
 
     private static Problem FutureRevision(RowsQuery read) =>
         Problem.Malformed(read.RevisionField, $"revision {read.Revision} has not happened yet");

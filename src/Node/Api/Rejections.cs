@@ -27,44 +27,50 @@ internal static class Rejections
     /// <param name="change">What was to be changed.</param>
     /// <param name="options">The request's options.</param>
     /// <param name="caller">The caller; null when no tokens are required.</param>
-    public static Problem? Of(Outcome outcome, Change change, CallerOptions options, Caller? caller) => outcome switch
-    {
-        Outcome.KeyReused reused => KeyReused(reused.Revision),
-        Outcome.Fenced fenced =>
-            new Problem(
-                ProblemCode.Fenced, Detail(fenced, options, caller), HeaderNames.Fence)
-            { Revision = fenced.Revision },
-        Outcome.Failed failed => new Problem(Code(failed.Kind), failed.Detail, change.FieldOf(failed))
+    public static Problem? Of(Outcome outcome, Change change, CallerOptions options, Caller? caller) =>
+        outcome switch
         {
-            Revision = failed.Revision,
-            // The home is moving, or the request is for another site.
-            Retryable = failed.Kind == FailureKind.NotHome,
-        },
-        _ => null,
-    };
+            Outcome.KeyReused reused => KeyReused(reused.Revision),
+            Outcome.Fenced fenced => new Problem(ProblemCode.Fenced, Detail(fenced, options, caller), HeaderNames.Fence)
+            {
+                Revision = fenced.Revision,
+            },
+            Outcome.Failed failed => new Problem(Code(failed.Kind), failed.Detail, change.FieldOf(failed))
+            {
+                Revision = failed.Revision,
+                // The home is moving, or the request is for another site.
+                Retryable = failed.Kind == FailureKind.NotHome,
+            },
+            _ => null,
+        };
 
     /// <summary>The error for a write whose idempotency key was used by a different request.</summary>
-    public static Problem KeyReused(long revision) => new(
-        ProblemCode.IdempotencyKeyReused, "another request was sent under this key before; nothing changed",
-        HeaderNames.IdempotencyKey)
-    {
-        Revision = revision,
-    };
+    public static Problem KeyReused(long revision) =>
+        new(
+            ProblemCode.IdempotencyKeyReused,
+            "another request was sent under this key before; nothing changed",
+            HeaderNames.IdempotencyKey
+        )
+        {
+            Revision = revision,
+        };
 
     /// <summary>The error for a write of one row whose precondition does not hold.</summary>
     /// <param name="options">The request's options.</param>
     /// <param name="revision">The store's revision.</param>
     /// <param name="rowRevision">The revision of the row's last change; 0 for no row.</param>
-    public static Problem Precondition(CallerOptions options, long revision, long rowRevision) => new(
-        ProblemCode.PreconditionFailed,
-        rowRevision > 0
-            ? $"the row is at revision {rowRevision}; nothing changed"
-            : "there is no such row; nothing changed",
-        options.IfMatch is null ? HeaderNames.IfNoneMatch : HeaderNames.IfMatch)
-    {
-        RowRevision = rowRevision,
-        Revision = revision,
-    };
+    public static Problem Precondition(CallerOptions options, long revision, long rowRevision) =>
+        new(
+            ProblemCode.PreconditionFailed,
+            rowRevision > 0
+                ? $"the row is at revision {rowRevision}; nothing changed"
+                : "there is no such row; nothing changed",
+            options.IfMatch is null ? HeaderNames.IfNoneMatch : HeaderNames.IfMatch
+        )
+        {
+            RowRevision = rowRevision,
+            Revision = revision,
+        };
 
     /// <summary>The error for a write of one row that does not exist.</summary>
     public static Problem Absent(long revision) =>
@@ -74,53 +80,58 @@ internal static class Rejections
     /// Anyone who knows a fence can write to the guarded rows. So a token without access to the lock is told neither
     /// the fence nor whether the lock is held.
     /// </summary>
-    private static string Detail(Outcome.Fenced fenced, CallerOptions options, Caller? caller) 
-{
-if (caller?.Covers(SystemTables.Locks, Encoding.UTF8.GetBytes(fenced.Lock)) is false)
-{
-return $"the request does not have the fence with which the lock '{fenced.Lock}' is held, if it is; nothing changed";
-}
+    private static string Detail(Outcome.Fenced fenced, CallerOptions options, Caller? caller)
+    {
+        if (caller?.Covers(SystemTables.Locks, Encoding.UTF8.GetBytes(fenced.Lock)) is false)
+        {
+            return $"the request does not have the fence with which the lock '{fenced.Lock}' is held, if it is; nothing changed";
+        }
 
-if (!options.Fences.Any(fence => fence.Lock == fenced.Lock))
-{
-return DetailOfGuard(fenced);
-}
+        if (!options.Fences.Any(fence => fence.Lock == fenced.Lock))
+        {
+            return DetailOfGuard(fenced);
+        }
 
-if (fenced.Fence == 0)
-{
-return $"nobody holds the lock '{fenced.Lock}'; nothing changed";
-}
+        if (fenced.Fence == 0)
+        {
+            return $"nobody holds the lock '{fenced.Lock}'; nothing changed";
+        }
 
-return $"the lock '{fenced.Lock}' is held with fence {fenced.Fence}, which the request does not have; nothing changed";
-}
+        return $"the lock '{fenced.Lock}' is held with fence {fenced.Fence}, which the request does not have; nothing changed";
+    }
 
     /// <summary>
     /// The message for a writer that did not name the lock and may not know of it: it explains the guard, and what to
     /// do.
     /// </summary>
     private static string DetailOfGuard(Outcome.Fenced fenced) =>
-        $"what it writes is guarded by the lock '{fenced.Lock}', " + (fenced.Fence == 0
-            ? "which is not held; nothing changed. Acquire the lock and send its fence, or drop the guard: "
-                + $"DELETE /v1/locks/{Uri.EscapeDataString(fenced.Lock)}?force=true&guard=drop"
-            : $"which is held with fence {fenced.Fence}; nothing changed. Its holder sends that fence along; other clients wait for the lock");
+        $"what it writes is guarded by the lock '{fenced.Lock}', "
+        + (
+            fenced.Fence == 0
+                ? "which is not held; nothing changed. Acquire the lock and send its fence, or drop the guard: "
+                    + $"DELETE /v1/locks/{Uri.EscapeDataString(fenced.Lock)}?force=true&guard=drop"
+                : $"which is held with fence {fenced.Fence}; nothing changed. Its holder sends that fence along; other clients wait for the lock"
+        );
 
     /// <summary>The field to name when a put failed because of its lease; null for other failures.</summary>
     public static string? LeaseField(Outcome.Failed failed) =>
         failed.Kind is FailureKind.LeaseAbsent or FailureKind.LeaseFull ? "lease" : null;
 
-    private static ProblemCode Code(FailureKind kind) => kind switch
-    {
-        FailureKind.LeaseAbsent => ProblemCode.LeaseAbsent,
-        FailureKind.LeaseFull => ProblemCode.LeaseFull,
-        FailureKind.RowAbsent => ProblemCode.Absent,
-        FailureKind.Leaderless => ProblemCode.Malformed,
-        FailureKind.NotHome => ProblemCode.NotHome,
-        FailureKind.ConflictOpen => ProblemCode.ConflictOpen,
-        FailureKind.QuotaExceeded => ProblemCode.QuotaExceeded,
-        FailureKind.ResultTooLarge => ProblemCode.TooLarge,
-        FailureKind.LeaseExists or FailureKind.NotANumber or FailureKind.NotAnObject or FailureKind.OutOfRange => ProblemCode.Conflict,
-        _ => throw new InvariantException($"no answer for {kind}"),
-    };
+    private static ProblemCode Code(FailureKind kind) =>
+        kind switch
+        {
+            FailureKind.LeaseAbsent => ProblemCode.LeaseAbsent,
+            FailureKind.LeaseFull => ProblemCode.LeaseFull,
+            FailureKind.RowAbsent => ProblemCode.Absent,
+            FailureKind.Leaderless => ProblemCode.Malformed,
+            FailureKind.NotHome => ProblemCode.NotHome,
+            FailureKind.ConflictOpen => ProblemCode.ConflictOpen,
+            FailureKind.QuotaExceeded => ProblemCode.QuotaExceeded,
+            FailureKind.ResultTooLarge => ProblemCode.TooLarge,
+            FailureKind.LeaseExists or FailureKind.NotANumber or FailureKind.NotAnObject or FailureKind.OutOfRange =>
+                ProblemCode.Conflict,
+            _ => throw new InvariantException($"no answer for {kind}"),
+        };
 
     /// <summary>The error for invalid input. Its field is the path in the body.</summary>
     public static Problem OfInput(Fault fault)
@@ -134,7 +145,8 @@ return $"the lock '{fenced.Lock}' is held with fence {fenced.Fence}, which the r
                 _ => ProblemCode.Malformed,
             },
             $"{field} {fault.Detail}",
-            field);
+            field
+        );
     }
 
     /// <summary>Checks If-Match.</summary>
@@ -156,38 +168,55 @@ return $"the lock '{fenced.Lock}' is held with fence {fenced.Fence}, which the r
     /// </summary>
     /// <param name="proposal">How it ended.</param>
     /// <param name="isRetryable">Whether the write may be retried although its outcome is unknown.</param>
-    public static Problem? OfProposal(Proposal proposal, bool isRetryable) => proposal switch
-    {
-        Proposal.Done { OnEveryVoter: false } late when Changed(late.Outcome) => new Problem(
-            ProblemCode.DurabilityTimeout, "committed and applied, but not every voter had it on disk in time")
+    public static Problem? OfProposal(Proposal proposal, bool isRetryable) =>
+        proposal switch
         {
-            Outcome = ProblemOutcome.Applied,
-            Revision = late.Outcome.Revision,
-        },
-        Proposal.Done or Proposal.Accepted => null,
-        Proposal.NotLeader => new Problem(ProblemCode.NoLeader, "the node leads no longer; nothing was done") { Retryable = true },
-        Proposal.TooNew tooNew => new Problem(
-            ProblemCode.NotSupported,
-            $"this needs state version {tooNew.Needed}, and the cluster's is {tooNew.Current} until every member runs a version that has it "
-            + "('raftctl status' shows them); nothing was done")
-        { Retryable = true },
-        Proposal.Overloaded => new Problem(ProblemCode.Overloaded, "too many writes wait already; nothing was done") { Retryable = true },
-        Proposal.NoRoom full => DiskSpaceChecks.RejectionOf(full),
-        Proposal.Unknown unknown => new Problem(ProblemCode.CommitTimeout, $"the write may or may not be applied: {unknown.Why}")
-        {
-            Outcome = ProblemOutcome.Unknown,
-            Retryable = isRetryable,
-        },
-        _ => throw new InvariantException($"no answer for {proposal}"),
-    };
+            Proposal.Done { OnEveryVoter: false } late when Changed(late.Outcome) => new Problem(
+                ProblemCode.DurabilityTimeout,
+                "committed and applied, but not every voter had it on disk in time"
+            )
+            {
+                Outcome = ProblemOutcome.Applied,
+                Revision = late.Outcome.Revision,
+            },
+            Proposal.Done or Proposal.Accepted => null,
+            Proposal.NotLeader => new Problem(ProblemCode.NoLeader, "the node leads no longer; nothing was done")
+            {
+                Retryable = true,
+            },
+            Proposal.TooNew tooNew => new Problem(
+                ProblemCode.NotSupported,
+                $"this needs state version {tooNew.Needed}, and the cluster's is {tooNew.Current} until every member runs a version that has it "
+                    + "('raftctl status' shows them); nothing was done"
+            )
+            {
+                Retryable = true,
+            },
+            Proposal.Overloaded => new Problem(ProblemCode.Overloaded, "too many writes wait already; nothing was done")
+            {
+                Retryable = true,
+            },
+            Proposal.NoRoom full => DiskSpaceChecks.RejectionOf(full),
+            Proposal.Unknown unknown => new Problem(
+                ProblemCode.CommitTimeout,
+                $"the write may or may not be applied: {unknown.Why}"
+            )
+            {
+                Outcome = ProblemOutcome.Unknown,
+                Retryable = isRetryable,
+            },
+            _ => throw new InvariantException($"no answer for {proposal}"),
+        };
 
     /// <summary>Whether a write changed something, now or when it was first applied.</summary>
-    private static bool Changed(Outcome outcome) => outcome switch
-    {
-        Outcome.Written or Outcome.Deleted => true,
-        Outcome.Transacted transacted => transacted.Results.Any(
-            result => result is not (OperationResult.Got or OperationResult.Ranged)),
-        Outcome.Replayed replayed => Changed(replayed.First),
-        _ => false,
-    };
+    private static bool Changed(Outcome outcome) =>
+        outcome switch
+        {
+            Outcome.Written or Outcome.Deleted => true,
+            Outcome.Transacted transacted => transacted.Results.Any(result =>
+                result is not (OperationResult.Got or OperationResult.Ranged)
+            ),
+            Outcome.Replayed replayed => Changed(replayed.First),
+            _ => false,
+        };
 }

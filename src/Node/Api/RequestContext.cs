@@ -111,5 +111,6 @@ internal abstract class RequestContext
     public Deadline StartDeadline() => Deadline.Start(Wait, Node.Time);
 
     /// <summary>Captures the time and the state version that a write through the log is built with.</summary>
-    public Moment CaptureMoment() => new(Node.Consensus.Clock.GetUtcNow()) { StateVersion = Node.Consensus.StateVersion };
+    public Moment CaptureMoment() =>
+        new(Node.Consensus.Clock.GetUtcNow()) { StateVersion = Node.Consensus.StateVersion };
 }

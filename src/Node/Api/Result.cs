@@ -55,7 +55,13 @@ internal abstract record Result
     public sealed record LeaseGranted(long Revision, long Id, long TtlMs) : Result;
 
     /// <summary>The caller holds the lock.</summary>
-    public sealed record LockHeld(long Revision, string Name, string Owner, OperationResult.LockHeld Holding, TimeSpan Ttl) : Result;
+    public sealed record LockHeld(
+        long Revision,
+        string Name,
+        string Owner,
+        OperationResult.LockHeld Holding,
+        TimeSpan Ttl
+    ) : Result;
 
     /// <summary>A lock was released.</summary>
     public sealed record LockReleased(long Revision) : Result;
@@ -75,7 +81,8 @@ internal abstract record Result
     public sealed record TableFound(long Revision, Table Table, TableSize? Size) : Result;
 
     /// <summary>The tables as of <paramref name="At"/>.</summary>
-    public sealed record TablesListed(long Revision, long At, IReadOnlyList<(Table Table, TableSize? Size)> Items) : Result;
+    public sealed record TablesListed(long Revision, long At, IReadOnlyList<(Table Table, TableSize? Size)> Items)
+        : Result;
 
     /// <summary>A token.</summary>
     public sealed record TokenFound(long Revision, NamedToken Token) : Result;
@@ -87,13 +94,24 @@ internal abstract record Result
     public sealed record LockFound(long Revision, string Name, LockRow Row) : Result;
 
     /// <summary>A page of locks, with only the lengths of their queues.</summary>
-    public sealed record LocksListed(long Revision, IReadOnlyList<(string Name, LockRow Row, int Waiting)> Items, string? Next) : Result;
+    public sealed record LocksListed(
+        long Revision,
+        IReadOnlyList<(string Name, LockRow Row, int Waiting)> Items,
+        string? Next
+    ) : Result;
 
     /// <summary>A lease's TTL and remaining time, as after a renewal.</summary>
     public sealed record LeaseKept(long Id, TimeSpan Ttl, TimeSpan Remaining) : Result;
 
     /// <summary>A lease, and the first of the rows and locks on it.</summary>
-    public sealed record LeaseFound(long Revision, long Id, LeaseRecord Lease, TimeSpan Remaining, IReadOnlyList<RowName> Rows, bool HasMore) : Result;
+    public sealed record LeaseFound(
+        long Revision,
+        long Id,
+        LeaseRecord Lease,
+        TimeSpan Remaining,
+        IReadOnlyList<RowName> Rows,
+        bool HasMore
+    ) : Result;
 
     /// <summary>A page of leases, and the id with which the next one begins.</summary>
     public sealed record LeasesListed(long Revision, IReadOnlyList<ListedLease> Items, long? Next) : Result;
@@ -101,7 +119,9 @@ internal abstract record Result
     /// <summary>The members, and whether the request added one.</summary>
     public sealed record MembersListed(MembersBody Body, bool IsAdded) : Result;
 
-    /// <summary>The leader after an operator's request, and whether this node is drained if the request was about that.</summary>
+    /// <summary>
+    /// The leader after an operator's request, and whether this node is drained if the request was about that.
+    /// </summary>
     public sealed record Led(Member? Leader, long Term, bool? IsDrained = null) : Result;
 
     /// <summary>A backup is ready to be written out.</summary>
@@ -112,8 +132,14 @@ internal abstract record Result
 
     /// <summary>The linked sites, those that only tables name, and the numbers of open and lost conflicts.</summary>
     public sealed record SitesListed(
-        long Revision, OwnSite? Own, List<SiteStatus> Linked, List<string> Unlinked, long Open, long Lost,
-        List<SiteWarning> Warnings) : Result;
+        long Revision,
+        OwnSite? Own,
+        List<SiteStatus> Linked,
+        List<string> Unlinked,
+        long Open,
+        long Lost,
+        List<SiteWarning> Warnings
+    ) : Result;
 
     /// <summary>The versions of a row. Only that of a shared table has a revision.</summary>
     public sealed record VersionsFound(Table Table, ShownConflict Row, long? RowRevision = null) : Result;
@@ -136,7 +162,11 @@ internal abstract record Result
     public sealed record CopyRange(Table Table, RangeQuery Query, ReplicaScan Scan) : Result;
 
     /// <summary>The state of each node's replica of a table, and the hints that wait for each node.</summary>
-    public sealed record CopiesListed(string Table, IReadOnlyDictionary<string, int> Waiting, (string Node, CopyState? State)[] Items) : Result;
+    public sealed record CopiesListed(
+        string Table,
+        IReadOnlyDictionary<string, int> Waiting,
+        (string Node, CopyState? State)[] Items
+    ) : Result;
 
     /// <summary>This node's replica was compared with each of the others.</summary>
     public sealed record CopiesCompared(string Table, (string Node, Compared Result)[] Items) : Result;

@@ -25,7 +25,8 @@ internal class RowsQuery
             : new Problem(
                 ProblemCode.Compacted,
                 $"revision {RevisionIn(view)} was compacted; the oldest that can be read is {view.OldestRevision}",
-                RevisionField)
+                RevisionField
+            )
             {
                 OldestRevision = view.OldestRevision,
                 Revision = view.Position.Revision,

@@ -55,8 +55,10 @@ internal abstract class Write : Change, IAuthorizable
 
     /// <summary>Proposes it, on the node that leads.</summary>
     public virtual ValueTask<Decision> DecideAsync(
-        RequestContext request, IdempotencyOptions? key, Deadline deadline) =>
-        Proposals.DecideAsync(request, this, key, deadline);
+        RequestContext request,
+        IdempotencyOptions? key,
+        Deadline deadline
+    ) => Proposals.DecideAsync(request, this, key, deadline);
 
     /// <summary>
     /// Whether a retry is run again without its idempotency key, instead of getting the stored outcome. That suits
@@ -72,10 +74,11 @@ internal abstract class Write : Change, IAuthorizable
         decision.Proposal is Proposal.Done { Outcome: Outcome.Replayed { First: var first } } && IgnoresReplay(first);
 
     /// <summary>
-    /// Whether a follower can interpret the outcome of <see cref="Change.PrepareOnFollower"/>. If not, the whole request is
-    /// forwarded to the leader.
+    /// Whether a follower can interpret the outcome of <see cref="Change.PrepareOnFollower"/>. If not, the whole
+    /// request is forwarded to the leader.
     /// </summary>
-    public virtual ValueTask<bool> CanConcludeAsync(RequestContext request, Outcome outcome, Deadline deadline) => new(true);
+    public virtual ValueTask<bool> CanConcludeAsync(RequestContext request, Outcome outcome, Deadline deadline) =>
+        new(true);
 
     /// <summary>
     /// Whether this node is retrying a write under its idempotency key, because a leader did not respond. Only the

@@ -51,9 +51,13 @@ internal sealed class WriteMemoryLimits
     {
         var max = request.Caller is { IsLimited: true } ? MaxLeases - (MaxLeases / 4) : MaxLeases;
         using var rows = request.Node.Store.Read();
-        if (rows.SizeOf(SystemTables.Leases).Rows < max
-            || (lockName is not null
-                && rows.Get(SystemTables.Locks, Encoding.UTF8.GetBytes(lockName), rows.Position.Revision) is not null))
+        if (
+            rows.SizeOf(SystemTables.Leases).Rows < max
+            || (
+                lockName is not null
+                && rows.Get(SystemTables.Locks, Encoding.UTF8.GetBytes(lockName), rows.Position.Revision) is not null
+            )
+        )
         {
             return null;
         }
@@ -61,14 +65,16 @@ internal sealed class WriteMemoryLimits
         return new Problem(
             ProblemCode.TooLarge,
             "the cluster has as many leases as its memory allows; nothing was done: "
-            + "end leases that are not needed, let rows with a ttl expire, or give the nodes more memory");
+                + "end leases that are not needed, let rows with a ttl expire, or give the nodes more memory"
+        );
     }
 
     /// <summary>
     /// Returns the transaction if a follower may forward it as it is; empty if the leader must check its memory needs.
     /// </summary>
     public ReadOnlyMemory<byte> TransactionIfForwardable(RequestContext request, ReadOnlyMemory<byte> transaction) =>
-        transaction.IsEmpty || Growth.MemoryOfKeys(transaction.Span).OfLongKeys > 0
+        transaction.IsEmpty
+        || Growth.MemoryOfKeys(transaction.Span).OfLongKeys > 0
         || RejectTtl(request, transaction.Span) is not null
             ? default
             : transaction;
@@ -92,8 +98,9 @@ internal sealed class WriteMemoryLimits
         return new Problem(
             ProblemCode.TooLarge,
             $"the guards of all locks take more than {ByteSize.Format(MaxGuardBytes)} of memory; nothing was done: "
-            + "release locks with guard=drop, or give the nodes more memory",
-            "guard");
+                + "release locks with guard=drop, or give the nodes more memory",
+            "guard"
+        );
     }
 
     /// <summary>
@@ -113,7 +120,8 @@ internal sealed class WriteMemoryLimits
             : new Problem(
                 ProblemCode.TooLarge,
                 $"the keys that would be removed in one revision need more than {ByteSize.Format(MaxKeyBytes)} of memory; "
-                + "nothing was done: delete a smaller range at a time, or put further rows on another lease");
+                    + "nothing was done: delete a smaller range at a time, or put further rows on another lease"
+            );
     }
 
     /// <summary>
@@ -138,8 +146,12 @@ internal sealed class WriteMemoryLimits
     /// <param name="options">Its fences and durability.</param>
     /// <param name="cancellation">Cancels the wait.</param>
     public async ValueTask<Proposal> ProposeLargeRemovalAsync(
-        NodeServices node, ReadOnlyMemory<byte> transaction, IdempotencyOptions? key, CallerOptions options,
-        CancellationToken cancellation)
+        NodeServices node,
+        ReadOnlyMemory<byte> transaction,
+        IdempotencyOptions? key,
+        CallerOptions options,
+        CancellationToken cancellation
+    )
     {
         try
         {
@@ -153,8 +165,10 @@ internal sealed class WriteMemoryLimits
         try
         {
             var steps = new LargeLeases(node.Consensus, node.Store, MaxKeyBytes) { Fences = options.Fences };
-            if (Growth.AsEndLeases(transaction.Span) is { Ids: [var lease] }
-                && await steps.TrimAsync(lease, term: 0, cancellation) is { } stopped)
+            if (
+                Growth.AsEndLeases(transaction.Span) is { Ids: [var lease] }
+                && await steps.TrimAsync(lease, term: 0, cancellation) is { } stopped
+            )
             {
                 return stopped;
             }

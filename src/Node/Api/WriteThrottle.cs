@@ -35,14 +35,21 @@ internal sealed class WriteThrottle
 
     /// <summary>Proposes a transaction on this node, throttled if necessary.</summary>
     public ValueTask<Proposal> ProposeAsync(
-        RequestContext request, ReadOnlyMemory<byte> transaction, Deadline deadline) =>
+        RequestContext request,
+        ReadOnlyMemory<byte> transaction,
+        Deadline deadline
+    ) =>
         IsNeeded(request, transaction.Length)
             ? ProposeThrottledAsync(request, transaction, deadline)
             : request.Node.Consensus.ProposeAsync(transaction, request.Options.Durability, deadline.Token);
 
     /// <summary>Forwards transactions to the leader, throttled if necessary.</summary>
     public ValueTask<Proposal[]?> ProposeToAsync(
-        RequestContext request, Member leader, IReadOnlyList<ReadOnlyMemory<byte>> transactions, Deadline deadline)
+        RequestContext request,
+        Member leader,
+        IReadOnlyList<ReadOnlyMemory<byte>> transactions,
+        Deadline deadline
+    )
     {
         var bytes = 0L;
         for (var at = 0; at < transactions.Count; at++)
@@ -66,8 +73,13 @@ internal sealed class WriteThrottle
     /// replica is down.
     /// </param>
     public async ValueTask<T> RunAsync<T>(
-        RequestContext request, long bytes, Func<Task<T>> propose, Func<T> timedOut, Deadline deadline,
-        bool waitsForAll = false)
+        RequestContext request,
+        long bytes,
+        Func<Task<T>> propose,
+        Func<T> timedOut,
+        Deadline deadline,
+        bool waitsForAll = false
+    )
     {
         var cost = CostOf(request, bytes);
         waitsForAll |= request.Options.Durability == Durability.All;
@@ -82,9 +94,10 @@ internal sealed class WriteThrottle
             proposing = propose();
 
             // A write that waits for a voter which is down was committed long ago, and must not block others.
-            Task holdingPermit = MayWaitForReplicas || waitsForAll
-                ? proposing.WaitAsync(_maximumWaitForVoters, request.Node.Time, CancellationToken.None)
-                : proposing;
+            Task holdingPermit =
+                MayWaitForReplicas || waitsForAll
+                    ? proposing.WaitAsync(_maximumWaitForVoters, request.Node.Time, CancellationToken.None)
+                    : proposing;
             await holdingPermit.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
         finally
@@ -107,26 +120,33 @@ internal sealed class WriteThrottle
     }
 
     private ValueTask<Proposal> ProposeThrottledAsync(
-        RequestContext request, ReadOnlyMemory<byte> transaction, Deadline deadline) =>
+        RequestContext request,
+        ReadOnlyMemory<byte> transaction,
+        Deadline deadline
+    ) =>
         RunAsync(
             request,
             transaction.Length,
-            () => request.Node.Consensus.ProposeAsync(transaction, request.Options.Durability, deadline.Token)
-                .AsTask(),
+            () => request.Node.Consensus.ProposeAsync(transaction, request.Options.Durability, deadline.Token).AsTask(),
             static () => new Proposal.Overloaded(),
-            deadline);
+            deadline
+        );
 
     private ValueTask<Proposal[]?> ProposeToThrottledAsync(
         RequestContext request,
         Member leader,
         IReadOnlyList<ReadOnlyMemory<byte>> transactions,
         long bytes,
-        Deadline deadline) =>
+        Deadline deadline
+    ) =>
         RunAsync<Proposal[]?>(
             request,
             bytes,
-            () => request.Node.Consensus.ProposeToAsync(leader, transactions, deadline.RemainingForLeader, deadline.Token)
-                .AsTask(),
+            () =>
+                request
+                    .Node.Consensus.ProposeToAsync(leader, transactions, deadline.RemainingForLeader, deadline.Token)
+                    .AsTask(),
             () => [.. transactions.Select(static _ => new Proposal.Overloaded())],
-            deadline);
+            deadline
+        );
 }

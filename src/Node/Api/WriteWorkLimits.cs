@@ -19,15 +19,19 @@ internal static class WriteWorkLimits
     private static readonly Problem _tooMuch = new(
         ProblemCode.TooLarge,
         "the comparisons, ranges and repeated changes of this write would go through more than 1,000,000 rows "
-        + "together, where a long row counts as several and rows that were just deleted count too; nothing was done: "
-        + "use fewer or smaller ranges, or several requests");
+            + "together, where a long row counts as several and rows that were just deleted count too; nothing was done: "
+            + "use fewer or smaller ranges, or several requests"
+    );
 
     /// <summary>The error for a write whose check was not scheduled in time.</summary>
-    public static Problem Busy { get; } = new(
-        ProblemCode.Overloaded, "this node could not check the write in time, among other long reads; nothing was done")
-    {
-        Retryable = true,
-    };
+    public static Problem Busy { get; } =
+        new(
+            ProblemCode.Overloaded,
+            "this node could not check the write in time, among other long reads; nothing was done"
+        )
+        {
+            Retryable = true,
+        };
 
     /// <summary>
     /// Measures the transactions of a request, sharing time with other long reads, and records the result in
@@ -35,7 +39,10 @@ internal static class WriteWorkLimits
     /// </summary>
     /// <returns>Why they must not be proposed; null when they may.</returns>
     public static async ValueTask<Problem?> CheckAsync(
-        RequestContext request, IReadOnlyList<Transaction> transactions, Deadline deadline)
+        RequestContext request,
+        IReadOnlyList<Transaction> transactions,
+        Deadline deadline
+    )
     {
         if (!TransactionWork.MayTakeLong(transactions))
         {
@@ -76,7 +83,10 @@ internal static class WriteWorkLimits
     /// again, so they are recorded as the request's work.
     /// </summary>
     public static async ValueTask<Examined> ExamineRemovalAsync(
-        RequestContext request, Func<Examined> examine, Deadline deadline)
+        RequestContext request,
+        Func<Examined> examine,
+        Deadline deadline
+    )
     {
         var pace = request.BeginRead(checksWrite: true);
         await pace.YieldAsync(CancellationToken.None);
@@ -89,7 +99,10 @@ internal static class WriteWorkLimits
 
     /// <summary>Checks parsed transactions. One that can't be bound is skipped here and rejected later.</summary>
     public static ValueTask<Problem?> CheckInputsAsync(
-        RequestContext request, IReadOnlyList<TransactionInput> inputs, Deadline deadline)
+        RequestContext request,
+        IReadOnlyList<TransactionInput> inputs,
+        Deadline deadline
+    )
     {
         if (inputs.All(static input => IsPlain(input) && !input.Then.Any(static one => one.Parsed is Operation.Get)))
         {
@@ -117,6 +130,7 @@ internal static class WriteWorkLimits
     }
 
     private static bool IsPlain(TransactionInput input) =>
-        input.If.IsEmpty && input.Else.IsEmpty
+        input.If.IsEmpty
+        && input.Else.IsEmpty
         && input.Then.All(static operation => operation.Parsed is Operation.Put or Operation.Delete or Operation.Get);
 }

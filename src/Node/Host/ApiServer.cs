@@ -14,7 +14,11 @@ namespace RaftCluster.Node.Host;
 /// <param name="freshness">Keeps an idle node's staleness up to date.</param>
 /// <param name="ending">Cancels the requests that are waiting.</param>
 internal sealed class ApiServer(
-    Http.HttpServices api, ApiListener? listener, FreshnessRefresher freshness, CancellationTokenSource ending) : IAsyncDisposable
+    Http.HttpServices api,
+    ApiListener? listener,
+    FreshnessRefresher freshness,
+    CancellationTokenSource ending
+) : IAsyncDisposable
 {
     /// <summary>
     /// How long requests may continue once the node has stopped leading and accepting clients. A write takes only

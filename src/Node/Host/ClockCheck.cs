@@ -24,15 +24,32 @@ internal static partial class ClockCheck
     /// </summary>
     /// <returns>False when the node was told to stop first.</returns>
     public static async Task<bool> WaitAsync(
-        AppliedPosition applied, ConfigurationAt members, NodeOptions options, StopSignal stop, Supervisor supervisor, ILogger log, TimeProvider time)
+        AppliedPosition applied,
+        ConfigurationAt members,
+        NodeOptions options,
+        StopSignal stop,
+        Supervisor supervisor,
+        ILogger log,
+        TimeProvider time
+    )
     {
         var history = UnixTime.FromMicroseconds(applied.Time);
         try
         {
             for (var polls = 0; history - time.GetUtcNow() > options.MaxClockSkew; polls++)
             {
-                if (options.AcceptHistoryTime
-                    || (polls % PollsPerSurvey == 0 && await ClockSurvey.AgreesAsync(NodeHost.ConsensusOptionsOf(options), members, time, stop.Token)))
+                if (
+                    options.AcceptHistoryTime
+                    || (
+                        polls % PollsPerSurvey == 0
+                        && await ClockSurvey.AgreesAsync(
+                            NodeHost.ConsensusOptionsOf(options),
+                            members,
+                            time,
+                            stop.Token
+                        )
+                    )
+                )
                 {
                     LogHistoryAhead(log, options.Node, Format(history), Format(time.GetUtcNow()));
                     return true;
@@ -43,7 +60,9 @@ internal static partial class ClockCheck
                     LogWaitsForClock(log, options.Node, Format(time.GetUtcNow()), Format(history));
                 }
 
-                supervisor.SetStatus($"waits for this machine's clock, which says {Format(time.GetUtcNow())}, to reach its history, {Format(history)}");
+                supervisor.SetStatus(
+                    $"waits for this machine's clock, which says {Format(time.GetUtcNow())}, to reach its history, {Format(history)}"
+                );
                 await Task.Delay(_pollInterval, time, stop.Token);
             }
 
@@ -55,13 +74,22 @@ internal static partial class ClockCheck
         }
     }
 
-    private static string Format(DateTimeOffset at) => at.ToString("u", System.Globalization.CultureInfo.InvariantCulture);
+    private static string Format(DateTimeOffset at) =>
+        at.ToString("u", System.Globalization.CultureInfo.InvariantCulture);
 
-    [LoggerMessage(6, LogLevel.Warning, "node {Node} waits: this machine's clock says {Now}, and its history has come to {History}. Set the clock. "
-        + "If it is right, a leader's clock was once ahead: start with --accept-history-time, and the node continues at once")]
+    [LoggerMessage(
+        6,
+        LogLevel.Warning,
+        "node {Node} waits: this machine's clock says {Now}, and its history has come to {History}. Set the clock. "
+            + "If it is right, a leader's clock was once ahead: start with --accept-history-time, and the node continues at once"
+    )]
     private static partial void LogWaitsForClock(ILogger log, string node, string now, string history);
 
-    [LoggerMessage(7, LogLevel.Warning, "node {Node} continues though its history has come to {History} and the clocks say {Now}: "
-        + "until then its changes have the time {History}, no history grows old, and finished requests are remembered")]
+    [LoggerMessage(
+        7,
+        LogLevel.Warning,
+        "node {Node} continues though its history has come to {History} and the clocks say {Now}: "
+            + "until then its changes have the time {History}, no history grows old, and finished requests are remembered"
+    )]
     private static partial void LogHistoryAhead(ILogger log, string node, string history, string now);
 }

@@ -25,7 +25,12 @@ internal static partial class ClusterJoin
     /// <returns>Why it can't join; null on success.</returns>
     /// <exception cref="OperationCanceledException">The node was told to stop first.</exception>
     public static async Task<StartFault?> RunAsync(
-        NodeOptions options, DataFolder folder, TimeProvider time, ILogger log, CancellationToken stop)
+        NodeOptions options,
+        DataFolder folder,
+        TimeProvider time,
+        ILogger log,
+        CancellationToken stop
+    )
     {
         using var client = new MembersClient(options.Security, static () => []);
         using var waiting = new JoinStatusServer(options, time);
@@ -59,18 +64,29 @@ internal static partial class ClusterJoin
         using var expiry = CancellationTokenSource.CreateLinkedTokenSource(stop);
         expiry.CancelAfter(_checkTimeout);
         // The --join address may be this node or be down, so query the other members too.
-        var others = options.Members.Where(member => member.Id != options.Node).Select(member => member.Url).Prepend(options.Join!).Distinct();
-        var found = await Task.WhenAll(others.Select(async url =>
-        {
-            try
+        var others = options
+            .Members.Where(member => member.Id != options.Node)
+            .Select(member => member.Url)
+            .Prepend(options.Join!)
+            .Distinct();
+        var found = await Task.WhenAll(
+            others.Select(async url =>
             {
-                return await client.ListAsync(url, expiry.Token, "300ms") is MembersReply.Done or MembersReply.Refused { ByNode: true } ? url : null;
-            }
-            catch (OperationCanceledException) when (!stop.IsCancellationRequested)
-            {
-                return null;
-            }
-        }));
+                try
+                {
+                    return
+                        await client.ListAsync(url, expiry.Token, "300ms")
+                            is MembersReply.Done
+                                or MembersReply.Refused { ByNode: true }
+                        ? url
+                        : null;
+                }
+                catch (OperationCanceledException) when (!stop.IsCancellationRequested)
+                {
+                    return null;
+                }
+            })
+        );
         return found.FirstOrDefault(url => url is not null);
     }
 
@@ -85,12 +101,14 @@ internal static partial class ClusterJoin
         using var expiry = new CancellationTokenSource(_checkTimeout);
         try
         {
-            return await client.ListAsync(options.Join!, expiry.Token) is MembersReply.Done { Members: var members }
+            return
+                await client.ListAsync(options.Join!, expiry.Token) is MembersReply.Done { Members: var members }
                 && members.ClusterId != folder.Identity.ClusterId
                 ? new StartFault(
                     ExitCode.DataFolder,
                     $"data folder {folder.Path} belongs to cluster {folder.Identity.ClusterId}, and the one to join is {members.ClusterId}: "
-                    + "name another folder, or remove this one if nothing was ever written to it")
+                        + "name another folder, or remove this one if nothing was ever written to it"
+                )
                 : null;
         }
         catch (OperationCanceledException)
@@ -101,16 +119,24 @@ internal static partial class ClusterJoin
 
     private static StartFault? StoreMembership(NodeOptions options, DataFolder folder, MembersBody members)
     {
-        var identity = NodeIdentity.Of(options with
+        var identity = NodeIdentity.Of(
+            options with
+            {
+                Cluster = members.Cluster,
+                ClusterId = members.Id!.Value,
+                Members = [.. members.ToConfiguration().Configuration.Members.Select(member => member.Member)],
+            }
+        ) with
         {
-            Cluster = members.Cluster,
-            ClusterId = members.Id!.Value,
-            Members = [.. members.ToConfiguration().Configuration.Members.Select(member => member.Member)],
-        }) with
-        { Epoch = members.Epoch, MadeWith = null }; // An older release may have begun the cluster.
+            Epoch = members.Epoch,
+            MadeWith = null,
+        }; // An older release may have begun the cluster.
         if (options.Specified.Cluster && options.Cluster != members.Cluster)
         {
-            return new StartFault(ExitCode.JoinRejected, $"{options.Node} can't join: the cluster is '{members.Cluster}', not '{options.Cluster}'");
+            return new StartFault(
+                ExitCode.JoinRejected,
+                $"{options.Node} can't join: the cluster is '{members.Cluster}', not '{options.Cluster}'"
+            );
         }
 
         // Write the identity last. It makes the folder this node's, so the members must be stored by then.

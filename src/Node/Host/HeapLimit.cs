@@ -11,8 +11,10 @@ internal static class HeapLimit
     /// <summary>To be called before anything reads the heap's size.</summary>
     public static void Apply()
     {
-        if (ReadPrefixed(Environment.GetEnvironmentVariable("DOTNET_GCHeapHardLimit")) is { } bytes
-            && !System.Runtime.CompilerServices.RuntimeFeature.IsDynamicCodeSupported)
+        if (
+            ReadPrefixed(Environment.GetEnvironmentVariable("DOTNET_GCHeapHardLimit")) is { } bytes
+            && !System.Runtime.CompilerServices.RuntimeFeature.IsDynamicCodeSupported
+        )
         {
             AppContext.SetData("GCHeapHardLimit", bytes);
             GC.RefreshMemoryLimit();

@@ -43,8 +43,13 @@ internal sealed class JoinStatusServer(NodeOptions options, TimeProvider time) :
                 (http, _) => RespondAsync(http),
                 NullLoggerFactory.Instance,
                 time,
-                new NodeConnections(ConnectionLimits.OfProcess(options.MaxConnections), NullLoggerFactory.Instance, time).Http,
-                options.Security.Certificates?.ForClients);
+                new NodeConnections(
+                    ConnectionLimits.OfProcess(options.MaxConnections),
+                    NullLoggerFactory.Instance,
+                    time
+                ).Http,
+                options.Security.Certificates?.ForClients
+            );
         }
         catch (Exception taken) when (taken is IOException or SocketException or ArgumentException)
         {
@@ -58,7 +63,7 @@ internal sealed class JoinStatusServer(NodeOptions options, TimeProvider time) :
     private async Task RespondAsync(HttpContext context)
     {
         var path = context.Request.Path.Value;
-var response = context.Response;
+        var response = context.Response;
         var isLiveness = path == "/livez";
         var why = $"this node waits until the cluster lets it join: {Reason}";
         response.Headers[HeaderNames.Node] = options.Node;
@@ -73,20 +78,21 @@ var response = context.Response;
         response.ContentType = isProbe ? "text/plain; charset=utf-8" : "application/problem+json";
         await response.Body.WriteAsync(
             isLiveness ? "ok\n"u8.ToArray()
-            : isProbe ? Encoding.UTF8.GetBytes($"[-]joined: {why}\nreadyz failed\n")
-            : JsonText.Write(json =>
-            {
-                var (code, title) = HttpCodes.Text(ProblemCode.NotCaughtUp);
-                json.WriteStartObject();
-                json.WriteString("type", $"/problems/{code}");
-                json.WriteString("title", title);
-                json.WriteNumber("status", response.StatusCode);
-                json.WriteString("detail", why);
-                json.WriteString("code", code);
-                json.WriteString("outcome", HttpCodes.Text(ProblemOutcome.NotApplied));
-                json.WriteBoolean("retryable", true);
-                json.WriteEndObject();
-            }),
-            context.RequestAborted);
+                : isProbe ? Encoding.UTF8.GetBytes($"[-]joined: {why}\nreadyz failed\n")
+                : JsonText.Write(json =>
+                {
+                    var (code, title) = HttpCodes.Text(ProblemCode.NotCaughtUp);
+                    json.WriteStartObject();
+                    json.WriteString("type", $"/problems/{code}");
+                    json.WriteString("title", title);
+                    json.WriteNumber("status", response.StatusCode);
+                    json.WriteString("detail", why);
+                    json.WriteString("code", code);
+                    json.WriteString("outcome", HttpCodes.Text(ProblemOutcome.NotApplied));
+                    json.WriteBoolean("retryable", true);
+                    json.WriteEndObject();
+                }),
+            context.RequestAborted
+        );
     }
 }

@@ -53,7 +53,8 @@ internal sealed partial class NodeHost
         NodeDiagnosis? diagnosis = null,
         AuditLog? audit = null,
         NodeConnections? connections = null,
-        LeaderlessNode? leaderless = null)
+        LeaderlessNode? leaderless = null
+    )
     {
         connections ??= new NodeConnections(ConnectionLimits.OfProcess(options.MaxConnections), logging, time);
         var budgets = connections.Budgets;
@@ -66,7 +67,8 @@ internal sealed partial class NodeHost
         {
             Ending = ending.Token,
             WhyNotForward = forwarder.Watch(consensus, log).UnreachableReason,
-            IncompleteReplicas = () => leaderless is { Tables.Leaderless.Count: > 0 } ? leaderless.IncompleteTables : null,
+            IncompleteReplicas = () =>
+                leaderless is { Tables.Leaderless.Count: > 0 } ? leaderless.IncompleteTables : null,
             IsDiskLow = () => space?.Current.IsLow == true,
         };
         var feeds = new ChangeHub(consensus, store, FeedLimits.Of(options), time, history.CursorMark);
@@ -119,11 +121,20 @@ internal sealed partial class NodeHost
             var listener = options.Network is not null
                 ? null
                 : await ApiListener.StartAsync(
-                    options.HttpEndPoint, new Dispatcher(api).InvokeAsync, logging, time, connections.Http,
-                    options.Security.Certificates?.ForClients);
+                    options.HttpEndPoint,
+                    new Dispatcher(api).InvokeAsync,
+                    logging,
+                    time,
+                    connections.Http,
+                    options.Security.Certificates?.ForClients
+                );
             var site = new LocalSite(
-                consensus, store, api.Definitions, time,
-                (transaction, weight) => DiskSpaceChecks.RejectMerge(api, transaction, weight))
+                consensus,
+                store,
+                api.Definitions,
+                time,
+                (transaction, weight) => DiskSpaceChecks.RejectMerge(api, transaction, weight)
+            )
             {
                 Transfers = budgets.SiteTransfers,
                 IsKeptAlive = leases.IsKeptAlive,
@@ -151,14 +162,15 @@ internal sealed partial class NodeHost
     private static void AddMetrics(Http.HttpServices api, NodeConnections connections)
     {
         var metrics = api.Diagnosis.Metrics;
-var options = api.Options;
+        var options = api.Options;
         metrics.Add(
             new ConsensusCollector(options, api.History, api.Consensus, metrics.Consensus),
             new StoreCollector(options, api.Store),
             new ConnectionsCollector(connections),
             new LeaderlessCollector(api.Leaderless, api.Consensus, options.Node),
             new SitesCollector(() => api.Sites, api.Store, api.Leaderless, api.Time),
-            new ServingCollector(options, api.Health, api.Freshness, api.Feeds, api.Backups));
+            new ServingCollector(options, api.Health, api.Freshness, api.Feeds, api.Backups)
+        );
         if (api.Space is { } space)
         {
             metrics.Add(new SpaceCollector(space));

@@ -35,7 +35,8 @@ internal sealed partial class NodeHost(
     Supervisor supervisor,
     ILoggerFactory logging,
     ILogger log,
-    TimeProvider time)
+    TimeProvider time
+)
 {
     /// <summary>The timeout of each step of a shutdown.</summary>
     private static readonly TimeSpan _stopStepTimeout = TimeSpan.FromSeconds(5);
@@ -55,7 +56,8 @@ internal sealed partial class NodeHost(
                 options.Rebuild,
                 ConsensusOptionsOf(options).SegmentBytes,
                 warn: what => LogSetAside(log, options.Node, what),
-                synced: diagnosis.RecordSync);
+                synced: diagnosis.RecordSync
+            );
             return await startRecorded ?? await RunWithStorageAsync(storage, audit);
         }
         catch (StorageException unusable)
@@ -94,7 +96,8 @@ internal sealed partial class NodeHost(
                 options.DiskReserve,
                 new FolderVolume(folder.Path),
                 time,
-                logging.CreateLogger("RaftCluster.Node.Space"));
+                logging.CreateLogger("RaftCluster.Node.Space")
+            );
             space.Budget.Add(() => storage.Rows.WorkingSpace, storage.Rows.SetAvailableSpace);
             // The tracing libraries are loaded only if tracing is on.
             using IDisposable? traces = options.Otlp is null ? null : StartTraces(options, logging, time);
@@ -106,7 +109,10 @@ internal sealed partial class NodeHost(
                     DiskSpaceNow = space.PollNow,
                     Measures = diagnosis.Metrics.Consensus,
                 },
-                storage, logging, time);
+                storage,
+                logging,
+                time
+            );
             return await ServeAsync(storage.Rows, space, consensus, audit);
         }
         catch (StorageException damaged) when (damaged.Fault == StorageFault.Corrupt)
@@ -126,7 +132,11 @@ internal sealed partial class NodeHost(
             consensus.Clock.Advanced += (_, _) => leases.RecountDeadlines();
             var plan = MemoryPlan.OfProcess with { FeedBuffer = options.FeedBuffer };
             var connections = new NodeConnections(
-                ConnectionLimits.OfProcess(options.MaxConnections), logging, time, plan);
+                ConnectionLimits.OfProcess(options.MaxConnections),
+                logging,
+                time,
+                plan
+            );
             await using var leaderless = new LeaderlessNode(
                 LeaderlessOptions.Of(options, folder.Path, space) with
                 {
@@ -136,14 +146,40 @@ internal sealed partial class NodeHost(
                     Log = new PlacementLog(consensus),
                     CatchUp = new PlacementLog(consensus).CatchUpAsync,
                 },
-                consensus.ReplicaNodes, store, consensus.Clock, logging.CreateLogger("RaftCluster.Node.Leaderless"));
+                consensus.ReplicaNodes,
+                store,
+                consensus.Clock,
+                logging.CreateLogger("RaftCluster.Node.Leaderless")
+            );
             await using var peers = await PeerListener.StartAsync(
-                options.PeerEndPoint, consensus.ServePeerAsync, logging, time, connections.Peers, options.Security.Certificates?.ForPeers);
+                options.PeerEndPoint,
+                consensus.ServePeerAsync,
+                logging,
+                time,
+                connections.Peers,
+                options.Security.Certificates?.ForPeers
+            );
             var history = new History(options.ClusterId, folder.Identity.Epoch);
-            using var backups = new BackupSource(options, history, consensus, store, consensus, consensus.Clock) { GatherCopies = leaderless.StartBackupAsync };
+            using var backups = new BackupSource(options, history, consensus, store, consensus, consensus.Clock)
+            {
+                GatherCopies = leaderless.StartBackupAsync,
+            };
             await using var api = await StartApiAsync(
-                options, history, consensus, store, leases, backups, folder.CheckWritable, logging, consensus.Clock,
-                space, diagnosis, audit, connections, leaderless);
+                options,
+                history,
+                consensus,
+                store,
+                leases,
+                backups,
+                folder.CheckWritable,
+                logging,
+                consensus.Clock,
+                space,
+                diagnosis,
+                audit,
+                connections,
+                leaderless
+            );
             await consensus.StartAsync();
             leases.Start();
             await using var tokens = new TokenSweep(api.Node);
@@ -156,17 +192,31 @@ internal sealed partial class NodeHost(
                 consensus.Clock,
                 logging.CreateLogger("RaftCluster.Node.Retention"),
                 room: space.PollNow,
-                budget: space.Budget);
+                budget: space.Budget
+            );
             await using var backupScheduler = options.BackupFolder is { } target
                 ? BackupScheduler.Start(
                     backups,
-                    new BackupSchedule(Path.GetFullPath(target), options.BackupEvery, options.BackupKeep, options.BackupIncrements),
+                    new BackupSchedule(
+                        Path.GetFullPath(target),
+                        options.BackupEvery,
+                        options.BackupKeep,
+                        options.BackupIncrements
+                    ),
                     consensus,
                     audit,
                     consensus.Clock,
-                    logging.CreateLogger("RaftCluster.Node.Backups"))
+                    logging.CreateLogger("RaftCluster.Node.Backups")
+                )
                 : null;
-            LogServing(log, options.Node, options.Cluster, Addresses.Format(options.Http), options.Peer.ToString(), Product.Version);
+            LogServing(
+                log,
+                options.Node,
+                options.Cluster,
+                Addresses.Format(options.Http),
+                options.Peer.ToString(),
+                Product.Version
+            );
             LogMemory(log, plan.Heap >> 20, plan.Requests >> 20);
             await using var announcer = AddressAnnouncer.Start(options, consensus, time, log);
             var watchdog = WatchdogNotifier.Start(options, supervisor, consensus, time, log);
@@ -178,10 +228,16 @@ internal sealed partial class NodeHost(
             await StopAsync(api, consensus);
             return removed is null ? null : new StartFault(ExitCode.Removed, removed);
         }
-        catch (Exception bindError) when (bindError is SocketException or IOException { InnerException: InvalidOperationException or SocketException })
+        catch (Exception bindError)
+            when (bindError
+                    is SocketException
+                        or IOException { InnerException: InvalidOperationException or SocketException }
+            )
         {
             return new StartFault(
-                ExitCode.Address, $"{options.HttpEndPoint} or {options.PeerEndPoint} can't be listened on: {OneLine.Of(bindError)}");
+                ExitCode.Address,
+                $"{options.HttpEndPoint} or {options.PeerEndPoint} can't be listened on: {OneLine.Of(bindError)}"
+            );
         }
     }
 
@@ -194,7 +250,10 @@ internal sealed partial class NodeHost(
         }
         catch (Exception failed) when (AuditLog.IsFailure(failed))
         {
-            return new StartFault(ExitCode.DataFolder, $"the audit log {audit.Path} can't be written: {OneLine.Of(failed)}");
+            return new StartFault(
+                ExitCode.DataFolder,
+                $"the audit log {audit.Path} can't be written: {OneLine.Of(failed)}"
+            );
         }
     }
 
@@ -234,29 +293,41 @@ internal sealed partial class NodeHost(
     }
 
     /// <summary>The options of the consensus layer.</summary>
-    public static ConsensusOptions ConsensusOptionsOf(NodeOptions options) => new()
-    {
-        Self = options.Self,
-        Members = options.Members,
-        ClusterId = options.ClusterId,
-        AlternativeAddress = id => options.SpecifiedAddresses.FirstOrDefault(member => member.Id == id)?.Peer,
-        Protection = options.Security.Certificates,
-        ElectionTimeout = options.ElectionTimeout,
-        HeartbeatInterval = options.HeartbeatInterval,
-        Failover = options.Failover,
-        NeedsAllToBootstrap = options.NeedsAllToBegin,
-        StateVersion = options.StateVersion,
-        BeginsWithNewest = true,
-        MaximumClockSkew = options.MaxClockSkew,
-        SnapshotBytes = options.SnapshotLog,
-        SnapshotInterval = options.SnapshotInterval,
-        RetainedLogBytes = options.KeepLog,
-        SnapshotBytesPerSecond = options.SnapshotRate,
-        SnapshotBurstBytes = options.SnapshotBurst,
-    };
+    public static ConsensusOptions ConsensusOptionsOf(NodeOptions options) =>
+        new()
+        {
+            Self = options.Self,
+            Members = options.Members,
+            ClusterId = options.ClusterId,
+            AlternativeAddress = id => options.SpecifiedAddresses.FirstOrDefault(member => member.Id == id)?.Peer,
+            Protection = options.Security.Certificates,
+            ElectionTimeout = options.ElectionTimeout,
+            HeartbeatInterval = options.HeartbeatInterval,
+            Failover = options.Failover,
+            NeedsAllToBootstrap = options.NeedsAllToBegin,
+            StateVersion = options.StateVersion,
+            BeginsWithNewest = true,
+            MaximumClockSkew = options.MaxClockSkew,
+            SnapshotBytes = options.SnapshotLog,
+            SnapshotInterval = options.SnapshotInterval,
+            RetainedLogBytes = options.KeepLog,
+            SnapshotBytesPerSecond = options.SnapshotRate,
+            SnapshotBurstBytes = options.SnapshotBurst,
+        };
 
-    [LoggerMessage(1, LogLevel.Information, "node {Node} of cluster {Cluster} serves {Http}, and its peers at {Peer} (version {Version})")]
-    private static partial void LogServing(ILogger log, string node, string cluster, string http, string peer, string version);
+    [LoggerMessage(
+        1,
+        LogLevel.Information,
+        "node {Node} of cluster {Cluster} serves {Http}, and its peers at {Peer} (version {Version})"
+    )]
+    private static partial void LogServing(
+        ILogger log,
+        string node,
+        string cluster,
+        string http,
+        string peer,
+        string version
+    );
 
     [LoggerMessage(2, LogLevel.Information, "node {Node} stops: hands over, finishes what is under way")]
     private static partial void LogStopping(ILogger log, string node);

@@ -32,7 +32,11 @@ internal static partial class NodeProcess
     /// <param name="watchTasks">Called with the node's logger before any background work starts.</param>
     /// <param name="time">The clock.</param>
     internal static async Task<int> RunAsync(
-        NodeOptions options, StopSignal stop, Action<ILogger> watchTasks, TimeProvider time)
+        NodeOptions options,
+        StopSignal stop,
+        Action<ILogger> watchTasks,
+        TimeProvider time
+    )
     {
         var loading = RowStore.LoadAheadAsync();
         var diagnosis = new NodeDiagnosis(time);
@@ -47,9 +51,15 @@ internal static partial class NodeProcess
         }
 
         var supervisor = new Supervisor(log);
-        supervisor.SetStatus(options.Join is null ? "opens its data" : $"opens its data, or joins through {Addresses.Format(options.Join)}");
+        supervisor.SetStatus(
+            options.Join is null
+                ? "opens its data"
+                : $"opens its data, or joins through {Addresses.Format(options.Join)}"
+        );
         DataFolder? folder = null;
-        var fault = NodeSecurity.Open(options.Tls, options.AdminTokenFile, time, log, out var security) ?? DataFolder.Open(options.Data, out folder);
+        var fault =
+            NodeSecurity.Open(options.Tls, options.AdminTokenFile, time, log, out var security)
+            ?? DataFolder.Open(options.Data, out folder);
         options = options with { Security = security };
         using (folder)
         {
@@ -57,11 +67,28 @@ internal static partial class NodeProcess
             {
                 if (folder.IsOpenToOthers)
                 {
-                    LogOption(log, $"every user of this machine can enter {folder.Path}, and all rows are in it: 'chmod o= {folder.Path}' by its owner ends that");
+                    LogOption(
+                        log,
+                        $"every user of this machine can enter {folder.Path}, and all rows are in it: 'chmod o= {folder.Path}' by its owner ends that"
+                    );
                 }
 
-                fault = await ClaimAsync(options, folder, stop, log, time)
-                    ?? (folder.IsNew ? null : await new NodeHost(WithIdentity(options, folder.Identity), folder, diagnosis, stop, supervisor, logging, log, time).RunAsync());
+                fault =
+                    await ClaimAsync(options, folder, stop, log, time)
+                    ?? (
+                        folder.IsNew
+                            ? null
+                            : await new NodeHost(
+                                WithIdentity(options, folder.Identity),
+                                folder,
+                                diagnosis,
+                                stop,
+                                supervisor,
+                                logging,
+                                log,
+                                time
+                            ).RunAsync()
+                    );
             }
         }
 
@@ -82,19 +109,38 @@ internal static partial class NodeProcess
     /// folder stays unclaimed if the node is stopped first.
     /// </summary>
     private static async Task<StartFault?> ClaimAsync(
-        NodeOptions options, DataFolder folder, StopSignal stop, ILogger log, TimeProvider time)
+        NodeOptions options,
+        DataFolder folder,
+        StopSignal stop,
+        ILogger log,
+        TimeProvider time
+    )
     {
         if (!folder.IsNew || options.Join is null)
         {
             return folder.Claim(NodeIdentity.Of(options), options.Specified)
-                ?? (options.Join is null || !options.Members.IsEmpty ? null : await ClusterJoin.CheckAsync(options, folder));
+                ?? (
+                    options.Join is null || !options.Members.IsEmpty
+                        ? null
+                        : await ClusterJoin.CheckAsync(options, folder)
+                );
         }
 
         try
         {
             var through = options.Members.IsEmpty ? options.Join : await ClusterJoin.FindAsync(options, stop.Token);
             return through is not null
-                ? await ClusterJoin.RunAsync(options with { Join = through, Members = [] }, folder, time, log, stop.Token)
+                ? await ClusterJoin.RunAsync(
+                    options with
+                    {
+                        Join = through,
+                        Members = [],
+                    },
+                    folder,
+                    time,
+                    log,
+                    stop.Token
+                )
                 : folder.Claim(NodeIdentity.Of(options), options.Specified);
         }
         catch (OperationCanceledException)
@@ -106,7 +152,10 @@ internal static partial class NodeProcess
     /// <summary>Takes the cluster's name, id and initial members from the folder's identity.</summary>
     private static NodeOptions WithIdentity(NodeOptions options, NodeIdentity identity)
     {
-        var initial = MemberList.Read(string.Join(',', identity.Members), static error => throw new InvalidDataException(error));
+        var initial = MemberList.Read(
+            string.Join(',', identity.Members),
+            static error => throw new InvalidDataException(error)
+        );
         return options with
         {
             Cluster = identity.Cluster,

@@ -32,7 +32,13 @@ internal sealed class PeerListener : IAsyncDisposable
     /// <param name="slots">The port's connection slots.</param>
     /// <param name="protection">The port's TLS settings; null for plaintext only.</param>
     public static async Task<PeerListener> StartAsync(
-        IPEndPoint address, Func<ConnectionContext, Task> serve, ILoggerFactory logging, TimeProvider time, ConnectionSlots slots, PortProtection? protection = null)
+        IPEndPoint address,
+        Func<ConnectionContext, Task> serve,
+        ILoggerFactory logging,
+        TimeProvider time,
+        ConnectionSlots slots,
+        PortProtection? protection = null
+    )
     {
         var options = new KestrelServerOptions();
         if (protection is not null)
@@ -40,14 +46,20 @@ internal sealed class PeerListener : IAsyncDisposable
             options.ApplicationServices = BareServer.TlsServices(logging);
         }
 
-        var sockets = new BoundedTransport(BareServer.CreateSocketTransport(logging, MemoryPlan.OfProcess.PeerReadAhead), slots);
+        var sockets = new BoundedTransport(
+            BareServer.CreateSocketTransport(logging, MemoryPlan.OfProcess.PeerReadAhead),
+            slots
+        );
         IConnectionListenerFactory transport = sockets;
         var allowsPlaintext = protection?.Plaintext is not null;
         options.Listen(address, endpoint => Serve(endpoint, isSecure: protection is not null && !allowsPlaintext));
         if (allowsPlaintext)
         {
             transport = new SharedPortTransport(sockets, [address], [WireProtocol.Tls], time);
-            options.Listen(new ProtocolEndPoint(address, WireProtocol.Tls), endpoint => Serve(endpoint, isSecure: true));
+            options.Listen(
+                new ProtocolEndPoint(address, WireProtocol.Tls),
+                endpoint => Serve(endpoint, isSecure: true)
+            );
         }
 
         return new PeerListener(await BareServer.StartAsync(options, transport, new NoHttp(), logging));
@@ -87,8 +99,14 @@ internal sealed class PeerListener : IAsyncDisposable
         {
             _tracked = connection.Features.Get<TrackedConnection>();
             _limit = time.CreateTimer(
-                static silent => ((ConnectionContext)silent!).Abort(new ConnectionAbortedException("it did not say which node it is of")),
-                connection, _identifyTimeout, Timeout.InfiniteTimeSpan);
+                static silent =>
+                    ((ConnectionContext)silent!).Abort(
+                        new ConnectionAbortedException("it did not say which node it is of")
+                    ),
+                connection,
+                _identifyTimeout,
+                Timeout.InfiniteTimeSpan
+            );
         }
 
         public void Admit()
@@ -108,8 +126,6 @@ internal sealed class PeerListener : IAsyncDisposable
         public Task ProcessRequestAsync(IFeatureCollection context) =>
             throw new System.Diagnostics.UnreachableException("the peer port speaks no HTTP");
 
-        public void DisposeContext(IFeatureCollection context, Exception? exception)
-        {
-        }
+        public void DisposeContext(IFeatureCollection context, Exception? exception) { }
     }
 }

@@ -11,7 +11,8 @@ using RaftCluster.Node.Tools.Offline;
 #if CHAOS
 RaftCluster.StateMachine.Mutant.Begin(
     Environment.GetEnvironmentVariable("RAFTCLUSTER_MUTANT"),
-    static () => UnixTime.ToMicroseconds(DateTimeOffset.UtcNow));
+    static () => UnixTime.ToMicroseconds(DateTimeOffset.UtcNow)
+);
 #endif
 
 FileCreation.DenyOthers();

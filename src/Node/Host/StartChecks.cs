@@ -15,7 +15,7 @@ internal static partial class StartChecks
     public static StartFault? MembershipFault(NodeStorage storage, NodeOptions options, DataFolder folder, ILogger log)
     {
         var committed = storage.Committed;
-var newest = storage.Newest.Configuration;
+        var newest = storage.Newest.Configuration;
 
         // A node that is still catching up may be at an old removal, after which it was added again. If it really is
         // removed, the others will report that.
@@ -24,17 +24,23 @@ var newest = storage.Newest.Configuration;
         {
             return new StartFault(
                 ExitCode.Removed,
-                $"{ExclusionMessages.RemovalOf(options.Node, committed)}; to join again, start it with --join and another data folder than {folder.Path}");
+                $"{ExclusionMessages.RemovalOf(options.Node, committed)}; to join again, start it with --join and another data folder than {folder.Path}"
+            );
         }
 
         if (newest.StateVersion > options.StateVersion)
         {
-            return new StartFault(ExitCode.DataFolder, ExclusionMessages.TooNew(options.Node, newest.StateVersion, options.StateVersion));
+            return new StartFault(
+                ExitCode.DataFolder,
+                ExclusionMessages.TooNew(options.Node, newest.StateVersion, options.StateVersion)
+            );
         }
 
-        if (options.SpecifiedMembers is { } stated
+        if (
+            options.SpecifiedMembers is { } stated
             && !stated.SequenceEqual(options.Members.Select(member => member.Id))
-            && !stated.SequenceEqual(newest.Members.Select(member => member.Id)))
+            && !stated.SequenceEqual(newest.Members.Select(member => member.Id))
+        )
         {
             // After a recovery the other members were dropped on purpose, so the list is an error. Otherwise it is
             // merely outdated, and a node that stayed down because of a line in a unit file would weaken the majority.
@@ -43,7 +49,8 @@ var newest = storage.Newest.Configuration;
                 return new StartFault(
                     ExitCode.DataFolder,
                     $"data folder {folder.Path} has a node of a cluster whose members are {newest}, not {string.Join(", ", stated)}: "
-                    + "leave --members out, and change the members with 'raftctl member'");
+                        + "leave --members out, and change the members with 'raftctl member'"
+                );
             }
 
             // With --join, all nodes get the same options: the initial members, and the address to join through.
@@ -54,18 +61,25 @@ var newest = storage.Newest.Configuration;
         }
 
         return options.Rebuild && newest.Members.Length == 1 && storage.RebuildReason is null
-            ? new StartFault(ExitCode.Usage, "--rebuild needs other nodes: this is a single-node cluster, and no other node has its rows")
+            ? new StartFault(
+                ExitCode.Usage,
+                "--rebuild needs other nodes: this is a single-node cluster, and no other node has its rows"
+            )
             : null;
     }
 
     /// <summary>
     /// Fills in the addresses that were not specified, from the membership or else from the folder's identity.
     /// </summary>
-    public static NodeOptions WithKnownAddresses(NodeOptions options, ClusterConfiguration newest, NodeIdentity identity)
+    public static NodeOptions WithKnownAddresses(
+        NodeOptions options,
+        ClusterConfiguration newest,
+        NodeIdentity identity
+    )
     {
         var known = newest.Find(options.Node)?.Member;
         var http = options.Http;
-var peer = options.Peer;
+        var peer = options.Peer;
         if (!options.Specified.Http && (known is not null || Addresses.ReadUrl(identity.Http, out http) is null))
         {
             http = known?.Url ?? http;
@@ -76,7 +90,11 @@ var peer = options.Peer;
             peer = known?.Peer ?? peer;
         }
 
-        return options with { Http = options.Security.AddressOf(http), Peer = peer };
+        return options with
+        {
+            Http = options.Security.AddressOf(http),
+            Peer = peer,
+        };
     }
 
     /// <summary>
@@ -88,6 +106,10 @@ var peer = options.Peer;
             ? new StartFault(ExitCode.Usage, error)
             : null;
 
-    [LoggerMessage(5, LogLevel.Warning, "node {Node} was started with --members {Stated}, but the members are {Members} by now, and those count: leave --members out")]
+    [LoggerMessage(
+        5,
+        LogLevel.Warning,
+        "node {Node} was started with --members {Stated}, but the members are {Members} by now, and those count: leave --members out"
+    )]
     private static partial void LogOtherMembers(ILogger log, string node, string stated, string members);
 }

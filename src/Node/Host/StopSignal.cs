@@ -14,8 +14,11 @@ internal sealed class StopSignal : IDisposable
 
     /// <summary>Registers the signal handlers.</summary>
     public StopSignal() =>
-        _signals = [.. new[] { PosixSignal.SIGTERM, PosixSignal.SIGINT, PosixSignal.SIGQUIT }
-            .Select(signal => PosixSignalRegistration.Create(signal, OnSignal))];
+        _signals = [
+            .. new[] { PosixSignal.SIGTERM, PosixSignal.SIGINT, PosixSignal.SIGQUIT }.Select(signal =>
+                PosixSignalRegistration.Create(signal, OnSignal)
+            ),
+        ];
 
     /// <summary>Completes when a stop is requested.</summary>
     public Task Requested => _requested.Task;

@@ -45,22 +45,31 @@ internal static partial class Audited
     /// </summary>
     public static async ValueTask RejectAsync(Call call, string name, Problem problem)
     {
-        if (call.Api.Audit is { } audit && (call.Caller is null ? audit.UnauthenticatedLimiter : audit.RejectionLimiter).TryAcquire() is { } leftOut)
+        if (
+            call.Api.Audit is { } audit
+            && (call.Caller is null ? audit.UnauthenticatedLimiter : audit.RejectionLimiter).TryAcquire() is { } leftOut
+        )
         {
             try
             {
-                await audit.RecordAsync(new AuditAction(name, json => WriteCaller(json, call), json =>
-                {
-                    json.WriteString("method", call.Method);
-                    json.WriteString("path", call.Target.Path);
-                    json.WriteString("outcome", AuditLog.NotApplied);
-                    json.WriteNumber("status", HttpCodes.StatusOf(problem.Code));
-                    json.WriteString("problem", HttpCodes.Text(problem.Code).Code);
-                    if (leftOut > 0)
-                    {
-                        json.WriteNumber("leftOut", leftOut);
-                    }
-                }));
+                await audit.RecordAsync(
+                    new AuditAction(
+                        name,
+                        json => WriteCaller(json, call),
+                        json =>
+                        {
+                            json.WriteString("method", call.Method);
+                            json.WriteString("path", call.Target.Path);
+                            json.WriteString("outcome", AuditLog.NotApplied);
+                            json.WriteNumber("status", HttpCodes.StatusOf(problem.Code));
+                            json.WriteString("problem", HttpCodes.Text(problem.Code).Code);
+                            if (leftOut > 0)
+                            {
+                                json.WriteNumber("leftOut", leftOut);
+                            }
+                        }
+                    )
+                );
             }
             catch (Exception failed) when (AuditLog.IsFailure(failed))
             {
@@ -73,21 +82,37 @@ internal static partial class Audited
     }
 
     private static async ValueTask RespondAsync(
-        Call call, AuditLog audit, string name, Handler handler, Action<Utf8JsonWriter, JsonElement>? writeBody)
+        Call call,
+        AuditLog audit,
+        string name,
+        Handler handler,
+        Action<Utf8JsonWriter, JsonElement>? writeBody
+    )
     {
         var body = await PeekAsync(call);
         AuditEntry entry;
         try
         {
             entry = await audit.BeginAsync(
-                new AuditAction(name, json => WriteCaller(json, call), json => WriteParameters(json, call, body, writeBody)));
+                new AuditAction(
+                    name,
+                    json => WriteCaller(json, call),
+                    json => WriteParameters(json, call, body, writeBody)
+                )
+            );
         }
         catch (Exception failed) when (AuditLog.IsFailure(failed))
         {
             LogRefused(call.Api.Log, name, audit.Path, OneLine.Of(failed));
-            await call.RejectAsync(new Problem(
-                ProblemCode.AuditFailed, $"the request can't be written to this node's audit log, so nothing was done: {OneLine.Of(failed)}")
-            { Retryable = true });
+            await call.RejectAsync(
+                new Problem(
+                    ProblemCode.AuditFailed,
+                    $"the request can't be written to this node's audit log, so nothing was done: {OneLine.Of(failed)}"
+                )
+                {
+                    Retryable = true,
+                }
+            );
             return;
         }
 
@@ -97,30 +122,48 @@ internal static partial class Audited
         }
         catch (Exception failed)
         {
-            await EndAsync(call, audit, entry, AuditLog.Unknown, json => json.WriteString("error", failed.GetType().Name));
+            await EndAsync(
+                call,
+                audit,
+                entry,
+                AuditLog.Unknown,
+                json => json.WriteString("error", failed.GetType().Name)
+            );
             throw;
         }
 
         var (outcome, problem) = OutcomeOf(call);
-        await EndAsync(call, audit, entry, outcome, json =>
-        {
-            json.WriteNumber("status", call.Response.StatusCode);
-            if (problem is not null)
+        await EndAsync(
+            call,
+            audit,
+            entry,
+            outcome,
+            json =>
             {
-                json.WriteString("problem", problem);
-            }
+                json.WriteNumber("status", call.Response.StatusCode);
+                if (problem is not null)
+                {
+                    json.WriteString("problem", problem);
+                }
 
-            if (call.ForwardedTo is { } other)
-            {
-                json.WriteString("forwardedTo", other);
+                if (call.ForwardedTo is { } other)
+                {
+                    json.WriteString("forwardedTo", other);
+                }
             }
-        });
+        );
     }
 
     /// <summary>
     /// Logs the outcome. The action can't be undone, so a failure to log it is only reported in the node's log.
     /// </summary>
-    private static async ValueTask EndAsync(Call call, AuditLog audit, AuditEntry entry, string outcome, Action<Utf8JsonWriter> more)
+    private static async ValueTask EndAsync(
+        Call call,
+        AuditLog audit,
+        AuditEntry entry,
+        string outcome,
+        Action<Utf8JsonWriter> more
+    )
     {
         try
         {
@@ -159,9 +202,7 @@ internal static partial class Audited
         var reader = new Utf8JsonReader(problem);
         try
         {
-            return JsonDocument.TryParseValue(ref reader, out var document)
-                ? Read(document)
-                : (AuditLog.Unknown, null);
+            return JsonDocument.TryParseValue(ref reader, out var document) ? Read(document) : (AuditLog.Unknown, null);
         }
         catch (JsonException)
         {
@@ -227,12 +268,19 @@ internal static partial class Audited
         if (call.Request.Headers[HeaderNames.ForwardedBy] is { Count: > 0 } other)
         {
             // Any client can send the header; a real node also presents the nodes' token.
-            json.WriteString(call.Api.Options.Security.IsFromNode(call.Request) ? "forwardedBy" : "saysForwardedBy", other.ToString());
+            json.WriteString(
+                call.Api.Options.Security.IsFromNode(call.Request) ? "forwardedBy" : "saysForwardedBy",
+                other.ToString()
+            );
         }
     }
 
     private static void WriteParameters(
-        Utf8JsonWriter json, Call call, byte[]? body, Action<Utf8JsonWriter, JsonElement>? writeBody)
+        Utf8JsonWriter json,
+        Call call,
+        byte[]? body,
+        Action<Utf8JsonWriter, JsonElement>? writeBody
+    )
     {
         json.WriteString("method", call.Method);
         json.WriteString("path", call.Target.Path);
@@ -266,6 +314,17 @@ internal static partial class Audited
     [LoggerMessage(21, LogLevel.Error, "{Action} is rejected: it can't be written to the audit log {File}: {Reason}")]
     private static partial void LogRefused(ILogger logger, string action, string file, string reason);
 
-    [LoggerMessage(22, LogLevel.Error, "the outcome '{Outcome}' of {Action}, {Id}, can't be written to the audit log {File}: {Reason}")]
-    private static partial void LogLost(ILogger logger, string outcome, string action, string id, string file, string reason);
+    [LoggerMessage(
+        22,
+        LogLevel.Error,
+        "the outcome '{Outcome}' of {Action}, {Id}, can't be written to the audit log {File}: {Reason}"
+    )]
+    private static partial void LogLost(
+        ILogger logger,
+        string outcome,
+        string action,
+        string id,
+        string file,
+        string reason
+    );
 }

@@ -30,12 +30,13 @@ internal sealed partial class Call
     /// <summary>
     /// Rejects a read if the budget has no memory for a response of this length. Returns null otherwise.
     /// </summary>
-    public Problem? RejectIfOverBudget(long length) => MayChange || AdmitsResponse(length)
-        ? null
-        : new(ProblemCode.Overloaded, "responses that clients have not read yet take all the memory for them")
-        {
-            Retryable = true,
-        };
+    public Problem? RejectIfOverBudget(long length) =>
+        MayChange || AdmitsResponse(length)
+            ? null
+            : new(ProblemCode.Overloaded, "responses that clients have not read yet take all the memory for them")
+            {
+                Retryable = true,
+            };
 
     /// <summary>
     /// Whether the budget has memory for a response now. <see cref="long.MaxValue"/> means any long response.
@@ -43,7 +44,9 @@ internal sealed partial class Call
     public bool AdmitsResponse(long length) =>
         length <= ResponseSlice.UnchargedBytes
         || api.Budgets.Responses.WouldAdmit(
-            length == long.MaxValue ? MemoryBudget.MaxSmallSize + 1 : CostOf(length), BudgetOwner);
+            length == long.MaxValue ? MemoryBudget.MaxSmallSize + 1 : CostOf(length),
+            BudgetOwner
+        );
 
     /// <summary>Caps the charge, so that one very long response does not block all others.</summary>
     private long CostOf(long length) => Math.Min(length, api.Budgets.Responses.Maximum / 4);

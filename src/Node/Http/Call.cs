@@ -73,7 +73,8 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
     /// <summary>
     /// The target for forwarding the request: as it was received, plus any parameter that this node added.
     /// </summary>
-    public string RawTarget => (target.Query.Length == 0 ? target.Path : $"{target.Path}?{target.Query}") + AddedParameter;
+    public string RawTarget =>
+        (target.Query.Length == 0 ? target.Path : $"{target.Path}?{target.Query}") + AddedParameter;
 
     /// <summary>The parameter that this node adds to the target of a forwarded request.</summary>
     private string AddedParameter { get; set; } = "";
@@ -91,11 +92,11 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
     /// <summary>Records the table and the key that the path names.</summary>
     /// <param name="table">The part that names a table.</param>
     /// <param name="keyStart">The offset in the path at which a row's key starts.</param>
-    public void SetPathParts(string table, int keyStart) 
-{
-TableText = table;
-_keyStart = keyStart;
-}
+    public void SetPathParts(string table, int keyStart)
+    {
+        TableText = table;
+        _keyStart = keyStart;
+    }
 
     /// <summary>Whether it opens a WebSocket, which is a GET although HTTP/2 calls it CONNECT.</summary>
     public bool IsSocket { get; set; }
@@ -114,7 +115,13 @@ _keyStart = keyStart;
     {
         if (Etcd is ({ AccessesRows: true } method, var code) && !Request.Headers.ContainsKey(HeaderNames.ForwardedBy))
         {
-            api.Diagnosis.Load.Add(method.IsWrite, elapsed, code is StatusCode.Unavailable or StatusCode.Unknown ? StatusCodes.Status503ServiceUnavailable : Response.StatusCode);
+            api.Diagnosis.Load.Add(
+                method.IsWrite,
+                elapsed,
+                code is StatusCode.Unavailable or StatusCode.Unknown
+                    ? StatusCodes.Status503ServiceUnavailable
+                    : Response.StatusCode
+            );
         }
 
         if (IsRowRequest && _options is { IsForwarded: false })
@@ -154,7 +161,8 @@ _keyStart = keyStart;
     public Problem? ReadOptions()
     {
         RequestOptions? options = null;
-        var problem = QueryParameters.Read(target.Query, out _query)
+        var problem =
+            QueryParameters.Read(target.Query, out _query)
             ?? RequestOptions.Read(Request.Headers, _query, api.SessionHistory, api.Options.Wait, out options);
         if (problem is not null || options is null)
         {
@@ -167,7 +175,8 @@ _keyStart = keyStart;
             // guarded.
             return Problem.Malformed(
                 HeaderNames.IfNoneMatch,
-                "If-None-Match names no tag that a row can have, so it would guard nothing: write * without quotes for 'only if there is no row', or a revision in quotes");
+                "If-None-Match names no tag that a row can have, so it would guard nothing: write * without quotes for 'only if there is no row', or a revision in quotes"
+            );
         }
 
         _options = options;
@@ -198,9 +207,9 @@ _keyStart = keyStart;
     /// <summary>The valid session token of a request that was rejected before its options were read.</summary>
     private SessionToken SentToken() =>
         SessionToken.TryParse(Request.Headers[HeaderNames.Session].ToString(), out var token)
-            && api.SessionHistory.Check(token) is null
-                ? token
-                : default;
+        && api.SessionHistory.Check(token) is null
+            ? token
+            : default;
 
     /// <summary>Responds with an error, as problem details (RFC 9457).</summary>
     public override ValueTask RejectAsync(Problem problem)

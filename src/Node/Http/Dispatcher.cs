@@ -77,12 +77,17 @@ internal sealed partial class Dispatcher(HttpServices api)
             : Routes.RespondAsync(call);
     }
 
-    private static Problem? CheckLength(in RequestTarget target) => target.Path.Length + target.Query.Length <= MaxUrlLength
-        ? null
-        : new Problem(ProblemCode.TooLarge, $"the address has more than {MaxUrlLength} bytes; nothing was done. A longer key goes in the body of a transaction", "address")
-        {
-            Status = StatusCodes.Status414UriTooLong,
-        };
+    private static Problem? CheckLength(in RequestTarget target) =>
+        target.Path.Length + target.Query.Length <= MaxUrlLength
+            ? null
+            : new Problem(
+                ProblemCode.TooLarge,
+                $"the address has more than {MaxUrlLength} bytes; nothing was done. A longer key goes in the body of a transaction",
+                "address"
+            )
+            {
+                Status = StatusCodes.Status414UriTooLong,
+            };
 
     private async Task AwaitAsync(Call call, ValueTask response, Activity? span, long started)
     {
@@ -137,7 +142,9 @@ internal sealed partial class Dispatcher(HttpServices api)
                 CloseAfterResponse(call);
                 await call.RejectAsync(Rejection(bad));
                 return;
-            case OperationCanceledException or ConnectionResetException or IOException when call.Aborted.IsCancellationRequested:
+            case OperationCanceledException
+            or ConnectionResetException
+            or IOException when call.Aborted.IsCancellationRequested:
             // Kestrel fails the read of the body some time before it cancels the request.
             case ConnectionResetException or IOException { Message: StreamWasReset }:
             case { InnerException: ConnectionAbortedException or ConnectionResetException }:
@@ -147,10 +154,12 @@ internal sealed partial class Dispatcher(HttpServices api)
                 return;
             default:
                 LogFailure(api.Log, call.Method, call.Target.Path, failure);
-                await call.RejectAsync(new Problem(ProblemCode.Internal, "the node failed; its log says more")
-                {
-                    Outcome = call.MayChange ? ProblemOutcome.Unknown : ProblemOutcome.NotApplied,
-                });
+                await call.RejectAsync(
+                    new Problem(ProblemCode.Internal, "the node failed; its log says more")
+                    {
+                        Outcome = call.MayChange ? ProblemOutcome.Unknown : ProblemOutcome.NotApplied,
+                    }
+                );
                 return;
         }
     }
@@ -167,12 +176,16 @@ internal sealed partial class Dispatcher(HttpServices api)
     }
 
     /// <summary>The error for a body that Kestrel rejected while receiving it. Nothing was changed yet.</summary>
-    private static Problem Rejection(BadHttpRequestException bad) => bad.StatusCode switch
-    {
-        StatusCodes.Status413PayloadTooLarge => new Problem(ProblemCode.TooLarge, bad.Message, "body"),
-        StatusCodes.Status408RequestTimeout => new Problem(ProblemCode.RequestTimeout, bad.Message, "body") { Retryable = true },
-        _ => Problem.Malformed("body", bad.Message),
-    };
+    private static Problem Rejection(BadHttpRequestException bad) =>
+        bad.StatusCode switch
+        {
+            StatusCodes.Status413PayloadTooLarge => new Problem(ProblemCode.TooLarge, bad.Message, "body"),
+            StatusCodes.Status408RequestTimeout => new Problem(ProblemCode.RequestTimeout, bad.Message, "body")
+            {
+                Retryable = true,
+            },
+            _ => Problem.Malformed("body", bad.Message),
+        };
 
     [LoggerMessage(1, LogLevel.Critical, "An invariant does not hold: {Message}")]
     private static partial void LogBroken(ILogger logger, string message);

@@ -28,14 +28,10 @@ internal interface IFeature
     ValueTask? TryRespond(Call call, Result result) => null;
 
     /// <summary>Starts its background work, once the node listens.</summary>
-    void Start()
-    {
-    }
+    void Start() { }
 
     /// <summary>Starts to close its endless connections, so that the listener can stop. It must not block.</summary>
-    void BeginStop()
-    {
-    }
+    void BeginStop() { }
 
     /// <summary>Stops its background work and waits for it, before the core's services are disposed.</summary>
     ValueTask StopAsync() => default;

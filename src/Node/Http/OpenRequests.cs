@@ -28,8 +28,11 @@ internal static class OpenRequests
             return Reject(budgets.Requests);
         }
 
-        if (connection.LacksOwner && NeedsShare(call, owner)
-            && !connection.Charges.TryCoverShortRequests(budgets, owner))
+        if (
+            connection.LacksOwner
+            && NeedsShare(call, owner)
+            && !connection.Charges.TryCoverShortRequests(budgets, owner)
+        )
         {
             return Reject(budgets.BusySockets);
         }
@@ -42,7 +45,7 @@ internal static class OpenRequests
     public static Problem? ReserveStream(Call call)
     {
         var budgets = call.Api.Budgets;
-var http = call.Http;
+        var http = call.Http;
         var owner = call.BudgetOwner ?? http.Connection.Id;
         if (budgets.Streams.TryReserve(RequestSlots.Cost + BytesOfHead(call), owner) is not { } memory)
         {
@@ -78,13 +81,15 @@ var http = call.Http;
         (HttpMethods.IsGet(call.Method) || HttpMethods.IsHead(call.Method))
         && call.Target.Path is "/livez" or "/readyz" or "/health" or "/version";
 
-    private static Problem Reject(MemoryBudget pool) => new(
-        ProblemCode.Overloaded,
-        $"too many open requests: the node's budget '{pool.Name}', or this caller's share of it, is used up; "
-        + "nothing was done")
-    {
-        Retryable = true,
-    };
+    private static Problem Reject(MemoryBudget pool) =>
+        new(
+            ProblemCode.Overloaded,
+            $"too many open requests: the node's budget '{pool.Name}', or this caller's share of it, is used up; "
+                + "nothing was done"
+        )
+        {
+            Retryable = true,
+        };
 
     /// <summary>The target and the headers stay in memory as UTF-16, the target twice.</summary>
     private static long BytesOfHead(Call call)
@@ -112,7 +117,8 @@ var http = call.Http;
         }
 
         var security = call.Api.Options.Security;
-        var caller = authenticator.Find(HttpCredentials.Of(call.Request, security))
+        var caller =
+            authenticator.Find(HttpCredentials.Of(call.Request, security))
             ?? authenticator.Find(call.Api.Etcd.CredentialsOf(call.Request, security));
         return caller?.Name ?? MemoryBudget.Anonymous;
     }

@@ -34,8 +34,7 @@ internal static class RequestSpan
         // An unknown HTTP method must not become a span's name.
         var method = call.Route is { } known && call.Verb >= 0 ? known.Verbs[call.Verb].Verb : null;
         span.DisplayName = route is null ? method ?? "HTTP" : $"{method ?? "HTTP"} {route}";
-        _ = span
-            .SetTag(SpanAttributes.Method, method ?? "_OTHER")
+        _ = span.SetTag(SpanAttributes.Method, method ?? "_OTHER")
             .SetTag(SpanAttributes.Route, route)
             .SetTag(SpanAttributes.UrlPath, call.Target.Path)
             .SetTag(SpanAttributes.UrlScheme, http.Request.Scheme)
@@ -43,7 +42,10 @@ internal static class RequestSpan
             .SetTag(SpanAttributes.ServerPort, http.Request.Host.Port)
             .SetTag(SpanAttributes.ProtocolVersion, VersionOf(http.Request.Protocol))
             .SetTag(SpanAttributes.ClientAddress, http.Connection.RemoteIpAddress?.ToString())
-            .SetTag(SpanAttributes.UserAgent, http.Request.Headers.UserAgent is { Count: > 0 } agent ? agent.ToString() : null)
+            .SetTag(
+                SpanAttributes.UserAgent,
+                http.Request.Headers.UserAgent is { Count: > 0 } agent ? agent.ToString() : null
+            )
             .SetTag(SpanAttributes.Status, http.Response.StatusCode)
             .SetTag(SpanAttributes.Node, call.Api.Options.Node);
         if (call.Etcd is var (named, code))
@@ -66,7 +68,8 @@ internal static class RequestSpan
         _ = span.SetTag(SpanAttributes.RpcSystem, "grpc").SetTag(SpanAttributes.RpcStatus, (int)code);
         if (slash > 0)
         {
-            _ = span.SetTag(SpanAttributes.RpcService, $"etcdserverpb.{method.Name[..slash]}").SetTag(SpanAttributes.RpcMethod, method.Name[(slash + 1)..]);
+            _ = span.SetTag(SpanAttributes.RpcService, $"etcdserverpb.{method.Name[..slash]}")
+                .SetTag(SpanAttributes.RpcMethod, method.Name[(slash + 1)..]);
         }
 
         if (call.Request.Headers[HeaderNames.ForwardedBy] is { Count: > 0 } other)
@@ -102,7 +105,14 @@ internal static class RequestSpan
 
     private static void TagResponse(Activity span, Call call)
     {
-        if (long.TryParse(call.Response.Headers[HeaderNames.Revision], NumberStyles.None, CultureInfo.InvariantCulture, out var revision))
+        if (
+            long.TryParse(
+                call.Response.Headers[HeaderNames.Revision],
+                NumberStyles.None,
+                CultureInfo.InvariantCulture,
+                out var revision
+            )
+        )
         {
             _ = span.SetTag(SpanAttributes.Revision, revision);
         }
@@ -115,30 +125,30 @@ internal static class RequestSpan
         var problem = call.Rejection is { } rejected ? HttpCodes.Text(rejected.Code).Code : null;
         if (problem is not null)
         {
-            _ = span.SetTag(SpanAttributes.Problem, problem).SetTag(SpanAttributes.Outcome, HttpCodes.Text(call.Rejection!.Outcome));
+            _ = span.SetTag(SpanAttributes.Problem, problem)
+                .SetTag(SpanAttributes.Outcome, HttpCodes.Text(call.Rejection!.Outcome));
         }
 
         var status = call.Response.StatusCode;
         if (status >= StatusCodes.Status500InternalServerError)
         {
-            _ = span
-                .SetTag(SpanAttributes.ErrorType, problem ?? status.ToString(CultureInfo.InvariantCulture))
+            _ = span.SetTag(SpanAttributes.ErrorType, problem ?? status.ToString(CultureInfo.InvariantCulture))
                 .SetStatus(ActivityStatusCode.Error);
         }
     }
 
-    private static string VersionOf(string protocol) 
-{
-if (HttpProtocol.IsHttp2(protocol))
-{
-return "2";
-}
+    private static string VersionOf(string protocol)
+    {
+        if (HttpProtocol.IsHttp2(protocol))
+        {
+            return "2";
+        }
 
-if (HttpProtocol.IsHttp11(protocol))
-{
-return "1.1";
-}
+        if (HttpProtocol.IsHttp11(protocol))
+        {
+            return "1.1";
+        }
 
-return "1.0";
-}
+        return "1.0";
+    }
 }

@@ -19,7 +19,8 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
     public const int MaxVerbs = 6;
 
     /// <summary>Its verbs, with HEAD added after a GET that supports it.</summary>
-    public RouteVerb[] Verbs { get; } = Verbs is [{ HasHead: true } get, .. var rest] ? [get, get with { Verb = "HEAD" }, .. rest] : Verbs;
+    public RouteVerb[] Verbs { get; } =
+        Verbs is [{ HasHead: true } get, .. var rest] ? [get, get with { Verb = "HEAD" }, .. rest] : Verbs;
 
     /// <summary>Whether it reads or writes rows. Such requests count in the node's load.</summary>
     public bool IsRowRequest { get; init; }
@@ -62,16 +63,21 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
             {
                 call.Verb = at;
                 call.IsRowRequest = IsRowRequest;
-                return call.Api.Authenticator is { } authenticator && (call.IsWrite ? RightToWrite : RightToRead) is not Right.None and var right
+                return
+                    call.Api.Authenticator is { } authenticator
+                    && (call.IsWrite ? RightToWrite : RightToRead) is not Right.None and var right
                     ? AdmitAsync(call, authenticator, right)
                     : ServeAsync(call);
             }
         }
 
         var allow = string.Join(", ", Verbs.Select(verb => verb.Verb));
-        return call.RejectAsync(new Problem(
-            ProblemCode.MethodNotAllowed, $"{Path} knows {allow}, not {call.Method}", "method")
-        { Allow = allow });
+        return call.RejectAsync(
+            new Problem(ProblemCode.MethodNotAllowed, $"{Path} knows {allow}, not {call.Method}", "method")
+            {
+                Allow = allow,
+            }
+        );
     }
 
     private ValueTask AdmitAsync(Call call, Authenticator authenticator, Right right)
@@ -99,15 +105,20 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
     }
 
     private ValueTask RejectAsync(Call call, Problem problem) =>
-        Audited.NameOf(Verbs[call.Verb].Handler) is { } action ? Audited.RejectAsync(call, action, problem) : call.RejectAsync(problem);
+        Audited.NameOf(Verbs[call.Verb].Handler) is { } action
+            ? Audited.RejectAsync(call, action, problem)
+            : call.RejectAsync(problem);
 
     /// <summary>Whether a long-running request is still authorized, because its token may have been revoked.</summary>
     public bool IsStillAuthorized(Call call) =>
         call.Caller is null
-        || (call.Api.Authenticator!.Find(HttpCredentials.Of(call.Request, call.Api.Options.Security)) is { } caller
+        || (
+            call.Api.Authenticator!.Find(HttpCredentials.Of(call.Request, call.Api.Options.Security)) is { } caller
             // An administrator's feed includes the tokens, so it needs that right throughout.
             && (call.Caller.Right < Right.Admin || caller.Right == Right.Admin)
-            && CheckAccess(call, call.IsWrite ? caller : caller.AsReader(), call.IsWrite ? RightToWrite : RightToRead) is null);
+            && CheckAccess(call, call.IsWrite ? caller : caller.AsReader(), call.IsWrite ? RightToWrite : RightToRead)
+                is null
+        );
 
     private Problem? CheckAccess(Call call, Caller caller, Right right) =>
         caller.Require(right) ?? CheckLimits(call, caller, right);
@@ -123,7 +134,8 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
     }
 
     private ValueTask ServeAsync(Call call) =>
-        (call.ReadOptions() ?? (AcceptsReplicaOptions ? null : TableDispatch.Reject(call)) ?? Reserve(call)) is { } problem
+        (call.ReadOptions() ?? (AcceptsReplicaOptions ? null : TableDispatch.Reject(call)) ?? Reserve(call))
+            is { } problem
             ? call.RejectAsync(problem)
             : Verbs[call.Verb].Handler(call);
 

@@ -30,9 +30,10 @@ internal sealed class RouteMeters(NodeMetrics metrics, int routeCount)
         }
 
         var route = call.Route;
-var verb = call.Verb;
+        var verb = call.Verb;
         var at = ((route?.Number ?? routeCount) * (Route.MaxVerbs + 1)) + (verb < 0 ? Route.MaxVerbs : verb);
-        var status = !call.Response.HasStarted && call.Aborted.IsCancellationRequested ? ClientLeft : call.Response.StatusCode;
+        var status =
+            !call.Response.HasStarted && call.Aborted.IsCancellationRequested ? ClientLeft : call.Response.StatusCode;
         (Volatile.Read(ref _meters[at]) ?? CreateMeter(at, route, verb)).Add(status, elapsed, traceParent);
     }
 

@@ -19,9 +19,11 @@ internal sealed record RouteVerb(string Verb, Handler Handler, Func<EndpointSpec
     /// <summary>Marks a verb whose requests may stay open. It needs a case in <c>chaos flood</c>.</summary>
     public static RouteVerb Open(RouteVerb verb) => verb with { StaysOpen = true };
 
-    public static RouteVerb Get(Handler handler, Func<EndpointSpec> describe) => new("GET", handler, describe, HasHead: true);
+    public static RouteVerb Get(Handler handler, Func<EndpointSpec> describe) =>
+        new("GET", handler, describe, HasHead: true);
 
-    public static RouteVerb GetWithoutHead(Handler handler, Func<EndpointSpec> describe) => new("GET", handler, describe);
+    public static RouteVerb GetWithoutHead(Handler handler, Func<EndpointSpec> describe) =>
+        new("GET", handler, describe);
 
     public static RouteVerb Put(Handler handler, Func<EndpointSpec> describe) => new("PUT", handler, describe);
 

@@ -30,25 +30,47 @@ internal static class Routes
         "/v1/kv/{key}",
         Get(ReadRow.RespondAsync, RowSpec.Get),
         Put(WriteRow.PutAsync, RowSpec.Put),
-        Delete(WriteRow.DeleteAsync, RowSpec.Delete))
-    { IsRowRequest = true, RightToRead = Permissions.Read, RightToWrite = Permissions.Write, CheckScope = EarlyRejection.CheckRow };
+        Delete(WriteRow.DeleteAsync, RowSpec.Delete)
+    )
+    {
+        IsRowRequest = true,
+        RightToRead = Permissions.Read,
+        RightToWrite = Permissions.Write,
+        CheckScope = EarlyRejection.CheckRow,
+    };
 
     private static readonly Route _rows = new(
-        "/v1/kv", Get(ReadRange.RespondAsync, RangeSpec.Get), Delete(DeleteRange.RespondAsync, RangeSpec.Delete))
-    { IsRowRequest = true, RightToRead = Permissions.Read, RightToWrite = Permissions.Write, CheckScope = EarlyRejection.CheckRows };
+        "/v1/kv",
+        Get(ReadRange.RespondAsync, RangeSpec.Get),
+        Delete(DeleteRange.RespondAsync, RangeSpec.Delete)
+    )
+    {
+        IsRowRequest = true,
+        RightToRead = Permissions.Read,
+        RightToWrite = Permissions.Write,
+        CheckScope = EarlyRejection.CheckRows,
+    };
 
     private static readonly Route _table = new(
         "/v1/tables/{table}",
         Get(ReadTable.RespondAsync, TableSpec.Get),
         Put(Audited.As("table.define", WriteTable.PutAsync), TableSpec.Put),
-        Delete(Audited.As("table.drop", WriteTable.DeleteAsync), TableSpec.Delete))
-    { RightToRead = Permissions.Read, CheckScope = EarlyRejection.CheckTable };
+        Delete(Audited.As("table.drop", WriteTable.DeleteAsync), TableSpec.Delete)
+    )
+    {
+        RightToRead = Permissions.Read,
+        CheckScope = EarlyRejection.CheckTable,
+    };
 
     private static readonly Route _tableRows = new(
         "/v1/tables/{table}/rows",
         Get(TableDispatch.Table(ReadRange.RespondAsync, LeaderlessRowsEndpoint.GetAsync), RangeSpec.GetInTable),
         Post(TableDispatch.Table(WriteRow.PostAsync, LeaderlessRowsEndpoint.PostAsync), RowSpec.PostInTable),
-        Delete(TableDispatch.Table(DeleteRange.RespondAsync, LeaderlessRowsEndpoint.DeleteAsync), RangeSpec.DeleteInTable))
+        Delete(
+            TableDispatch.Table(DeleteRange.RespondAsync, LeaderlessRowsEndpoint.DeleteAsync),
+            RangeSpec.DeleteInTable
+        )
+    )
     {
         AcceptsReplicaOptions = true,
         ForSites = SiteAccess.OfRows,
@@ -62,7 +84,9 @@ internal static class Routes
         "/v1/tables/{table}/rows/{key}",
         Get(TableDispatch.Table(ReadRow.RespondAsync, LeaderlessRowEndpoint.GetAsync), RowSpec.GetInTable),
         Put(TableDispatch.Table(WriteRow.PutAsync, LeaderlessRowEndpoint.PutAsync), RowSpec.PutInTable),
-        Patch(TableDispatch.Table(WriteRow.PatchAsync, LeaderlessRowEndpoint.PatchAsync), RowSpec.PatchInTable), Delete(TableDispatch.Table(WriteRow.DeleteAsync, LeaderlessRowEndpoint.DeleteAsync), RowSpec.DeleteInTable))
+        Patch(TableDispatch.Table(WriteRow.PatchAsync, LeaderlessRowEndpoint.PatchAsync), RowSpec.PatchInTable),
+        Delete(TableDispatch.Table(WriteRow.DeleteAsync, LeaderlessRowEndpoint.DeleteAsync), RowSpec.DeleteInTable)
+    )
     {
         AcceptsReplicaOptions = true,
         ForSites = SiteAccess.OfRows,
@@ -75,62 +99,102 @@ internal static class Routes
     private static readonly Route _tableCopies = new(
         "/v1/tables/{table}/copies",
         Get(TableReplicas.GetAsync, ReplicaSpec.Get),
-        Post(Audited.As("table.compare", TableReplicas.PostAsync), ReplicaSpec.Compare))
-    { RightToRead = Permissions.Read };
+        Post(Audited.As("table.compare", TableReplicas.PostAsync), ReplicaSpec.Compare)
+    )
+    {
+        RightToRead = Permissions.Read,
+    };
 
     private static readonly Route _tablePlacement = new(
-        "/v1/tables/{table}/placement", Get(TablePlacement.GetAsync, ReplicaSpec.GetPlacement))
-    { RightToRead = Permissions.Read };
+        "/v1/tables/{table}/placement",
+        Get(TablePlacement.GetAsync, ReplicaSpec.GetPlacement)
+    )
+    {
+        RightToRead = Permissions.Read,
+    };
 
     private static readonly Route _tableHolders = new(
-        "/v1/tables/{table}/holders/{key}", Get(TablePlacement.GetHoldersAsync, ReplicaSpec.GetHolders))
-    { RightToRead = Permissions.Read };
+        "/v1/tables/{table}/holders/{key}",
+        Get(TablePlacement.GetHoldersAsync, ReplicaSpec.GetHolders)
+    )
+    {
+        RightToRead = Permissions.Read,
+    };
 
     private static readonly Route _lease = new(
         "/v1/leases/{id}",
         Get(ReadLease.RespondAsync, LeaseSpec.Get),
         Put(RenewLease.RespondAsync, LeaseSpec.Keep),
-        Delete(EndLease.RespondAsync, LeaseSpec.End))
-    { RightToRead = Permissions.Read, RightToWrite = Permissions.Write, CheckScope = EarlyRejection.NoCheck };
+        Delete(EndLease.RespondAsync, LeaseSpec.End)
+    )
+    {
+        RightToRead = Permissions.Read,
+        RightToWrite = Permissions.Write,
+        CheckScope = EarlyRejection.NoCheck,
+    };
 
     private static readonly Route _lock = new(
         "/v1/locks/{name}",
         Get(ReadLock.RespondAsync, LockSpec.Get),
         Open(Put(AcquireLock.RespondAsync, LockSpec.Acquire)),
-        Delete(ReleaseLock.RespondAsync, LockSpec.Release))
-    { RightToRead = Permissions.Read, RightToWrite = Permissions.Write, CheckScope = EarlyRejection.CheckLock };
+        Delete(ReleaseLock.RespondAsync, LockSpec.Release)
+    )
+    {
+        RightToRead = Permissions.Read,
+        RightToWrite = Permissions.Write,
+        CheckScope = EarlyRejection.CheckLock,
+    };
 
     private static readonly Route _token = new(
         "/v1/tokens/{name}",
         Get(ReadTokens.RespondWithOneAsync, TokenSpec.Get),
         Put(Audited.As("token.create", TokenPut.RespondAsync), TokenSpec.Put),
-        Delete(Audited.As("token.revoke", TokenDelete.RespondAsync), TokenSpec.Delete));
+        Delete(Audited.As("token.revoke", TokenDelete.RespondAsync), TokenSpec.Delete)
+    );
 
     private static readonly Route _site = new(
         "/v1/sites/{name}",
         Put(Audited.As("site.put", SitePut.RespondAsync), SiteSpec.Put),
-        Delete(Audited.As("site.remove", SiteDelete.RespondAsync), SiteSpec.Delete));
+        Delete(Audited.As("site.remove", SiteDelete.RespondAsync), SiteSpec.Delete)
+    );
 
-    private static readonly Route _siteChanges = new("/v1/sites/{name}/changes", Open(GetWithoutHead(SiteFeed.RespondAsync, SiteSpec.Follow)))
-    { ForSites = SiteAccess.OfChanges };
+    private static readonly Route _siteChanges = new(
+        "/v1/sites/{name}/changes",
+        Open(GetWithoutHead(SiteFeed.RespondAsync, SiteSpec.Follow))
+    )
+    {
+        ForSites = SiteAccess.OfChanges,
+    };
 
     private static readonly Route _siteCompare = new(
-        "/v1/sites/{name}/compare", Post(Audited.As("site.compare", SiteList.CompareAsync), SiteSpec.Compare));
+        "/v1/sites/{name}/compare",
+        Post(Audited.As("site.compare", SiteList.CompareAsync), SiteSpec.Compare)
+    );
 
     private static readonly Route _member = new(
         "/v1/members/{id}",
         Patch(Audited.As("member.change", ChangeMembers.AlterAsync), MemberSpec.Alter),
-        Delete(Audited.As("member.remove", ChangeMembers.RemoveAsync), MemberSpec.Remove));
+        Delete(Audited.As("member.remove", ChangeMembers.RemoveAsync), MemberSpec.Remove)
+    );
 
     /// <summary>The change feed: its responses have no end.</summary>
-    public static Route Changes { get; } = new("/v1/changes", Open(Get(ReadChanges.RespondAsync, FeedSpec.Follow)))
-    { RightToRead = Permissions.Read, CheckScope = EarlyRejection.CheckFeed, IsEndless = true };
+    public static Route Changes { get; } =
+        new("/v1/changes", Open(Get(ReadChanges.RespondAsync, FeedSpec.Follow)))
+        {
+            RightToRead = Permissions.Read,
+            CheckScope = EarlyRejection.CheckFeed,
+            IsEndless = true,
+        };
 
     private static readonly Route _console = new("/ui/{file}", Get(ConsoleFile.RespondAsync, ConsoleSpec.GetFile))
-    { RightToRead = Permissions.Public };
+    {
+        RightToRead = Permissions.Public,
+    };
 
     private static readonly Route _problem = new("/problems/{code}", Get(ProblemPage.RespondAsync, ProblemSpec.Get))
-    { RightToRead = Permissions.Public };
+    {
+        RightToRead = Permissions.Public,
+    };
 
     private static readonly Route[] _fixed =
     [
@@ -138,7 +202,10 @@ internal static class Routes
         new("/v1/snapshot", Open(GetWithoutHead(Audited.As("backup", SendBackup.RespondAsync), HistorySpec.BackUp))),
         new("/v1/compact", Post(Audited.As("compact", CompactHistory.RespondAsync), HistorySpec.Compact)),
         new("/v1/conflicts", Get(ConflictList.RespondAsync, ConflictSpec.List))
-        { RightToRead = Permissions.Read, CheckScope = ConflictList.CheckScope },
+        {
+            RightToRead = Permissions.Read,
+            CheckScope = ConflictList.CheckScope,
+        },
         new("/v1/tables", Get(ReadTables.RespondAsync, TableSpec.List)) { RightToRead = Permissions.Read },
         new("/v1/txn", Post(Transact.RespondAsync, TransactionSpec.Post))
         {
@@ -157,28 +224,50 @@ internal static class Routes
         new("/v1/sites", Get(SiteList.RespondAsync, SiteSpec.List)) { RightToRead = Permissions.SeeCluster },
         new("/v1/tokens", Get(ReadTokens.RespondAsync, TokenSpec.List)),
         new("/v1/leases", Get(ReadLeases.RespondAsync, LeaseSpec.List), Post(GrantLease.RespondAsync, LeaseSpec.Grant))
-        { RightToRead = Permissions.Read, RightToWrite = Permissions.Write, CheckScope = EarlyRejection.NoCheck },
+        {
+            RightToRead = Permissions.Read,
+            RightToWrite = Permissions.Write,
+            CheckScope = EarlyRejection.NoCheck,
+        },
         new("/v1/locks", Get(ReadLocks.RespondAsync, LockSpec.List))
-        { RightToRead = Permissions.Read, CheckScope = EarlyRejection.CheckLocks },
+        {
+            RightToRead = Permissions.Read,
+            CheckScope = EarlyRejection.CheckLocks,
+        },
         new("/v1/cluster", Get(ClusterView.RespondAsync, ClusterSpec.Get)) { RightToRead = Permissions.SeeCluster },
         new("/v1/cluster/nodes", Get(ClusterSurvey.RespondAsync, ClusterSpec.Survey))
-        { RightToRead = Permissions.SeeCluster },
+        {
+            RightToRead = Permissions.SeeCluster,
+        },
         new(
             "/v1/members",
             Get(ChangeMembers.ListAsync, MemberSpec.List),
-            Post(Audited.As("member.add", ChangeMembers.AddAsync), MemberSpec.Add))
-        { RightToRead = Permissions.SeeCluster },
+            Post(Audited.As("member.add", ChangeMembers.AddAsync), MemberSpec.Add)
+        )
+        {
+            RightToRead = Permissions.SeeCluster,
+        },
         new("/v1/placement", Put(Audited.As("placement.pause", TablePlacement.PutAsync), ReplicaSpec.Pause)),
         new("/v1/placement/rows", Post(Audited.As("backup.load", TablePlacement.LoadAsync), ReplicaSpec.Load)),
-        new("/v1/cluster/leader", Post(Audited.As("leader.transfer", LeaderTransfer.RespondAsync), ClusterSpec.Transfer)),
+        new(
+            "/v1/cluster/leader",
+            Post(Audited.As("leader.transfer", LeaderTransfer.RespondAsync), ClusterSpec.Transfer)
+        ),
         new("/v1/cluster/failover", Post(Audited.As("failover", ChangeLeadership.FailOverAsync), ClusterSpec.FailOver)),
         new("/v1/cluster/drain", Post(Audited.As("node.drain", ChangeLeadership.DrainAsync), ClusterSpec.Drain)),
-        new("/v1/cluster/undrain", Post(Audited.As("node.undrain", ChangeLeadership.UndrainAsync), ClusterSpec.Undrain)),
+        new(
+            "/v1/cluster/undrain",
+            Post(Audited.As("node.undrain", ChangeLeadership.UndrainAsync), ClusterSpec.Undrain)
+        ),
         new(
             "/v1/cluster/upgrade",
-            Post(Audited.As("upgrade.finish", ChangeMembers.FinishUpgradeAsync), MemberSpec.FinishUpgrade)),
+            Post(Audited.As("upgrade.finish", ChangeMembers.FinishUpgradeAsync), MemberSpec.FinishUpgrade)
+        ),
         new("/v1/node", Get(NodeView.RespondAsync, NodeSpec.Get)) { RightToRead = Permissions.SeeCluster },
-        new("/v1/node/log", Get(NodeView.RespondWithLogAsync, NodeSpec.GetLog)) { RightToRead = Permissions.SeeCluster },
+        new("/v1/node/log", Get(NodeView.RespondWithLogAsync, NodeSpec.GetLog))
+        {
+            RightToRead = Permissions.SeeCluster,
+        },
         new("/livez", Get(HealthPages.RespondWithLiveAsync, NodeSpec.GetLive)) { RightToRead = Permissions.Public },
         new("/readyz", Get(HealthPages.RespondWithReadyAsync, NodeSpec.GetReady)) { RightToRead = Permissions.Public },
         new("/metrics", Get(MetricsPage.RespondAsync, NodeSpec.GetMetrics)) { RightToRead = Permissions.SeeCluster },
@@ -188,9 +277,27 @@ internal static class Routes
 
     /// <summary>The routes of the core, and those of the given features.</summary>
     public static IEnumerable<Route> With(IEnumerable<IFeature> features) =>
-        [_row, _rows, _table, _tableRows, _tableRow, _tableCopies, _tablePlacement, _tableHolders,
-            .. _fixed, _lease, _lock, _token, _site, _siteChanges, _siteCompare, _member,
-            .. features.SelectMany(feature => feature.Routes), _problem, _console];
+        [
+            _row,
+            _rows,
+            _table,
+            _tableRows,
+            _tableRow,
+            _tableCopies,
+            _tablePlacement,
+            _tableHolders,
+            .. _fixed,
+            _lease,
+            _lock,
+            _token,
+            _site,
+            _siteChanges,
+            _siteCompare,
+            _member,
+            .. features.SelectMany(feature => feature.Routes),
+            _problem,
+            _console,
+        ];
 
     /// <summary>Finds a request's route and passes the request to it.</summary>
     public static ValueTask RespondAsync(Call call)
@@ -273,7 +380,8 @@ internal static class Routes
 
         var hint = Platform.Configuration.NearestName.Hint(path, With(call.Api.Features).Select(route => route.Path));
         return call.RejectAsync(
-            new Problem(ProblemCode.NoSuchResource, $"there is nothing at this path{hint}", "path"));
+            new Problem(ProblemCode.NoSuchResource, $"there is nothing at this path{hint}", "path")
+        );
     }
 
     /// <summary>The member that a path names. It is not decoded, because a valid name needs no escapes.</summary>

@@ -35,8 +35,11 @@ internal sealed class ClusterRows(SqliteFile file, List<Scope> scopes)
 
     public ScopeState StateOf(Scope scope) => _states.GetValueOrDefault(scope) ?? new ScopeState(null, null);
 
-    public TableShape? ShapeOf(string table) => scopes.Where(scope => scope.Table == table)
-        .Select(scope => StateOf(scope).Shape).FirstOrDefault(static shape => shape is not null);
+    public TableShape? ShapeOf(string table) =>
+        scopes
+            .Where(scope => scope.Table == table)
+            .Select(scope => StateOf(scope).Shape)
+            .FirstOrDefault(static shape => shape is not null);
 
     /// <summary>Whether the device has a revision of a row, or never will because no scope covers the row.</summary>
     public bool HasReached(ReplicaKey row, long revision) =>
@@ -48,7 +51,7 @@ internal sealed class ClusterRows(SqliteFile file, List<Scope> scopes)
         foreach (var row in file.Query("SELECT tbl, prefix, next, columns FROM scopes"))
         {
             var scope = new Scope(row.GetString(0), row.GetString(1));
-var text = row[3] as string;
+            var text = row[3] as string;
             var known = StateOf(scope).Shape;
             states[scope] = new(row[2] as long?, text is null || known?.Text == text ? known : new TableShape(text));
         }
@@ -66,20 +69,27 @@ var text = row[3] as string;
             var shapes = _states.Where(old => old.Key.Table == scope.Table).Select(static old => old.Value.Shape?.Text);
             var shape = shapes.Distinct().ToList() is [var only] ? only : null;
             file.Run(
-                "INSERT OR IGNORE INTO scopes VALUES ($1, $2, $3, NULL, $4)", scope.Name, scope.Table, scope.Prefix,
-                shape);
+                "INSERT OR IGNORE INTO scopes VALUES ($1, $2, $3, NULL, $4)",
+                scope.Name,
+                scope.Table,
+                scope.Prefix,
+                shape
+            );
         }
 
         var dropped = _states.Keys.Except(scopes).ToList();
         dropped.ForEach(ClearListing);
         dropped.ForEach(scope => file.Run("DELETE FROM scopes WHERE name = $1", scope.Name));
-        dropped.ForEach(scope => file.Run(
-            $"""
-            DELETE FROM rows WHERE {InScope} AND NOT EXISTS (
-                SELECT 1 FROM scopes s WHERE s.tbl = $1 AND key >= s.prefix AND key < s.prefix || x'FF')
-            """,
-            scope.Table,
-            scope.Prefix));
+        dropped.ForEach(scope =>
+            file.Run(
+                $"""
+                DELETE FROM rows WHERE {InScope} AND NOT EXISTS (
+                    SELECT 1 FROM scopes s WHERE s.tbl = $1 AND key >= s.prefix AND key < s.prefix || x'FF')
+                """,
+                scope.Table,
+                scope.Prefix
+            )
+        );
         Load();
     }
 
@@ -93,8 +103,8 @@ var text = row[3] as string;
     public bool HasRevisions(Scope scope) =>
         file.Value($"SELECT 1 FROM rows WHERE {InScope} AND revision > 0", scope.Table, scope.Prefix) is not null;
 
-    public bool Has(string table, SentRow row) => row.Revision.Equals(
-        file.Value("SELECT revision FROM rows WHERE tbl = $1 AND key = $2", table, row.Key));
+    public bool Has(string table, SentRow row) =>
+        row.Revision.Equals(file.Value("SELECT revision FROM rows WHERE tbl = $1 AND key = $2", table, row.Key));
 
     /// <summary>Stores the changes of the feed together with its cursor.</summary>
     /// <param name="scope">The feed's scope.</param>
@@ -141,15 +151,25 @@ var text = row[3] as string;
     public void ClearListing(Scope scope) =>
         file.Run("DELETE FROM staged WHERE scope = $1; DELETE FROM listings WHERE scope = $1", scope.Name);
 
-    public void SaveProgress(Scope scope, ListingProgress progress) => file.Run(
-        "INSERT OR REPLACE INTO listings VALUES ($1, $2, $3, $4, $5)",
-        scope.Name, progress.History, progress.Revision, progress.Columns, progress.After);
+    public void SaveProgress(Scope scope, ListingProgress progress) =>
+        file.Run(
+            "INSERT OR REPLACE INTO listings VALUES ($1, $2, $3, $4, $5)",
+            scope.Name,
+            progress.History,
+            progress.Revision,
+            progress.Columns,
+            progress.After
+        );
 
     /// <summary>Returns the progress of the staged listing; null if there is none to resume.</summary>
     public ListingProgress? FindProgress(Scope scope) =>
         file.Query("SELECT history, revision, columns, token FROM listings WHERE scope = $1", scope.Name)
             .Select(static row => new ListingProgress(
-                row.GetString(0), row.GetInt64(1), row.GetString(2), row.GetString(3)))
+                row.GetString(0),
+                row.GetInt64(1),
+                row.GetString(2),
+                row.GetString(3)
+            ))
             .FirstOrDefault();
 
     /// <summary>Stages a page of a listing. A row without a value is one that the device already has.</summary>
@@ -172,14 +192,16 @@ var text = row[3] as string;
             """,
             scope.Table,
             scope.Prefix,
-            scope.Name);
+            scope.Name
+        );
         var different = file.Query(
             """
             SELECT s.key FROM staged s LEFT JOIN rows r ON r.tbl = $1 AND r.key = s.key
             WHERE s.scope = $2 AND s.value IS NOT NULL AND s.value IS NOT r.value
             """,
             scope.Table,
-            scope.Name);
+            scope.Name
+        );
         file.Touched.UnionWith(gone.Concat(different).Select(row => new ReplicaKey(scope.Table, row.GetString(0))));
 
         // The rows take the pages that the earlier steps have freed, so the file does not grow to twice their size.
@@ -193,7 +215,8 @@ var text = row[3] as string;
                 """,
                 scope.Table,
                 scope.Name,
-                last);
+                last
+            );
         }
 
         ClearListing(scope);

@@ -35,9 +35,9 @@ internal sealed class DeviceState(SqliteFile file)
         foreach (var row in file.Query("SELECT id, number, history, is_checked, coalesce(synced, 0) FROM device"))
         {
             Id = row.GetString(0);
-Number = row.GetInt64(1);
-History = row[2] as string;
-IsChecked = row.GetBoolean(3);
+            Number = row.GetInt64(1);
+            History = row[2] as string;
+            IsChecked = row.GetBoolean(3);
             Volatile.Write(ref _synced, row.GetInt64(4));
         }
     }

@@ -15,7 +15,7 @@ internal sealed class DeviceStore : IAsyncDisposable
     private DeviceStore(SqliteFile file, List<Scope> scopes)
     {
         _file = file;
-Scopes = scopes;
+        Scopes = scopes;
         Device = new DeviceState(file);
         Rows = new ClusterRows(file, scopes);
         Edits = new LocalEdits(file, Rows);
@@ -95,37 +95,43 @@ Scopes = scopes;
         return result;
     }
 
-    public Task WriteAsync(Action write, CancellationToken cancellation) => WriteAsync(
-        () =>
-        {
-            write();
-            return true;
-        },
-        cancellation);
-
-    /// <summary>Stores a cluster's response, unless the device has left that history in the meantime.</summary>
-    public Task WriteIfInHistoryAsync(string history, Action write, CancellationToken cancellation) => WriteAsync(
-        () =>
-        {
-            if (Device.History == history)
+    public Task WriteAsync(Action write, CancellationToken cancellation) =>
+        WriteAsync(
+            () =>
             {
                 write();
-            }
-        },
-        cancellation);
+                return true;
+            },
+            cancellation
+        );
+
+    /// <summary>Stores a cluster's response, unless the device has left that history in the meantime.</summary>
+    public Task WriteIfInHistoryAsync(string history, Action write, CancellationToken cancellation) =>
+        WriteAsync(
+            () =>
+            {
+                if (Device.History == history)
+                {
+                    write();
+                }
+            },
+            cancellation
+        );
 
     /// <summary>
     /// Leaves a history that the cluster no longer has. No revision that the device knows means anything now.
     /// </summary>
-    public Task LeaveHistoryAsync(string history, CancellationToken cancellation) => WriteIfInHistoryAsync(
-        history,
-        () =>
-        {
-            Device.LeaveHistory();
-            Rows.ForgetRevisions();
-            Edits.ForgetRevisions();
-        },
-        cancellation);
+    public Task LeaveHistoryAsync(string history, CancellationToken cancellation) =>
+        WriteIfInHistoryAsync(
+            history,
+            () =>
+            {
+                Device.LeaveHistory();
+                Rows.ForgetRevisions();
+                Edits.ForgetRevisions();
+            },
+            cancellation
+        );
 
     public async ValueTask DisposeAsync()
     {

@@ -9,11 +9,18 @@ internal sealed class LocalEdits(SqliteFile file, ClusterRows rows)
     public void Add(long write, ReplicaChange change)
     {
         var row = new ReplicaKey(change.Table, change.Key);
-var edit = Top.Of(change);
+        var edit = Top.Of(change);
         file.Run(
-            "INSERT INTO edits VALUES ($1, $2, $3, NULL, $4, $5)", row.Table, row.Key, write, edit.Changed, edit.Value);
+            "INSERT INTO edits VALUES ($1, $2, $3, NULL, $4, $5)",
+            row.Table,
+            row.Key,
+            write,
+            edit.Changed,
+            edit.Value
+        );
         var below = file.Query("SELECT changed, value FROM tops WHERE tbl = $1 AND key = $2", row.Table, row.Key)
-            .Select(static top => new Top(top[0] as string, top[1] as byte[])).FirstOrDefault();
+            .Select(static top => new Top(top[0] as string, top[1] as byte[]))
+            .FirstOrDefault();
         Store(row, write, below?.Then(edit) ?? edit);
     }
 
@@ -21,21 +28,30 @@ var edit = Top.Of(change);
     public void Confirm(long first, long last, long revision)
     {
         file.Run(
-            "UPDATE edits SET revision = $3 WHERE write BETWEEN $1 AND $2 AND revision IS NULL", first, last, revision);
+            "UPDATE edits SET revision = $3 WHERE write BETWEEN $1 AND $2 AND revision IS NULL",
+            first,
+            last,
+            revision
+        );
         DropReached();
     }
 
     /// <summary>Removes the edits of the given writes.</summary>
-    public void Drop(IEnumerable<long> writes) => Fold([.. writes.SelectMany(write => file
-        .Query("DELETE FROM edits WHERE write = $1 RETURNING tbl, key", write)
-        .Select(static row => new ReplicaKey(row.GetString(0), row.GetString(1))))]);
+    public void Drop(IEnumerable<long> writes) =>
+        Fold([
+            .. writes.SelectMany(write =>
+                file.Query("DELETE FROM edits WHERE write = $1 RETURNING tbl, key", write)
+                    .Select(static row => new ReplicaKey(row.GetString(0), row.GetString(1)))
+            ),
+        ]);
 
     /// <summary>Drops the edits that the downloaded rows now include.</summary>
     public void DropReached()
     {
         var reached = file.Query("SELECT tbl, key, write, revision FROM edits WHERE revision IS NOT NULL")
-            .Select(static row => (
-                Row: new ReplicaKey(row.GetString(0), row.GetString(1)), Write: row.GetInt64(2), At: row.GetInt64(3)))
+            .Select(static row =>
+                (Row: new ReplicaKey(row.GetString(0), row.GetString(1)), Write: row.GetInt64(2), At: row.GetInt64(3))
+            )
             .Where(edit => rows.HasReached(edit.Row, edit.At))
             .ToList();
         foreach (var (row, write, _) in reached)
@@ -54,14 +70,18 @@ var edit = Top.Of(change);
         foreach (var row in changed)
         {
             Top? top = null;
-long newest = 0;
-            foreach (var edit in file.Query(
-                "SELECT changed, value, write FROM edits WHERE tbl = $1 AND key = $2 ORDER BY write", row.Table,
-                row.Key))
+            long newest = 0;
+            foreach (
+                var edit in file.Query(
+                    "SELECT changed, value, write FROM edits WHERE tbl = $1 AND key = $2 ORDER BY write",
+                    row.Table,
+                    row.Key
+                )
+            )
             {
                 var next = new Top(edit[0] as string, edit[1] as byte[]);
                 top = top?.Then(next) ?? next;
-newest = edit.GetInt64(2);
+                newest = edit.GetInt64(2);
             }
 
             Store(row, newest, top);
@@ -78,8 +98,13 @@ newest = edit.GetInt64(2);
         else
         {
             file.Run(
-                "INSERT OR REPLACE INTO tops VALUES ($1, $2, $3, $4, $5)", row.Table, row.Key, write, top.Changed,
-                top.Value);
+                "INSERT OR REPLACE INTO tops VALUES ($1, $2, $3, $4, $5)",
+                row.Table,
+                row.Key,
+                write,
+                top.Changed,
+                top.Value
+            );
         }
     }
 }

@@ -16,25 +16,26 @@ internal sealed record OpenUpload(long Seq, string Device, long Number, int Writ
 
     public static string HashOf(byte[] body) => Convert.ToHexStringLower(SHA256.HashData(body), 0, 16);
 
-    public static byte[] BodyOf(string id, long number, List<PendingWrite> writes) => RowJson.Write(json =>
-    {
-        json.WriteStartObject();
-        json.WriteString("device", id);
-        json.WriteNumber("number", number);
-        json.WriteStartArray("writes");
-        foreach (var write in writes)
+    public static byte[] BodyOf(string id, long number, List<PendingWrite> writes) =>
+        RowJson.Write(json =>
         {
             json.WriteStartObject();
-            json.WriteString("id", write.Id);
-            json.WriteBoolean("wins", write.Wins);
-            json.WritePropertyName("rows");
-            json.WriteRawValue(write.Rows, skipInputValidation: true);
-            json.WriteEndObject();
-        }
+            json.WriteString("device", id);
+            json.WriteNumber("number", number);
+            json.WriteStartArray("writes");
+            foreach (var write in writes)
+            {
+                json.WriteStartObject();
+                json.WriteString("id", write.Id);
+                json.WriteBoolean("wins", write.Wins);
+                json.WritePropertyName("rows");
+                json.WriteRawValue(write.Rows, skipInputValidation: true);
+                json.WriteEndObject();
+            }
 
-        json.WriteEndArray();
-        json.WriteEndObject();
-    });
+            json.WriteEndArray();
+            json.WriteEndObject();
+        });
 
     public bool WasCancelled(LastUpload last) => last.Number == Number && last.Hash == HashOf(Cancellation);
 }

@@ -36,21 +36,28 @@ internal sealed class Outbox(SqliteFile file, LocalEdits edits)
 
     public void Add(List<ReplicaChange> changes, byte[] rows, bool wins)
     {
-        var write = (long)file.Value(
-            "INSERT INTO writes(id, wins, count, state, rows) VALUES ($1, $2, $3, 0, $4) RETURNING seq",
-            RandomNumberGenerator.GetHexString(16, lowercase: true),
-            wins,
-            changes.Count,
-            rows)!;
+        var write = (long)
+            file.Value(
+                "INSERT INTO writes(id, wins, count, state, rows) VALUES ($1, $2, $3, 0, $4) RETURNING seq",
+                RandomNumberGenerator.GetHexString(16, lowercase: true),
+                wins,
+                changes.Count,
+                rows
+            )!;
         changes.ForEach(change => edits.Add(write, change));
         _counted++;
     }
 
     /// <summary>The pending writes that are in no upload, oldest first.</summary>
-    public IEnumerable<PendingWrite> Unsent() => file
-        .Query("SELECT seq, id, wins, count, rows FROM writes WHERE state = 0 AND upload IS NULL ORDER BY seq")
-        .Select(static row => new PendingWrite(
-            row.GetInt64(0), row.GetString(1), row.GetBoolean(2), row.GetInt32(3), (byte[])row[4]));
+    public IEnumerable<PendingWrite> Unsent() =>
+        file.Query("SELECT seq, id, wins, count, rows FROM writes WHERE state = 0 AND upload IS NULL ORDER BY seq")
+            .Select(static row => new PendingWrite(
+                row.GetInt64(0),
+                row.GetString(1),
+                row.GetBoolean(2),
+                row.GetInt32(3),
+                (byte[])row[4]
+            ));
 
     /// <summary>Marks writes as rejected, and removes their edits from the rows.</summary>
     public void Reject(List<(long Write, Refusal Why)> writes)
@@ -65,13 +72,14 @@ internal sealed class Outbox(SqliteFile file, LocalEdits edits)
     }
 
     public List<(long Write, Refusal Why, List<ReplicaChange> Changes)> Rejected() =>
-    [
-        .. file.Query("SELECT seq, refusal, rows FROM writes WHERE state = 2 ORDER BY seq").Select(static row =>
-        {
-            using var why = RowJson.Parse((byte[])row[1]);
-            return (row.GetInt64(0), Refusal.Read(why.RootElement), ReplicaChange.FromJson((byte[])row[2]));
-        }),
-    ];
+        [
+            .. file.Query("SELECT seq, refusal, rows FROM writes WHERE state = 2 ORDER BY seq")
+                .Select(static row =>
+                {
+                    using var why = RowJson.Parse((byte[])row[1]);
+                    return (row.GetInt64(0), Refusal.Read(why.RootElement), ReplicaChange.FromJson((byte[])row[2]));
+                }),
+        ];
 
     public void Retry(long write, bool wins)
     {

@@ -30,15 +30,22 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
             "UPDATE uploads SET answered = $2, body = NULL, hash = $3 WHERE seq = $1",
             upload.Seq,
             now.ToUnixTimeSeconds(),
-            OpenUpload.HashOf(upload.Cancellation));
+            OpenUpload.HashOf(upload.Cancellation)
+        );
         device.RecordAcknowledged(upload.Number);
     }
 
-    public void RecordResponse(OpenUpload upload, long revision, Dictionary<string, Refusal> rejected, DateTimeOffset now)
+    public void RecordResponse(
+        OpenUpload upload,
+        long revision,
+        Dictionary<string, Refusal> rejected,
+        DateTimeOffset now
+    )
     {
         var writes = WritesOf(upload);
-        outbox.Reject(
-            [.. writes.Where(write => rejected.ContainsKey(write.Id)).Select(write => (write.Seq, rejected[write.Id]))]);
+        outbox.Reject([
+            .. writes.Where(write => rejected.ContainsKey(write.Id)).Select(write => (write.Seq, rejected[write.Id])),
+        ]);
         file.Run("UPDATE writes SET state = 1 WHERE state = 0 AND upload = $1", upload.Seq);
         edits.Confirm(writes[0].Seq, writes[^1].Seq, revision);
         device.RecordAcknowledged(upload.Number);
@@ -49,7 +56,8 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
             DELETE FROM writes WHERE state = 1 AND upload IN (SELECT seq FROM uploads WHERE answered < $1);
             DELETE FROM uploads WHERE answered < $1
             """,
-            (now - _retention).ToUnixTimeSeconds());
+            (now - _retention).ToUnixTimeSeconds()
+        );
         file.Run("UPDATE uploads SET answered = $2, body = NULL WHERE seq = $1", upload.Seq, now.ToUnixTimeSeconds());
     }
 
@@ -60,7 +68,8 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
         var writes = WritesOf(upload);
         file.Run(
             "UPDATE writes SET upload = NULL WHERE state = 0 AND upload = $1; DELETE FROM uploads WHERE seq = $1",
-            upload.Seq);
+            upload.Seq
+        );
         if (writes is [var only])
         {
             outbox.Reject([(only.Seq, why)]);
@@ -77,7 +86,9 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
     public void Abandon(bool mayBeApplied)
     {
         RejectOutOfStep(
-            file.Query("SELECT seq FROM writes WHERE state = 0").Select(static row => row.GetInt64(0)), mayBeApplied);
+            file.Query("SELECT seq FROM writes WHERE state = 0").Select(static row => row.GetInt64(0)),
+            mayBeApplied
+        );
         file.Run("DELETE FROM uploads WHERE answered IS NULL");
         device.AssignNewId();
     }
@@ -96,13 +107,21 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
         {
             // If the last upload came from another copy of the file, there is no way to tell which earlier ones were
             // this file's.
-            var isFromThisFile = file.Value(
-                "SELECT 1 FROM uploads WHERE device = $1 AND number = $2 AND hash = $3", id, last.Number,
-                last.Hash) is 1L;
+            var isFromThisFile =
+                file.Value(
+                    "SELECT 1 FROM uploads WHERE device = $1 AND number = $2 AND hash = $3",
+                    id,
+                    last.Number,
+                    last.Hash
+                )
+                is 1L;
             var certain = isFromThisFile ? last.Number : 0;
             const string Lost = "FROM uploads WHERE device = $1 AND number > $2 AND answered IS NOT NULL";
-            var lost = file
-                .Query($"SELECT seq FROM writes WHERE state = 1 AND upload IN (SELECT seq {Lost})", id, certain)
+            var lost = file.Query(
+                    $"SELECT seq FROM writes WHERE state = 1 AND upload IN (SELECT seq {Lost})",
+                    id,
+                    certain
+                )
                 .Select(static row => row.GetInt64(0));
 
             // A cluster that knows nothing of the id may be another site, which has the writes from this one.
@@ -117,23 +136,36 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
         device.RecordChecked();
     }
 
-    private OpenUpload? FindOpen() => file
-        .Query("""
-            SELECT seq, device, number, (SELECT count(*) FROM writes WHERE state = 0 AND upload = u.seq), body
-            FROM uploads u WHERE answered IS NULL
-            """)
-        .Select(static row =>
-            new OpenUpload(row.GetInt64(0), row.GetString(1), row.GetInt64(2), row.GetInt32(3), (byte[])row[4]))
-        .FirstOrDefault();
+    private OpenUpload? FindOpen() =>
+        file.Query(
+                """
+                SELECT seq, device, number, (SELECT count(*) FROM writes WHERE state = 0 AND upload = u.seq), body
+                FROM uploads u WHERE answered IS NULL
+                """
+            )
+            .Select(static row => new OpenUpload(
+                row.GetInt64(0),
+                row.GetString(1),
+                row.GetInt64(2),
+                row.GetInt32(3),
+                (byte[])row[4]
+            ))
+            .FirstOrDefault();
 
     private OpenUpload? Pack(int maxWrites, int maxBytes)
     {
         // Always include the first write, however large, because a write can't be split.
         var rows = 0;
-var bytes = (long)Outbox.Envelope;
-        var writes = outbox.Unsent().Take(maxWrites).TakeWhile((write, at) =>
-            (rows += write.Count) <= Outbox.MaxRows
-            && ((bytes += Outbox.Envelope + write.Rows.Length) <= maxBytes || at == 0)).ToList();
+        var bytes = (long)Outbox.Envelope;
+        var writes = outbox
+            .Unsent()
+            .Take(maxWrites)
+            .TakeWhile(
+                (write, at) =>
+                    (rows += write.Count) <= Outbox.MaxRows
+                    && ((bytes += Outbox.Envelope + write.Rows.Length) <= maxBytes || at == 0)
+            )
+            .ToList();
         if (writes.Count == 0)
         {
             return null;
@@ -141,22 +173,27 @@ var bytes = (long)Outbox.Envelope;
 
         var number = device.Number + 1;
         var body = OpenUpload.BodyOf(device.Id, number, writes);
-        var upload = (long)file.Value(
-            "INSERT INTO uploads(device, number, hash, body) VALUES ($1, $2, $3, $4) RETURNING seq",
-            device.Id,
-            number,
-            OpenUpload.HashOf(body),
-            body)!;
+        var upload = (long)
+            file.Value(
+                "INSERT INTO uploads(device, number, hash, body) VALUES ($1, $2, $3, $4) RETURNING seq",
+                device.Id,
+                number,
+                OpenUpload.HashOf(body),
+                body
+            )!;
         file.Run(
-            "UPDATE writes SET upload = $1 WHERE state = 0 AND upload IS NULL AND seq <= $2", upload, writes[^1].Seq);
+            "UPDATE writes SET upload = $1 WHERE state = 0 AND upload IS NULL AND seq <= $2",
+            upload,
+            writes[^1].Seq
+        );
         return new OpenUpload(upload, device.Id, number, writes.Count, body);
     }
 
     private List<(long Seq, string Id)> WritesOf(OpenUpload upload) =>
-    [
-        .. file.Query("SELECT seq, id FROM writes WHERE state = 0 AND upload = $1 ORDER BY seq", upload.Seq)
-            .Select(static row => (row.GetInt64(0), row.GetString(1))),
-    ];
+        [
+            .. file.Query("SELECT seq, id FROM writes WHERE state = 0 AND upload = $1 ORDER BY seq", upload.Seq)
+                .Select(static row => (row.GetInt64(0), row.GetString(1))),
+        ];
 
     private void RejectOutOfStep(IEnumerable<long> writes, bool mayBeApplied) =>
         outbox.Reject([.. writes.Select(write => (write, mayBeApplied ? Refusal.Uncertain : Refusal.Undone))]);

@@ -49,12 +49,15 @@ internal sealed class SqliteFile : IDisposable
     private readonly SqliteConnection _connection;
     private readonly Dictionary<string, SqliteCommand> _commands = new(ReferenceEqualityComparer.Instance);
 
-    private SqliteFile(string path) => _connection = new SqliteConnection(new SqliteConnectionStringBuilder
-    {
-        DataSource = Path.GetFullPath(path),
-        Pooling = false,
-        DefaultTimeout = 1,
-    }.ToString());
+    private SqliteFile(string path) =>
+        _connection = new SqliteConnection(
+            new SqliteConnectionStringBuilder
+            {
+                DataSource = Path.GetFullPath(path),
+                Pooling = false,
+                DefaultTimeout = 1,
+            }.ToString()
+        );
 
     /// <summary>The rows that may read differently once the open transaction is committed.</summary>
     public HashSet<ReplicaKey> Touched { get; } = [];
@@ -75,7 +78,8 @@ internal sealed class SqliteFile : IDisposable
                 failure.SqliteErrorCode == Busy
                     ? $"{path} is in use: one replica has a file open at a time."
                     : $"{path} can't be opened as a replica: {failure.Message}",
-                failure);
+                failure
+            );
         }
         catch
         {

@@ -21,7 +21,8 @@ internal sealed record Top(string? Changed, byte[]? Value)
 
         // A null in a new row takes nothing away from a row that the cluster has.
         var value = new RowJson(change.Value);
-        var changed = new RowJson(change.Base).Differences(value)
+        var changed = new RowJson(change.Base)
+            .Differences(value)
             .Where(name => change.Base is not null || !value[name].AsSpan().SequenceEqual("null"u8));
         return new Top(TextOf(changed), change.Value);
     }
@@ -39,9 +40,10 @@ internal sealed record Top(string? Changed, byte[]? Value)
     }
 
     /// <summary>Applies the overlay to the cluster's row.</summary>
-    public byte[]? ApplyTo(byte[]? row) => row is null || Changed is null
-        ? Value
-        : new RowJson(row).CopyColumns(NamesIn(Changed), new RowJson(Value)).ToBytes();
+    public byte[]? ApplyTo(byte[]? row) =>
+        row is null || Changed is null
+            ? Value
+            : new RowJson(row).CopyColumns(NamesIn(Changed), new RowJson(Value)).ToBytes();
 
     private static List<string> NamesIn(string text)
     {
@@ -49,14 +51,17 @@ internal sealed record Top(string? Changed, byte[]? Value)
         return [.. json.RootElement.EnumerateArray().Select(static name => name.GetString()!)];
     }
 
-    private static string TextOf(IEnumerable<string> names) => Encoding.UTF8.GetString(RowJson.Write(json =>
-    {
-        json.WriteStartArray();
-        foreach (var name in names)
-        {
-            json.WriteStringValue(name);
-        }
+    private static string TextOf(IEnumerable<string> names) =>
+        Encoding.UTF8.GetString(
+            RowJson.Write(json =>
+            {
+                json.WriteStartArray();
+                foreach (var name in names)
+                {
+                    json.WriteStringValue(name);
+                }
 
-        json.WriteEndArray();
-    }));
+                json.WriteEndArray();
+            })
+        );
 }

@@ -36,8 +36,8 @@ internal sealed class VisibleRows(SqliteFile file, ClusterRows rows)
     public (List<ShownRow> Page, long? List) BeginList(string table, string prefix)
     {
         var page = new List<ShownRow>();
-var bytes = 0L;
-var rest = (long?)null;
+        var bytes = 0L;
+        var rest = (long?)null;
         foreach (var row in Read(table, prefix, _afterAllKeys))
         {
             if (bytes < PageBytes)
@@ -48,7 +48,12 @@ var rest = (long?)null;
             else
             {
                 file.Run(
-                    "INSERT INTO listed VALUES ($1, $2, $3, $4)", rest ??= ++_lists, row.Key, row.Value, row.IsPending);
+                    "INSERT INTO listed VALUES ($1, $2, $3, $4)",
+                    rest ??= ++_lists,
+                    row.Key,
+                    row.Value,
+                    row.IsPending
+                );
             }
         }
 
@@ -59,7 +64,7 @@ var rest = (long?)null;
     public List<ShownRow> TakePage(long list)
     {
         var page = new List<ShownRow>();
-var bytes = 0L;
+        var bytes = 0L;
         foreach (var row in file.Query("SELECT key, value, is_pending FROM listed WHERE list = $1 ORDER BY key", list))
         {
             page.Add(new ShownRow(row.GetString(0), (byte[])row[1], row.GetBoolean(2)));
@@ -81,7 +86,7 @@ var bytes = 0L;
         foreach (var row in file.Query(Between, table, start, ending))
         {
             var key = row.GetString(0);
-var stored = row[1] as byte[];
+            var stored = row[1] as byte[];
             if (row.IsDBNull(2))
             {
                 yield return new ShownRow(key, stored!, IsPending: false);

@@ -20,13 +20,17 @@ internal sealed class ClusterCalls(RaftClusterClient client)
     /// <summary>Reads a table's columns, linearizably.</summary>
     /// <returns>The columns for a <see cref="TableShape"/>, the read's revision, and a token of its history.</returns>
     public async Task<(string Columns, long Revision, string History)> ReadTableAsync(
-        string table, string? history, CancellationToken cancellation)
+        string table,
+        string? history,
+        CancellationToken cancellation
+    )
     {
         var response = await client.SendForReplicaAsync(Get("replica.table", PathOf(table), history), cancellation);
         var revision = response.Headers.Revision ?? throw Requests.Malformed("Raft-Revision");
-        var columns = response.Status == HttpStatusCode.NotFound
-            ? TableShape.Absent
-            : Read(response, json => TableShape.TextOf(json, response.Headers.ETag));
+        var columns =
+            response.Status == HttpStatusCode.NotFound
+                ? TableShape.Absent
+                : Read(response, json => TableShape.TextOf(json, response.Headers.ETag));
         return (columns, revision, HistoryOf(response));
     }
 
@@ -34,7 +38,11 @@ internal sealed class ClusterCalls(RaftClusterClient client)
     /// <returns>The rows, where the next page begins, and the response's length.</returns>
     /// <exception cref="ResponseTooLongException">The page has several rows, and is too long to be read.</exception>
     public async Task<(List<SentRow> Rows, string? Next, int Bytes)> ListAsync(
-        Listing listing, RangeQuery query, string? after, CancellationToken cancellation)
+        Listing listing,
+        RangeQuery query,
+        string? after,
+        CancellationToken cancellation
+    )
     {
         var target = RangeTarget.Page($"{PathOf(listing.Table)}/rows", query, after, listing.Revision);
         var call = Get("replica.list", target, listing.History) with
@@ -51,7 +59,12 @@ internal sealed class ClusterCalls(RaftClusterClient client)
     /// happened in the scope.
     /// </summary>
     public async Task<(List<SentRow> Changes, long Next)> FollowAsync(
-        Scope scope, long from, string history, TimeSpan wait, CancellationToken cancellation)
+        Scope scope,
+        long from,
+        string history,
+        TimeSpan wait,
+        CancellationToken cancellation
+    )
     {
         var query = new FeedQuery { Table = scope.Table, Prefix = scope.Prefix.Length > 0 ? scope.Prefix : null };
         var call = Get("replica.changes", query.Target(from), history) with
@@ -69,12 +82,20 @@ internal sealed class ClusterCalls(RaftClusterClient client)
 
     /// <returns>The upload's revision, and its rejected writes by their ids.</returns>
     public async Task<(long Revision, Dictionary<string, Refusal> Refused)> UploadAsync(
-        byte[] body, string history, CancellationToken cancellation) => Read(
-        await PostAsync(body, history, cancellation),
-        static json => (
-            json.GetProperty("revision").GetInt64(),
-            json.GetProperty("refused").EnumerateArray().ToDictionary(
-                static one => one.GetProperty("id").GetString()!, Refusal.Read)));
+        byte[] body,
+        string history,
+        CancellationToken cancellation
+    ) =>
+        Read(
+            await PostAsync(body, history, cancellation),
+            static json =>
+                (
+                    json.GetProperty("revision").GetInt64(),
+                    json.GetProperty("refused")
+                        .EnumerateArray()
+                        .ToDictionary(static one => one.GetProperty("id").GetString()!, Refusal.Read)
+                )
+        );
 
     /// <summary>Finds the cluster's history with an empty upload, which needs no permission for any scope.</summary>
     public async Task<string> ReadHistoryAsync(CancellationToken cancellation) =>
@@ -91,7 +112,8 @@ internal sealed class ClusterCalls(RaftClusterClient client)
         {
             await PostAsync(Encoding.ASCII.GetBytes(body), history, cancellation);
         }
-        catch (RaftClusterException rejected) when (rejected.Problem is { Code: Refusal.OutOfStepCode, Number: { } last })
+        catch (RaftClusterException rejected)
+            when (rejected.Problem is { Code: Refusal.OutOfStepCode, Number: { } last })
         {
             return new LastUpload(last, rejected.Problem.Hash);
         }
@@ -101,13 +123,14 @@ internal sealed class ClusterCalls(RaftClusterClient client)
 
     private static string PathOf(string table) => $"/v1/tables/{KeyPath.Encode(table)}";
 
-    private static Call Get(string name, string target, string? history) => new(HttpMethod.Get, target)
-    {
-        Name = name,
-        Session = history,
-        PrefersLeader = true,
-        OutlastsTimeout = true,
-    };
+    private static Call Get(string name, string target, string? history) =>
+        new(HttpMethod.Get, target)
+        {
+            Name = name,
+            Session = history,
+            PrefersLeader = true,
+            OutlastsTimeout = true,
+        };
 
     private static string HistoryOf(Attempt.Answered response) =>
         response.Headers.Session ?? throw Requests.Malformed("Raft-Session");
@@ -133,28 +156,40 @@ internal sealed class ClusterCalls(RaftClusterClient client)
         }
     }
 
-    private static (List<SentRow> Rows, string? Next) PageOf(JsonElement page, bool keysOnly) => (
-        [
-            .. page.GetProperty("items").EnumerateArray().Select(item => new SentRow(
-                item.GetProperty("key"u8).GetString()!,
-                keysOnly ? null : RowJson.BytesOf(item.GetProperty("value"u8)),
-                item.GetProperty("revision"u8).GetInt64())),
-        ],
-        page.TryGetProperty("next", out var next) ? next.GetString() : null);
+    private static (List<SentRow> Rows, string? Next) PageOf(JsonElement page, bool keysOnly) =>
+        (
+            [
+                .. page.GetProperty("items")
+                    .EnumerateArray()
+                    .Select(item => new SentRow(
+                        item.GetProperty("key"u8).GetString()!,
+                        keysOnly ? null : RowJson.BytesOf(item.GetProperty("value"u8)),
+                        item.GetProperty("revision"u8).GetInt64()
+                    )),
+            ],
+            page.TryGetProperty("next", out var next) ? next.GetString() : null
+        );
 
     private static List<SentRow> ChangesOf(JsonElement batch) =>
-    [
-        .. batch.GetProperty("events").EnumerateArray().SelectMany(static transaction =>
-        {
-            var revision = transaction.GetProperty("revision"u8).GetInt64();
-            return transaction.GetProperty("changes"u8).EnumerateArray().Select(change => new SentRow(
-                change.GetProperty("key"u8).GetString()!,
-                change.GetProperty("after"u8) is { ValueKind: JsonValueKind.Object } after
-                    ? RowJson.BytesOf(after)
-                    : null,
-                revision));
-        }),
-    ];
+        [
+            .. batch
+                .GetProperty("events")
+                .EnumerateArray()
+                .SelectMany(static transaction =>
+                {
+                    var revision = transaction.GetProperty("revision"u8).GetInt64();
+                    return transaction
+                        .GetProperty("changes"u8)
+                        .EnumerateArray()
+                        .Select(change => new SentRow(
+                            change.GetProperty("key"u8).GetString()!,
+                            change.GetProperty("after"u8) is { ValueKind: JsonValueKind.Object } after
+                                ? RowJson.BytesOf(after)
+                                : null,
+                            revision
+                        ));
+                }),
+        ];
 
     private Task<Attempt.Answered> PostAsync(byte[] body, string? history, CancellationToken cancellation) =>
         client.SendForReplicaAsync(
@@ -169,5 +204,6 @@ internal sealed class ClusterCalls(RaftClusterClient client)
                 IsRepeatable = true,
                 OutlastsTimeout = true,
             },
-            cancellation);
+            cancellation
+        );
 }

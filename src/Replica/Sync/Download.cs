@@ -32,7 +32,7 @@ internal sealed class Download(DeviceStore store, ClusterCalls cluster, Scope sc
         await _gate.WaitAsync(cancellation);
         try
         {
-            for (var restarts = 0; ;)
+            for (var restarts = 0; ; )
             {
                 var history = await store.ReadAsync(() => store.Device.History, cancellation);
                 try
@@ -93,8 +93,10 @@ internal sealed class Download(DeviceStore store, ClusterCalls cluster, Scope sc
             _hasLoadedListing = true;
         }
 
-        if (_listing is not null
-            && (_listing.History != history || _listing.Columns != columns || Next > _listing.Revision + 1))
+        if (
+            _listing is not null
+            && (_listing.History != history || _listing.Columns != columns || Next > _listing.Revision + 1)
+        )
         {
             _listing = null;
         }
@@ -155,7 +157,8 @@ internal sealed class Download(DeviceStore store, ClusterCalls cluster, Scope sc
                     isMismatch = store.Rows.ApplyChanges(scope, from, changes, next);
                     store.Edits.DropReached();
                 },
-                cancellation);
+                cancellation
+            );
             return isMismatch;
         }
         catch (RaftClusterException rejected) when (rejected.Code == "compacted")

@@ -14,7 +14,13 @@ namespace RaftCluster.Replica.Sync;
 /// <param name="revision">The revision.</param>
 /// <param name="columns">The table's columns at the revision.</param>
 internal sealed class Listing(
-    DeviceStore store, ClusterCalls cluster, Scope scope, string history, long revision, string columns)
+    DeviceStore store,
+    ClusterCalls cluster,
+    Scope scope,
+    string history,
+    long revision,
+    string columns
+)
 {
     /// <summary>
     /// Changed rows are fetched in one request if fewer than this many unchanged rows are between them.
@@ -87,7 +93,8 @@ internal sealed class Listing(
                 store.Rows.EndListing(scope, revision, columns);
                 store.Edits.DropReached();
             },
-            cancellation);
+            cancellation
+        );
     }
 
     /// <summary>A device that has rows lists only keys and revisions, and fetches the rows that differ.</summary>
@@ -99,7 +106,8 @@ internal sealed class Listing(
                 store.Rows.ClearListing(scope);
                 return store.Rows.StateOf(scope).Shape?.Text == columns && store.Rows.HasRevisions(scope);
             },
-            cancellation);
+            cancellation
+        );
         if (columns != TableShape.Absent)
         {
             _ranges.AddLast(EntireScope with { KeysOnly = _compares });
@@ -121,8 +129,7 @@ internal sealed class Listing(
                 // One page is stored while the next one comes.
                 await staged;
                 staged = StageAsync(rows, range.KeysOnly, after, cancellation);
-            }
-            while (after is not null);
+            } while (after is not null);
         }
         finally
         {
@@ -131,14 +138,24 @@ internal sealed class Listing(
     }
 
     private async Task<(List<SentRow> Rows, string? Next)> ReadPageAsync(
-        RangeQuery range, string? after, CancellationToken cancellation)
+        RangeQuery range,
+        string? after,
+        CancellationToken cancellation
+    )
     {
         while (true)
         {
             try
             {
-                var (rows, next, bytes) =
-                    await cluster.ListAsync(this, range with { PageSize = _pageRows }, after, cancellation);
+                var (rows, next, bytes) = await cluster.ListAsync(
+                    this,
+                    range with
+                    {
+                        PageSize = _pageRows,
+                    },
+                    after,
+                    cancellation
+                );
                 _size.Grow();
                 var fitting = (long)_size.Bytes * Math.Max(1, rows.Count) / Math.Max(1, bytes);
                 _pageRows = (int)Math.Clamp(fitting, 1, Math.Min(MaximumPageRows, 8L * _pageRows));
@@ -170,7 +187,8 @@ internal sealed class Listing(
 
                 return areKeys ? rows.ConvertAll(row => store.Rows.Has(scope.Table, row)) : [];
             },
-            cancellation);
+            cancellation
+        );
         for (var at = 0; at < isUnchanged.Count; at++)
         {
             Compare(rows[at].Key, isUnchanged[at]);

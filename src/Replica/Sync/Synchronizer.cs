@@ -30,8 +30,9 @@ internal sealed class Synchronizer : IAsyncDisposable
     private readonly CancellationTokenSource _end = new();
 #pragma warning restore CA2213
 
-    private readonly Channel<bool> _wake =
-        Channel.CreateBounded<bool>(new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite });
+    private readonly Channel<bool> _wake = Channel.CreateBounded<bool>(
+        new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite }
+    );
 
     // The last failure of each download, and then that of the uploads.
     private readonly Exception?[] _errors;
@@ -43,16 +44,17 @@ internal sealed class Synchronizer : IAsyncDisposable
     {
         var cluster = new ClusterCalls(client);
         _store = store;
-_time = client.Options.Time;
+        _time = client.Options.Time;
         _uploader = new Uploader(store, cluster, _time);
         _downloads = [.. store.Scopes.Select(scope => new Download(store, cluster, scope))];
         _errors = new Exception?[_downloads.Length + 1];
-_caughtUp = new DateTimeOffset?[_downloads.Length];
-        _running = !runsByItself ? Task.CompletedTask : Task.WhenAll(
-        [
-            Task.Run(() => RepeatAsync(UploadAndWaitAsync)),
-            .. _downloads.Select((_, scope) => Task.Run(() => RepeatAsync(end => FollowAsync(scope, end)))),
-        ]);
+        _caughtUp = new DateTimeOffset?[_downloads.Length];
+        _running = !runsByItself
+            ? Task.CompletedTask
+            : Task.WhenAll([
+                Task.Run(() => RepeatAsync(UploadAndWaitAsync)),
+                .. _downloads.Select((_, scope) => Task.Run(() => RepeatAsync(end => FollowAsync(scope, end)))),
+            ]);
     }
 
     public Exception? Error => _errors.LastOrDefault(static error => error is not null);
@@ -65,7 +67,7 @@ _caughtUp = new DateTimeOffset?[_downloads.Length];
         using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellation, _end.Token);
         var hadWork = await _store.ReadAsync(() => _store.Outbox.Pending > 0, either.Token);
         var upload = PushAsync(either.Token);
-var download = CatchUpAsync(either.Token);
+        var download = CatchUpAsync(either.Token);
         await Task.WhenAll(upload, download).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await upload;
 
@@ -99,7 +101,8 @@ var download = CatchUpAsync(either.Token);
                     _store.Device.RecordSynced(_caughtUp.Min()!.Value);
                 }
             },
-            cancellation);
+            cancellation
+        );
 
         // The history may be new.
         WakeUploads();
@@ -114,7 +117,7 @@ var download = CatchUpAsync(either.Token);
     private async Task FollowAsync(int scope, CancellationToken end)
     {
         await CatchUpAsync(scope, end);
-        for (var began = _time.GetTimestamp(); _time.GetElapsedTime(began) < _checkEvery;)
+        for (var began = _time.GetTimestamp(); _time.GetElapsedTime(began) < _checkEvery; )
         {
             var canContinue = _downloads[scope].FollowAsync(_longPoll, end);
             await TrackErrorAsync(scope, canContinue, end);
@@ -142,7 +145,7 @@ var download = CatchUpAsync(either.Token);
     /// <summary>Repeats work until the replica is closed. Failures don't stop it; they appear in the status.</summary>
     private async Task RepeatAsync(Func<CancellationToken, Task> work)
     {
-        for (var failures = 0; !_end.IsCancellationRequested;)
+        for (var failures = 0; !_end.IsCancellationRequested; )
         {
             try
             {

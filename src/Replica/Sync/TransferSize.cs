@@ -16,12 +16,13 @@ internal sealed class TransferSize(int maximum)
     public int Bytes { get; private set; } = maximum;
 
     /// <summary>Whether a call failed in transit, rather than being rejected for its content.</summary>
-    public static bool IsBrokenTransfer(Exception failure) => failure switch
-    {
-        OperationCanceledException => false,
-        RaftClusterException { Problem: { } problem } => problem.Status is 408 or 502 or 504,
-        _ => true,
-    };
+    public static bool IsBrokenTransfer(Exception failure) =>
+        failure switch
+        {
+            OperationCanceledException => false,
+            RaftClusterException { Problem: { } problem } => problem.Status is 408 or 502 or 504,
+            _ => true,
+        };
 
     /// <summary>Reduces the size after a transfer of <paramref name="failed"/> bytes broke.</summary>
     public void Shrink(int failed) => Bytes = Math.Max(Minimum, Math.Min(Bytes, failed) / 4);

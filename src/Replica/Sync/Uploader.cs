@@ -25,11 +25,12 @@ internal sealed class Uploader(DeviceStore store, ClusterCalls cluster, TimeProv
         await _gate.WaitAsync(cancellation);
         try
         {
-            for (var histories = 0; ;)
+            for (var histories = 0; ; )
             {
                 var (history, isChecked, hasWork) = await store.ReadAsync(
                     () => (store.Device.History, store.Device.IsChecked, store.Outbox.HasPendingUpTo(newest)),
-                    cancellation);
+                    cancellation
+                );
                 if (isChecked && !hasWork)
                 {
                     return;
@@ -66,7 +67,8 @@ internal sealed class Uploader(DeviceStore store, ClusterCalls cluster, TimeProv
     /// <summary>
     /// Whether the bytes themselves are rejected, by a node or by a proxy, so that repeating them can't help.
     /// </summary>
-    private static bool IsUnreadable(Problem problem) => problem.Status == 413
+    private static bool IsUnreadable(Problem problem) =>
+        problem.Status == 413
         || (problem.Code == "malformed" && problem.Field?.StartsWith("writes", StringComparison.Ordinal) == true);
 
     private async Task CheckAsync(string history, CancellationToken cancellation)
@@ -77,13 +79,16 @@ internal sealed class Uploader(DeviceStore store, ClusterCalls cluster, TimeProv
             known[id] = await cluster.ReadLastUploadAsync(id, history, cancellation);
         }
 
-        await store.WriteIfInHistoryAsync(history, () => store.Uploads.Reconcile(known, time.GetUtcNow()), cancellation);
+        await store.WriteIfInHistoryAsync(
+            history,
+            () => store.Uploads.Reconcile(known, time.GetUtcNow()),
+            cancellation
+        );
     }
 
     private async Task SendAsync(string history, CancellationToken cancellation)
     {
-        if (await store.WriteAsync(() => store.Uploads.Next(_maxWrites, _size.Bytes), cancellation)
-            is not { } upload)
+        if (await store.WriteAsync(() => store.Uploads.Next(_maxWrites, _size.Bytes), cancellation) is not { } upload)
         {
             return;
         }
@@ -142,7 +147,11 @@ internal sealed class Uploader(DeviceStore store, ClusterCalls cluster, TimeProv
             return false;
         }
 
-        await store.WriteIfInHistoryAsync(history, () => store.Uploads.RecordCancelled(upload, time.GetUtcNow()), cancellation);
+        await store.WriteIfInHistoryAsync(
+            history,
+            () => store.Uploads.RecordCancelled(upload, time.GetUtcNow()),
+            cancellation
+        );
         return true;
     }
 }

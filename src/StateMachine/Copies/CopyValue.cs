@@ -43,12 +43,21 @@ public readonly record struct CopyValue(long Created, uint Writes, long TtlMs, R
     /// <paramref name="time"/>.
     /// </summary>
     public CopyValue WithExpiry(long? expiry, long time) =>
-        this with { TtlMs = expiry is not { } end ? 0 : (end - time) / 1000 is not 0 and var ttl ? ttl : 1 };
+        this with
+        {
+            TtlMs =
+                expiry is not { } end ? 0
+                : (end - time) / 1000 is not 0 and var ttl ? ttl
+                : 1,
+        };
 
     /// <summary>Writes the content.</summary>
     public byte[] Encode()
     {
-        var kind = ExpiryChangedAt != 0 ? IsMoved : TtlMs != 0 ? Expires : (byte)0;
+        var kind =
+            ExpiryChangedAt != 0 ? IsMoved
+            : TtlMs != 0 ? Expires
+            : (byte)0;
         var content = GC.AllocateUninitializedArray<byte>(HeadLength + (8 * kind) + Value.Length);
         var writer = new SpanWriter(content);
         writer.U8(kind);
@@ -70,12 +79,13 @@ public readonly record struct CopyValue(long Created, uint Writes, long TtlMs, R
     }
 
     /// <summary>Whether <see cref="Read"/> accepts a content.</summary>
-    public static bool IsReadable(ReadOnlySpan<byte> content) => content switch
-    {
-        [Headless, ..] => true,
-        [<= IsMoved and var kind, ..] => content.Length >= HeadLength + (8 * kind),
-        _ => false,
-    };
+    public static bool IsReadable(ReadOnlySpan<byte> content) =>
+        content switch
+        {
+            [Headless, ..] => true,
+            [<= IsMoved and var kind, ..] => content.Length >= HeadLength + (8 * kind),
+            _ => false,
+        };
 
     /// <summary>Reads the content of a version that is no delete.</summary>
     /// <exception cref="InvariantException">The content is damaged.</exception>
@@ -91,9 +101,12 @@ public readonly record struct CopyValue(long Created, uint Writes, long TtlMs, R
         var reader = new SpanReader(span, "content of a leaderless row");
         var kind = reader.U8("kind");
         var moved = kind == IsMoved ? (long)reader.U64BigEndian("moved") : 0;
-        return new CopyValue(reader.I64("created"), reader.U32("writes"), kind == 0
-            ? 0
-            : reader.I64("time to live"), content[reader.Offset..])
+        return new CopyValue(
+            reader.I64("created"),
+            reader.U32("writes"),
+            kind == 0 ? 0 : reader.I64("time to live"),
+            content[reader.Offset..]
+        )
         {
             ExpiryChangedAt = moved,
         };

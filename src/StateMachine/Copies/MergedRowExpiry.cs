@@ -33,9 +33,10 @@ public static class MergedRowExpiry
         }
 
         var expiry = row.Branches.Max(static branch => ExpiryOf(branch.Stamp, branch.Head) ?? long.MaxValue);
-        var content = HeadOf(row.Head).WithExpiry(
-            expiry == long.MaxValue ? null : expiry, row.Last.Time) with
-        { Value = row.Json() };
+        var content = HeadOf(row.Head).WithExpiry(expiry == long.MaxValue ? null : expiry, row.Last.Time) with
+        {
+            Value = row.Json(),
+        };
         return new RowVersion(row.Last, IsDelete: false, content.Encode());
     }
 
@@ -45,7 +46,9 @@ public static class MergedRowExpiry
 
     /// <summary>When the expiry of a row was last set, by a write or by a change of the expiry.</summary>
     public static long ExpirySetAt(MergedRow row) =>
-        row.Branches.Max(static branch => HeadOf(branch.Head).ExpiryChangedAt is > 0 and var moved ? moved : branch.Stamp.Time);
+        row.Branches.Max(static branch =>
+            HeadOf(branch.Head).ExpiryChangedAt is > 0 and var moved ? moved : branch.Stamp.Time
+        );
 
     /// <summary>
     /// Preserves a change of the expiry that was concurrent with a patch. The patch's branch only inherited its expiry,
@@ -56,8 +59,11 @@ public static class MergedRowExpiry
     /// <param name="other">The second.</param>
     public static MergedRow PreserveExpiryChanges(MergedRow merged, MergedRow one, MergedRow other)
     {
-        var replaced = one.Branches.Concat(other.Branches)
-            .Where(branch => HeadOf(branch.Head).ExpiryChangedAt > branch.Stamp.Time && !merged.Writes.Contains(branch.Stamp))
+        var replaced = one
+            .Branches.Concat(other.Branches)
+            .Where(branch =>
+                HeadOf(branch.Head).ExpiryChangedAt > branch.Stamp.Time && !merged.Writes.Contains(branch.Stamp)
+            )
             .OrderBy(static branch => branch.Stamp)
             .ToList();
         return replaced.Count == 0 || !merged.IsBranched ? merged : MapHeads(merged, Inherit);
@@ -68,9 +74,16 @@ public static class MergedRowExpiry
             foreach (var branch in replaced.Where(branch => seen.Has(branch.Stamp)))
             {
                 var moved = HeadOf(branch.Head);
-                if (head.ExpiryChangedAt > 0 && moved.ExpiryChangedAt > head.ExpiryChangedAt && moved.Created == head.Created)
+                if (
+                    head.ExpiryChangedAt > 0
+                    && moved.ExpiryChangedAt > head.ExpiryChangedAt
+                    && moved.Created == head.Created
+                )
                 {
-                    head = head.WithExpiry(moved.ExpiryOf(branch.Stamp.Time), stamp.Time) with { ExpiryChangedAt = moved.ExpiryChangedAt };
+                    head = head.WithExpiry(moved.ExpiryOf(branch.Stamp.Time), stamp.Time) with
+                    {
+                        ExpiryChangedAt = moved.ExpiryChangedAt,
+                    };
                 }
             }
 

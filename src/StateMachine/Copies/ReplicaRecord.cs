@@ -141,7 +141,8 @@ public static class ReplicaRecord
         if (kind is Merged or Branched)
         {
             return RowVersions.Of(
-                kind == Merged ? MergedRowCodec.Read(ref reader) : MergedRowCodec.ReadBranched(ref reader));
+                kind == Merged ? MergedRowCodec.Read(ref reader) : MergedRowCodec.ReadBranched(ref reader)
+            );
         }
 
         var origins = new (ulong, long)[reader.U16("origin count")];
@@ -208,15 +209,18 @@ public static class ReplicaRecord
         }
 
         var left = TryRead(mine);
-var right = TryRead(other);
+        var right = TryRead(other);
         if (left is null || right is null)
         {
             return left is not null || (right is null && mine.Span.SequenceCompareTo(other.Span) > 0) ? mine : other;
         }
 
-        if (left.Merged is { IsBranched: false } one && right.Merged is { IsBranched: false } two
+        if (
+            left.Merged is { IsBranched: false } one
+            && right.Merged is { IsBranched: false } two
             && (one.Seen.Covers(two.Seen), two.Seen.Covers(one.Seen)) is var (isAhead, isBehind)
-            && (isAhead != isBehind || (isAhead && one.Columns.IsEmpty != two.Columns.IsEmpty)))
+            && (isAhead != isBehind || (isAhead && one.Columns.IsEmpty != two.Columns.IsEmpty))
+        )
         {
             // A record that has seen all of the other takes nothing from it, because it may have deliberately dropped a
             // tombstone's columns.
@@ -224,24 +228,29 @@ var right = TryRead(other);
         }
 
         var both = left.Merge(right);
-        if (left.Merged is { } first && right.Merged is { } second && both.Merged is { IsBranched: true } joined
-            && MergedRowExpiry.PreserveExpiryChanges(joined, first, second) is var moved && moved != joined)
+        if (
+            left.Merged is { } first
+            && right.Merged is { } second
+            && both.Merged is { IsBranched: true } joined
+            && MergedRowExpiry.PreserveExpiryChanges(joined, first, second) is var moved
+            && moved != joined
+        )
         {
             both = RowVersions.Of(moved);
         }
 
         var merged = Encode(both);
         if (merged.AsSpan().SequenceEqual(mine.Span))
-{
-return mine;
-}
+        {
+            return mine;
+        }
 
-if (merged.AsSpan().SequenceEqual(other.Span))
-{
-return other;
-}
+        if (merged.AsSpan().SequenceEqual(other.Span))
+        {
+            return other;
+        }
 
-return merged;
+        return merged;
     }
 
     /// <summary>How many versions a record has.</summary>
@@ -262,9 +271,10 @@ return merged;
     /// <summary>
     /// A number that each write of a row changes: the time of a record of the first kind, and the hash of any other.
     /// </summary>
-    public static long StateOf(ReadOnlySpan<byte> record) => record is [Format, One, _, .. { Length: >= 8 } rest]
-        ? BinaryPrimitives.ReadInt64LittleEndian(rest)
-        : (long)HashOf(record);
+    public static long StateOf(ReadOnlySpan<byte> record) =>
+        record is [Format, One, _, .. { Length: >= 8 } rest]
+            ? BinaryPrimitives.ReadInt64LittleEndian(rest)
+            : (long)HashOf(record);
 
     private static bool IsReadable(RowVersion version) =>
         version.IsDelete || CopyValue.IsReadable(version.Content.Span);
@@ -272,8 +282,9 @@ return merged;
     /// <summary>The version of a valid record of the first kind; null for any other record.</summary>
     private static RowVersion? OnlyVersionOf(ReadOnlyMemory<byte> record) =>
         record.Span is [Format, One, <= Deleted, .. { Length: >= 16 } rest]
-            && BinaryPrimitives.ReadInt64LittleEndian(rest) > 0
-        && ReadVersion(record[HeadLength..]) is var version && IsReadable(version)
+        && BinaryPrimitives.ReadInt64LittleEndian(rest) > 0
+        && ReadVersion(record[HeadLength..]) is var version
+        && IsReadable(version)
             ? version
             : null;
 

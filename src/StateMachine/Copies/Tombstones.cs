@@ -18,19 +18,25 @@ public static class Tombstones
 
     /// <summary>Whether a version is neither a delete nor expired.</summary>
     public static bool IsLive(RowVersion version, long now) =>
-        !version.IsDelete && CopyValue.Read(version.Content) is var content
-        && !(content.ExpiryOf(version.Stamp.Time) <= now) && !content.Value.Span.SequenceEqual(_noValue);
+        !version.IsDelete
+        && CopyValue.Read(version.Content) is var content
+        && !(content.ExpiryOf(version.Stamp.Time) <= now)
+        && !content.Value.Span.SequenceEqual(_noValue);
 
     /// <summary>An expired version without its value. A delete stays as it is.</summary>
     public static RowVersion WithoutValue(RowVersion expired) =>
         expired.IsDelete
             ? expired
-            : expired with { Content = (CopyValue.Read(expired.Content) with { Value = _noValue }).Encode() };
+            : expired with
+            {
+                Content = (CopyValue.Read(expired.Content) with { Value = _noValue }).Encode(),
+            };
 
     /// <summary>
     /// Whether a row has no live version, and no stamp from the future, which a later write would have to exceed.
     /// </summary>
-    public static bool IsDead(RowVersions row, long now) => Latest(row.Seen) <= now && !row.Versions.Any(version => IsLive(version, now));
+    public static bool IsDead(RowVersions row, long now) =>
+        Latest(row.Seen) <= now && !row.Versions.Any(version => IsLive(version, now));
 
     /// <summary>The time of the latest write that was seen; 0 for none.</summary>
     public static long Latest(VersionVector seen)
@@ -49,12 +55,15 @@ public static class Tombstones
     /// recreated on the first must not get old columns from the last.
     /// </summary>
     /// <returns>Null when the record has no columns.</returns>
-    public static byte[]? WithoutColumns(ReadOnlyMemory<byte> record) => ReplicaRecord.Read(record).Merged switch
-    {
-        { IsBranched: true, Exists: true } row =>
-            ReplicaRecord.Encode(RowVersions.Of(row.WithHeads(static (_, _) => null))),
-        { Columns.IsEmpty: false } row =>
-            ReplicaRecord.Encode(RowVersions.Of(new MergedRow(row.Seen, [], row.Last, default, MergedRow.None.Columns))),
-        _ => null,
-    };
+    public static byte[]? WithoutColumns(ReadOnlyMemory<byte> record) =>
+        ReplicaRecord.Read(record).Merged switch
+        {
+            { IsBranched: true, Exists: true } row => ReplicaRecord.Encode(
+                RowVersions.Of(row.WithHeads(static (_, _) => null))
+            ),
+            { Columns.IsEmpty: false } row => ReplicaRecord.Encode(
+                RowVersions.Of(new MergedRow(row.Seen, [], row.Last, default, MergedRow.None.Columns))
+            ),
+            _ => null,
+        };
 }

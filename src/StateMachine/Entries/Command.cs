@@ -8,30 +8,33 @@ namespace RaftCluster.StateMachine;
 public abstract record Command(string Table)
 {
     /// <summary>Converts the command to its operation, without the precondition.</summary>
-    public Operation ToOperation() => this switch
-    {
-        Put put => new Operation.Put(Table, put.Key, put.Value, put.ContentType),
-        Delete delete => new Operation.Delete(Table, delete.Key),
-        DeleteRange range => new Operation.DeleteRange(Table, range.Start, range.End),
-        _ => throw new InvariantException($"unknown command {this}"),
-    };
+    public Operation ToOperation() =>
+        this switch
+        {
+            Put put => new Operation.Put(Table, put.Key, put.Value, put.ContentType),
+            Delete delete => new Operation.Delete(Table, delete.Key),
+            DeleteRange range => new Operation.DeleteRange(Table, range.Start, range.End),
+            _ => throw new InvariantException($"unknown command {this}"),
+        };
 
     /// <summary>The version that a command's operation wrote, or the number of rows that it removed.</summary>
-    internal static long CountOf(OperationResult? result) => result switch
-    {
-        OperationResult.Written written => written.Version,
-        OperationResult.Deleted deleted => deleted.Existed ? 1 : 0,
-        OperationResult.RangeDeleted range => range.Count,
-        _ => throw new InvariantException("a command's operation does not fail"),
-    };
+    internal static long CountOf(OperationResult? result) =>
+        result switch
+        {
+            OperationResult.Written written => written.Version,
+            OperationResult.Deleted deleted => deleted.Existed ? 1 : 0,
+            OperationResult.RangeDeleted range => range.Count,
+            _ => throw new InvariantException("a command's operation does not fail"),
+        };
 
     /// <summary>Builds the outcome of a command from the number that <see cref="CountOf"/> describes.</summary>
-    internal static Outcome OutcomeOf(CommandKind kind, long revision, long count) => kind switch
-    {
-        CommandKind.Put => new Outcome.Written(revision, count),
-        CommandKind.Delete when count == 0 => new Outcome.Absent(revision),
-        _ => new Outcome.Deleted(revision, count),
-    };
+    internal static Outcome OutcomeOf(CommandKind kind, long revision, long count) =>
+        kind switch
+        {
+            CommandKind.Put => new Outcome.Written(revision, count),
+            CommandKind.Delete when count == 0 => new Outcome.Absent(revision),
+            _ => new Outcome.Deleted(revision, count),
+        };
 
     /// <summary>Inserts or replaces a row.</summary>
     /// <param name="Table">The table's name.</param>
@@ -44,7 +47,8 @@ public abstract record Command(string Table)
         ReadOnlyMemory<byte> Key,
         ReadOnlyMemory<byte> Value,
         string? ContentType,
-        Precondition When) : Command(Table);
+        Precondition When
+    ) : Command(Table);
 
     /// <summary>Removes a row.</summary>
     /// <param name="Table">The table's name.</param>
@@ -56,5 +60,6 @@ public abstract record Command(string Table)
     /// <param name="Table">The table's name.</param>
     /// <param name="Start">The first key that is removed; empty for the first of the table.</param>
     /// <param name="End">The first key that is kept; empty for no bound.</param>
-    public sealed record DeleteRange(string Table, ReadOnlyMemory<byte> Start, ReadOnlyMemory<byte> End) : Command(Table);
+    public sealed record DeleteRange(string Table, ReadOnlyMemory<byte> Start, ReadOnlyMemory<byte> End)
+        : Command(Table);
 }

@@ -11,7 +11,10 @@ internal sealed class DirectWrites(IRowChanges rows, ChangeList changes, Quotas 
 {
     /// <summary>Whether a command can use the fast path. Its row must be the one that was last looked up.</summary>
     public bool CanApply(in TransactionView command, in RowMetadata current) =>
-        current.Lease == 0 && !SystemTables.IsSystem(command.Table) && !shared.Has(command.Table) && command.Kind switch
+        current.Lease == 0
+        && !SystemTables.IsSystem(command.Table)
+        && !shared.Has(command.Table)
+        && command.Kind switch
         {
             CommandKind.Put => !quotas.Any || quotas.Fits(rows, current, command),
             CommandKind.DeleteRange => !rows.HasLeases || !HasLeasedRows(command),

@@ -9,7 +9,10 @@ internal sealed partial class EntryApplication
     /// The results of the revisions before the first failed one; or the failure, if the very first revision failed.
     /// </returns>
     private Outcome Import(
-        ref AppliedPosition position, ImmutableArray<Operation> operations, ReadOnlySpan<Fence> fences)
+        ref AppliedPosition position,
+        ImmutableArray<Operation> operations,
+        ReadOnlySpan<Fence> fences
+    )
     {
         var results = ImmutableArray.CreateBuilder<OperationResult>(operations.Length);
         while (results.Count < operations.Length)

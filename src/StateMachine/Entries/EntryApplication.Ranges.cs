@@ -22,7 +22,7 @@ internal sealed partial class EntryApplication
         }
 
         var table = Encoding.UTF8.GetBytes(clearing.Table);
-var range = clearing.Range;
+        var range = clearing.Range;
         if (_guards.Any && _guards.FindMissingFence(table, range.Start.Span, range.End.Span, fences) is { } guard)
         {
             return TransactionEvaluation.Fenced(new Overlay(_rows, position), position.Revision, guard);
@@ -38,7 +38,11 @@ var range = clearing.Range;
             }
 
             Commit(ref position, overlay);
-            return first with { Revision = position.Revision, Results = first.Results.Add(new OperationResult.RangeDeleted(removed)) };
+            return first with
+            {
+                Revision = position.Revision,
+                Results = first.Results.Add(new OperationResult.RangeDeleted(removed)),
+            };
         }
 
         foreach (var (lease, row) in _rows.LeasedRows(table, range))
@@ -49,7 +53,11 @@ var range = clearing.Range;
         DropLostVersions(overlay, clearing.Table);
         var size = _rows.SizeOf(clearing.Table, range, clearing.Known, position.Revision);
         Commit(ref position, overlay, size.Rows > 0 ? new Cleared(table, range, size) : null);
-        return first with { Revision = position.Revision, Results = first.Results.Add(new OperationResult.RangeDeleted(size.Rows)) };
+        return first with
+        {
+            Revision = position.Revision,
+            Results = first.Results.Add(new OperationResult.RangeDeleted(size.Rows)),
+        };
     }
 
     /// <summary>A range of rows that is removed at once.</summary>

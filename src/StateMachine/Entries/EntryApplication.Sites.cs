@@ -13,7 +13,17 @@ internal sealed partial class EntryApplication
     private Outcome MergeChanges(ref AppliedPosition position, Transaction transaction, Operation.MergeChanges merge)
     {
         var overlay = new Overlay(_rows, position);
-        var admission = TransactionEvaluation.Run(transaction with { Then = [], Else = [] }, overlay, _guards, [], _shared);
+        var admission = TransactionEvaluation.Run(
+            transaction with
+            {
+                Then = [],
+                Else = [],
+            },
+            overlay,
+            _guards,
+            [],
+            _shared
+        );
         if (admission is not Outcome.Transacted { Succeeded: true })
         {
             return admission;
@@ -21,7 +31,7 @@ internal sealed partial class EntryApplication
 
         _rows.Begin(isLast: false);
         var before = position.Revision;
-var isComplete = false;
+        var isComplete = false;
         foreach (var change in JoinChunks(overlay, merge).SelectMany(SiteChange.ReadAll))
         {
             if (change.Kind == SiteChangeKind.Commit)
@@ -37,7 +47,7 @@ var isComplete = false;
             {
                 Commit(ref position, overlay, isStamped: true);
                 overlay = new Overlay(_rows, position);
-isComplete = false;
+                isComplete = false;
             }
 
             Merge(overlay, change, merge.Sender);
@@ -51,9 +61,15 @@ isComplete = false;
             overlay = new Overlay(_rows, position);
         }
 
-        var rest = TransactionEvaluation.Run(Transaction.Of(transaction.Then.AsSpan()[1..]), overlay, _guards, [], _shared) as Outcome.Transacted;
+        var rest =
+            TransactionEvaluation.Run(Transaction.Of(transaction.Then.AsSpan()[1..]), overlay, _guards, [], _shared)
+            as Outcome.Transacted;
         Commit(ref position, overlay, isStamped: true);
-        return new Outcome.Transacted(position.Revision, true, [new OperationResult.Merged(position.Revision > before), .. rest?.Results ?? []]);
+        return new Outcome.Transacted(
+            position.Revision,
+            true,
+            [new OperationResult.Merged(position.Revision > before), .. rest?.Results ?? []]
+        );
     }
 
     private void Merge(Overlay overlay, in SiteChange change, ulong sender)
@@ -66,12 +82,17 @@ isComplete = false;
                 break;
             case (SiteChangeKind.Lost, { } table):
                 new RowLosses(overlay, _shared, table, record.Key).Keep(
-                    record.Versions.Newest!, ConflictRecord.WinnersOf(record), copiedFrom: sender);
+                    record.Versions.Newest!,
+                    ConflictRecord.WinnersOf(record),
+                    copiedFrom: sender
+                );
                 break;
             case (SiteChangeKind.CopiedLost, { } table):
                 // No source is recorded. Otherwise the sites could pass a dropped version around forever.
                 new RowLosses(overlay, _shared, table, record.Key).Keep(
-                    record.Versions.Newest!, ConflictRecord.WinnersOf(record));
+                    record.Versions.Newest!,
+                    ConflictRecord.WinnersOf(record)
+                );
                 break;
             case (SiteChangeKind.JustLost, { } table):
                 new RowLosses(overlay, _shared, table, record.Key).KeepFromRemote(record, sender);
@@ -123,9 +144,12 @@ isComplete = false;
     /// </returns>
     private Cleared? EndSharing(in AppliedPosition position, Overlay overlay)
     {
-        if (overlay.Changes.FirstOrDefault(static row => row.Id.Table.AsSpan().SequenceEqual("$tables"u8)) is not { } defined
+        if (
+            overlay.Changes.FirstOrDefault(static row => row.Id.Table.AsSpan().SequenceEqual("$tables"u8))
+                is not { } defined
             || _shared.Find(defined.Id.Key) is not { Name: var table }
-            || SharedTable.Read(table, defined.Value.Span) is not null)
+            || SharedTable.Read(table, defined.Value.Span) is not null
+        )
         {
             return null;
         }
@@ -133,7 +157,10 @@ isComplete = false;
         var keys = KeyRange.Prefix(SharedRows.KeyOf(table, []));
         foreach (var open in overlay.Scan(SystemTables.Conflicts, keys, withValues: false).ToList())
         {
-            if (overlay.Find(SystemTables.Versions, open.Key.Span) is { } stored && SharedRecord.Read(stored.Value) is var record)
+            if (
+                overlay.Find(SystemTables.Versions, open.Key.Span) is { } stored
+                && SharedRecord.Read(stored.Value) is var record
+            )
             {
                 overlay.Delete(SystemTables.Conflicts, open.Key.Span);
                 foreach (var version in record.Versions.Versions.Skip(1))
@@ -152,7 +179,10 @@ isComplete = false;
     /// </summary>
     private void DropLostVersions(Overlay overlay, string table)
     {
-        if (_shared.Conflicts.Lost.ContainsKey(table) && !overlay.GetMetadata(SystemTables.Tables, Encoding.UTF8.GetBytes(table)).Exists)
+        if (
+            _shared.Conflicts.Lost.ContainsKey(table)
+            && !overlay.GetMetadata(SystemTables.Tables, Encoding.UTF8.GetBytes(table)).Exists
+        )
         {
             _ = Operation.DeleteRange.Remove(overlay, SystemTables.Conflicts, SharedRows.KeysOf(table));
         }

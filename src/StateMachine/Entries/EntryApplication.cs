@@ -87,7 +87,12 @@ internal sealed partial class EntryApplication
     /// <param name="outcomes">What each transaction did.</param>
     /// <returns>The position after it.</returns>
     public AppliedPosition Apply(
-        in AppliedPosition before, long index, long term, ReadOnlySpan<byte> entry, out Outcome[] outcomes)
+        in AppliedPosition before,
+        long index,
+        long term,
+        ReadOnlySpan<byte> entry,
+        out Outcome[] outcomes
+    )
     {
         Invariant.Holds(index > before.Index, "entries arrive in the log's order, each once");
         Invariant.Holds(term >= before.Term, "terms never go back");
@@ -120,9 +125,11 @@ internal sealed partial class EntryApplication
         for (var i = 0; reader.Next(out var transaction); i++)
         {
             _rows.Begin(isLast: i == outcomes.Length - 1);
-            outcomes[i] = _rows.Retain(transaction.Frame is { } frame
-                ? RunFramed(ref position, transaction, frame)
-                : Run(ref position, transaction, []));
+            outcomes[i] = _rows.Retain(
+                transaction.Frame is { } frame
+                    ? RunFramed(ref position, transaction, frame)
+                    : Run(ref position, transaction, [])
+            );
         }
 
         _storedOutcomes.Complete(position.Time);
@@ -173,11 +180,18 @@ internal sealed partial class EntryApplication
     private Outcome Run(ref AppliedPosition position, in TransactionView transaction, ReadOnlySpan<Fence> fences) =>
         transaction.Kind switch
         {
-            CommandKind.Put or CommandKind.Delete or CommandKind.DeleteRange => RunCommand(ref position, transaction, fences),
+            CommandKind.Put or CommandKind.Delete or CommandKind.DeleteRange => RunCommand(
+                ref position,
+                transaction,
+                fences
+            ),
             CommandKind.Transaction when transaction.Transaction!.Then is [Operation.MergeChanges merge, ..] =>
                 MergeChanges(ref position, transaction.Transaction, merge),
-            CommandKind.Transaction when transaction.Transaction!.Then is [Operation.Import, ..] =>
-                Import(ref position, transaction.Transaction.Then, fences),
+            CommandKind.Transaction when transaction.Transaction!.Then is [Operation.Import, ..] => Import(
+                ref position,
+                transaction.Transaction.Then,
+                fences
+            ),
             CommandKind.Transaction => Transact(ref position, transaction.Transaction!, fences),
             CommandKind.Clear => Clear(ref position, transaction.Clearing!, fences),
             _ => throw new InvariantException($"unknown command {transaction.Kind}"),
@@ -190,7 +204,8 @@ internal sealed partial class EntryApplication
     private Outcome RunCommand(ref AppliedPosition position, in TransactionView command, ReadOnlySpan<Fence> fences)
     {
         var isRange = command.Kind == CommandKind.DeleteRange;
-        var missing = !_guards.Any ? null
+        var missing =
+            !_guards.Any ? null
             : isRange ? _guards.FindMissingFence(command.Table, command.Start, command.End, fences)
             : _guards.FindMissingFence(command.Table, command.Key, fences);
         if (missing is not null)
@@ -249,8 +264,8 @@ internal sealed partial class EntryApplication
         return transacted with { Revision = position.Revision };
     }
 
-    private void BeginRevision(in AppliedPosition position) => _changes.Begin(
-        position.StateHash, position.Revision + 1, position.Term, position.Index, position.Time);
+    private void BeginRevision(in AppliedPosition position) =>
+        _changes.Begin(position.StateHash, position.Revision + 1, position.Term, position.Index, position.Time);
 
     private void Commit(ref AppliedPosition position)
     {
@@ -370,7 +385,10 @@ internal sealed partial class EntryApplication
                 _shared.OnSiteChanged(row.Id.Key, row.Metadata.Exists ? row.Value.Span : default);
                 break;
             case SystemTables.Conflicts:
-                _shared.Conflicts.OnConflictRowChanged(row.Id.Key, (row.Metadata.Exists ? 1 : 0) - (row.Before.Exists ? 1 : 0));
+                _shared.Conflicts.OnConflictRowChanged(
+                    row.Id.Key,
+                    (row.Metadata.Exists ? 1 : 0) - (row.Before.Exists ? 1 : 0)
+                );
                 break;
             case SystemTables.Leases when row.Before.Created != row.Metadata.Created:
                 RecordLeaseEvents(row);

@@ -43,20 +43,28 @@ public static class EntryCodec
     // Invalid UTF-16 must throw instead of being replaced: otherwise two different names could get the same bytes.
     private static readonly UTF8Encoding Utf8 = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
 
-    /// <summary>Encodes a transaction of one command, ready for <see cref="ComposeEntry"/>. The value is copied once.</summary>
+    /// <summary>
+    /// Encodes a transaction of one command, ready for <see cref="ComposeEntry"/>. The value is copied once.
+    /// </summary>
     /// <param name="command">The command, within <see cref="FieldLimits"/>.</param>
     /// <returns>The transaction with its length in front, exactly sized.</returns>
     /// <exception cref="InvariantException">
     /// The command exceeds a limit that the caller should have checked.
     /// </exception>
-    public static byte[] EncodeTransaction(Command command) => command switch
-    {
-        Command.Put put => EncodePut(
-            put.Table, put.Key.Span, new ReadOnlySequence<byte>(put.Value), put.ContentType, put.When),
-        Command.Delete delete => EncodeDelete(delete),
-        Command.DeleteRange range => EncodeDeleteRange(range),
-        _ => throw new InvariantException($"no encoding for {command.GetType().Name}"),
-    };
+    public static byte[] EncodeTransaction(Command command) =>
+        command switch
+        {
+            Command.Put put => EncodePut(
+                put.Table,
+                put.Key.Span,
+                new ReadOnlySequence<byte>(put.Value),
+                put.ContentType,
+                put.When
+            ),
+            Command.Delete delete => EncodeDelete(delete),
+            Command.DeleteRange range => EncodeDeleteRange(range),
+            _ => throw new InvariantException($"no encoding for {command.GetType().Name}"),
+        };
 
     /// <summary>Encodes a transaction of several operations.</summary>
     /// <param name="transaction">The transaction, within its limits and <see cref="FieldLimits"/>.</param>
@@ -64,7 +72,8 @@ public static class EntryCodec
     /// <exception cref="InvariantException">
     /// The transaction exceeds a limit that the caller should have checked.
     /// </exception>
-    public static byte[] EncodeTransaction(Transaction transaction) => EncodeTransactionWithFormat(EntryFormats.OfTransactions, transaction);
+    public static byte[] EncodeTransaction(Transaction transaction) =>
+        EncodeTransactionWithFormat(EntryFormats.OfTransactions, transaction);
 
     /// <summary>
     /// Encodes a transaction that contains values which older nodes do not understand, even though they know its
@@ -116,9 +125,14 @@ public static class EntryCodec
     /// An encoded command or transaction, as from <see cref="EncodeTransaction(Command)"/>.
     /// </param>
     /// <returns>The framed transaction with its length in front, exactly sized.</returns>
-    /// <exception cref="InvariantException">Something is beyond a limit, or the transaction is framed already.</exception>
+    /// <exception cref="InvariantException">
+    /// Something is beyond a limit, or the transaction is framed already.
+    /// </exception>
     public static byte[] EncodeFramed(
-        IdempotencyOptions? key, ReadOnlySpan<Fence> fences, ReadOnlySpan<byte> encodedTransaction)
+        IdempotencyOptions? key,
+        ReadOnlySpan<Fence> fences,
+        ReadOnlySpan<byte> encodedTransaction
+    )
     {
         Invariant.Holds(HasValidLength(encodedTransaction), "a transaction is as long as it says");
         var writer = new ByteWriter();
@@ -146,14 +160,23 @@ public static class EntryCodec
     /// <param name="contentType">The value's media type; null when none was given.</param>
     /// <param name="when">What must be true of the row.</param>
     /// <returns>The transaction with its length in front, exactly sized.</returns>
-    /// <exception cref="InvariantException">Something is beyond a limit of this class: the caller did not check it.</exception>
+    /// <exception cref="InvariantException">
+    /// Something is beyond a limit of this class: the caller did not check it.
+    /// </exception>
     public static byte[] EncodePut(
-        string table, ReadOnlySpan<byte> key, in ReadOnlySequence<byte> value, string? contentType, Precondition when)
+        string table,
+        ReadOnlySpan<byte> key,
+        in ReadOnlySequence<byte> value,
+        string? contentType,
+        Precondition when
+    )
     {
         CheckKey(key);
         var typeLength = contentType is null ? 0 : Utf8.GetByteCount(contentType);
         Invariant.Holds(typeLength <= FieldLimits.MaximumContentTypeLength, "a content type is within its limit");
-        var tailLength = checked((int)(Length(when) + SpanWriter.LengthOfKey(key.Length) + 1 + typeLength + value.Length));
+        var tailLength = checked(
+            (int)(Length(when) + SpanWriter.LengthOfKey(key.Length) + 1 + typeLength + value.Length)
+        );
         var transaction = StartCommand(CommandKind.Put, table, tailLength, key.Length, out var writer);
         Write(ref writer, when);
         writer.Key(key);
@@ -167,11 +190,15 @@ public static class EntryCodec
     /// <summary>Builds a log entry from a header and encoded transactions.</summary>
     /// <param name="id">The id that identifies the entry.</param>
     /// <param name="time">The leader's time in microseconds since 1970 (UTC); not negative.</param>
-    /// <param name="transactions">What <see cref="EncodeTransaction(Command)"/> made, at most <see cref="MaximumTransactions"/>.</param>
+    /// <param name="transactions">
+    /// What <see cref="EncodeTransaction(Command)"/> made, at most <see cref="MaximumTransactions"/>.
+    /// </param>
     /// <returns>The entry in one exactly sized array.</returns>
     public static byte[] ComposeEntry(
-        RequestId id, long time, params ReadOnlySpan<ReadOnlyMemory<byte>> transactions) =>
-        ComposeEntryForVersion(stateVersion: 0, id, time, transactions);
+        RequestId id,
+        long time,
+        params ReadOnlySpan<ReadOnlyMemory<byte>> transactions
+    ) => ComposeEntryForVersion(stateVersion: 0, id, time, transactions);
 
     /// <summary>
     /// Builds an entry for a cluster with a given state version. From <see cref="EntryFormats.OfNewestStore"/> on, the
@@ -179,7 +206,11 @@ public static class EntryCodec
     /// </summary>
     /// <inheritdoc cref="ComposeEntry"/>
     public static byte[] ComposeEntryForVersion(
-        int stateVersion, RequestId id, long time, ReadOnlySpan<ReadOnlyMemory<byte>> transactions)
+        int stateVersion,
+        RequestId id,
+        long time,
+        ReadOnlySpan<ReadOnlyMemory<byte>> transactions
+    )
     {
         Invariant.Holds(time >= 0, "an entry's time is after 1970");
         Invariant.Holds(transactions.Length <= MaximumTransactions, "the transactions fit into one entry");
@@ -215,16 +246,19 @@ public static class EntryCodec
     /// <param name="encodedTransaction">
     /// An encoded command or transaction, as from <see cref="EncodeTransaction(Command)"/>.
     /// </param>
-    public static byte FormatOf(ReadOnlySpan<byte> encodedTransaction) => KindOf(encodedTransaction) switch
-    {
-        <= CommandKind.DeleteRange => PlainFormat,
-        CommandKind.Later => encodedTransaction[LengthPrefix + 1],
-        _ => EntryFormats.OfTransactions,
-    };
+    public static byte FormatOf(ReadOnlySpan<byte> encodedTransaction) =>
+        KindOf(encodedTransaction) switch
+        {
+            <= CommandKind.DeleteRange => PlainFormat,
+            CommandKind.Later => encodedTransaction[LengthPrefix + 1],
+            _ => EntryFormats.OfTransactions,
+        };
 
     /// <summary>Reads the header of an entry.</summary>
     /// <param name="entry">An entry that is not empty.</param>
-    /// <exception cref="InvariantException">The header is cut short, or of a format this code does not know.</exception>
+    /// <exception cref="InvariantException">
+    /// The header is cut short, or of a format this code does not know.
+    /// </exception>
     public static EntryHeader ReadHeader(ReadOnlySpan<byte> entry)
     {
         var reader = new SpanReader(entry, "log entry");
@@ -233,7 +267,9 @@ public static class EntryCodec
 
     /// <summary>Reads the transactions one after the other, each checked in full when it is reached.</summary>
     /// <param name="entry">An entry that is not empty; the transactions are slices of it.</param>
-    /// <exception cref="InvariantException">The header is cut short, or of a format this code does not know.</exception>
+    /// <exception cref="InvariantException">
+    /// The header is cut short, or of a format this code does not know.
+    /// </exception>
     public static EntryReader ReadTransactions(ReadOnlySpan<byte> entry) => new(entry);
 
     /// <summary>Reads the kind of a transaction, skipping a <see cref="CommandKind.Later"/> wrapper.</summary>
@@ -242,13 +278,19 @@ public static class EntryCodec
     internal static CommandKind ReadKind(scoped ref SpanReader reader, byte format = Format)
     {
         var kind = (CommandKind)reader.U8("command kind");
-        reader.Require(kind <= CommandKind.DeleteRange || format >= EntryFormats.OfTransactions, "command kind is unknown in this format");
+        reader.Require(
+            kind <= CommandKind.DeleteRange || format >= EntryFormats.OfTransactions,
+            "command kind is unknown in this format"
+        );
         if (kind != CommandKind.Later)
         {
             return kind;
         }
 
-        reader.Require(reader.U8("oldest format") is > EntryFormats.OfTransactions and var minFormat && minFormat <= format, "what is of a later format does not fit into this one");
+        reader.Require(
+            reader.U8("oldest format") is > EntryFormats.OfTransactions and var minFormat && minFormat <= format,
+            "what is of a later format does not fit into this one"
+        );
         return (CommandKind)reader.U8("command kind");
     }
 
@@ -275,20 +317,38 @@ public static class EntryCodec
 
     private static byte[] EncodeDeleteRange(Command.DeleteRange range)
     {
-        Invariant.Holds(range.Start.Length <= FieldLimits.MaximumBoundLength, "a range's start is within a key's limit");
+        Invariant.Holds(
+            range.Start.Length <= FieldLimits.MaximumBoundLength,
+            "a range's start is within a key's limit"
+        );
         Invariant.Holds(range.End.Length <= FieldLimits.MaximumBoundLength, "a range's end is within a key's limit");
         var tailLength = SpanWriter.LengthOfKey(range.Start.Length) + range.End.Length;
-        var transaction = StartCommand(CommandKind.DeleteRange, range.Table, tailLength, Math.Max(range.Start.Length, range.End.Length), out var writer);
+        var transaction = StartCommand(
+            CommandKind.DeleteRange,
+            range.Table,
+            tailLength,
+            Math.Max(range.Start.Length, range.End.Length),
+            out var writer
+        );
         writer.Key(range.Start.Span);
         writer.Bytes(range.End.Span);
         writer.AssertFull();
         return transaction;
     }
 
-    private static byte[] StartCommand(CommandKind kind, string table, int tailLength, int maxKeyLength, out SpanWriter writer)
+    private static byte[] StartCommand(
+        CommandKind kind,
+        string table,
+        int tailLength,
+        int maxKeyLength,
+        out SpanWriter writer
+    )
     {
         var tableLength = Utf8.GetByteCount(table);
-        Invariant.Holds(tableLength is >= 1 and <= FieldLimits.MaximumTableLength, "a table's name is within its limits");
+        Invariant.Holds(
+            tableLength is >= 1 and <= FieldLimits.MaximumTableLength,
+            "a table's name is within its limits"
+        );
         var isLong = maxKeyLength > FieldLimits.MaximumKeyLength;
         var length = checked((isLong ? LengthOfLater : 0) + 1 + 1 + tableLength + tailLength);
         var transaction = GC.AllocateUninitializedArray<byte>(checked(LengthPrefix + length));
@@ -311,7 +371,10 @@ public static class EntryCodec
     private static void Write(ref SpanWriter writer, in Precondition when)
     {
         var revisions = Revisions(when);
-        Invariant.Holds(revisions.Length <= FieldLimits.MaximumRevisions, "a precondition names no more revisions than its limit");
+        Invariant.Holds(
+            revisions.Length <= FieldLimits.MaximumRevisions,
+            "a precondition names no more revisions than its limit"
+        );
         writer.U8((byte)when.Kind);
         writer.U8((byte)revisions.Length);
         foreach (var revision in revisions)
@@ -321,12 +384,13 @@ public static class EntryCodec
         }
     }
 
-    private static ReadOnlySpan<long> Revisions(in Precondition when) => when.Kind switch
-    {
-        PreconditionKind.RevisionIn or PreconditionKind.RevisionNotIn => when.Revisions.AsSpan(),
-        PreconditionKind.None or PreconditionKind.Exists or PreconditionKind.Absent => [],
-        _ => throw new InvariantException($"unknown precondition {when.Kind}"),
-    };
+    private static ReadOnlySpan<long> Revisions(in Precondition when) =>
+        when.Kind switch
+        {
+            PreconditionKind.RevisionIn or PreconditionKind.RevisionNotIn => when.Revisions.AsSpan(),
+            PreconditionKind.None or PreconditionKind.Exists or PreconditionKind.Absent => [],
+            _ => throw new InvariantException($"unknown precondition {when.Kind}"),
+        };
 
     private static void CheckKey(ReadOnlySpan<byte> key) =>
         Invariant.Holds(key.Length is >= 1 and <= FieldLimits.MaximumLongKeyLength, "a key is within its limits");
@@ -342,6 +406,5 @@ public static class EntryCodec
 
     private static bool HasValidLength(ReadOnlySpan<byte> transaction) =>
         transaction.Length > LengthPrefix
-        && BinaryPrimitives.ReadUInt32LittleEndian(transaction)
-            == (uint)(transaction.Length - LengthPrefix);
+        && BinaryPrimitives.ReadUInt32LittleEndian(transaction) == (uint)(transaction.Length - LengthPrefix);
 }

@@ -106,13 +106,19 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
         }
     }
 
-    private static long MaxCostOf(Operation operation) => operation switch
-    {
-        Operation.DeleteRange or Operation.EndLeases or Operation.TrimLease or Operation.RenewExpiry
-            or Operation.MergeChanges or Operation.Upload or Operation.Put { Table: SystemTables.Tables } => Unbounded,
-        Operation.Get or Operation.Range => 0,
-        _ => MaxRewriteLength,
-    };
+    private static long MaxCostOf(Operation operation) =>
+        operation switch
+        {
+            Operation.DeleteRange
+            or Operation.EndLeases
+            or Operation.TrimLease
+            or Operation.RenewExpiry
+            or Operation.MergeChanges
+            or Operation.Upload
+            or Operation.Put { Table: SystemTables.Tables } => Unbounded,
+            Operation.Get or Operation.Range => 0,
+            _ => MaxRewriteLength,
+        };
 
     private void Add(Operation operation)
     {
@@ -168,8 +174,11 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
             Operation.Rewrite rewrite => [(rewrite.Table, rewrite.Key, rewrite.Value?.Length ?? 0)],
             Operation.MergeRow merge => [(merge.Table, merge.Touches()[0].Start, merge.Record.Length)],
             Operation.AcquireLock acquire =>
-                [(acquire.Table, Encoding.UTF8.GetBytes(acquire.Name), acquire.Owner.Length)],
-            Operation.Upload upload => upload.Writes.SelectMany(static write => write.Rows)
+            [
+                (acquire.Table, Encoding.UTF8.GetBytes(acquire.Name), acquire.Owner.Length),
+            ],
+            Operation.Upload upload => upload
+                .Writes.SelectMany(static write => write.Rows)
                 .Select(row => (upload.Tables[row.Table].Name, row.Key, row.Value.Length)),
             _ => [],
         };
@@ -194,8 +203,8 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
 
     /// <summary>Counts a row that is written again in full, while the old version moves into the history.</summary>
     private void Rewrite(string table, ReadOnlySpan<byte> key, int writtenBytes) =>
-        Bytes += PerChange
-            + (2 * (LengthOfRow(table, key) + LengthOfRecord(table, key) + Grow(table, key, writtenBytes)));
+        Bytes +=
+            PerChange + (2 * (LengthOfRow(table, key) + LengthOfRecord(table, key) + Grow(table, key, writtenBytes)));
 
     /// <summary>
     /// Counts a renewed expiry. A merged record always passes through the entry's temporary files, which doubles the
@@ -217,8 +226,10 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
         }
 
         Bytes += (PerMergedByte - 1L) * merge.Changes.Length;
-        CountEach(SiteChange.ReadAll(merge.Changes).Where(static change => change.Kind == SiteChangeKind.Row), change =>
-            Replace(change.Table, SharedRecord.Read(change.Record).Key.Span, change.Record.Length));
+        CountEach(
+            SiteChange.ReadAll(merge.Changes).Where(static change => change.Kind == SiteChangeKind.Row),
+            change => Replace(change.Table, SharedRecord.Read(change.Record).Key.Span, change.Record.Length)
+        );
     }
 
     /// <summary>When a table stops being shared, its conflicting versions are written again as lost versions.</summary>
@@ -226,8 +237,10 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
     {
         if (IsShared(table) && SharedTable.Read(table, definition) is null)
         {
-            CountEach(rows.Range(SystemTables.Conflicts, SharedRows.KeysOf(table), rows.Position.Revision), conflict =>
-                Bytes += LengthOfRow(SystemTables.Versions, conflict.Key.Span));
+            CountEach(
+                rows.Range(SystemTables.Conflicts, SharedRows.KeysOf(table), rows.Position.Revision),
+                conflict => Bytes += LengthOfRow(SystemTables.Versions, conflict.Key.Span)
+            );
         }
     }
 
@@ -235,8 +248,10 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
     {
         if (_hasRecords || !IsCountedInFull(table))
         {
-            CountEach(rows.Range(table, range, rows.Position.Revision), row =>
-                Bytes += PerChange + row.Key.Length + row.Value.Length + LengthOfRecord(table, row.Key.Span));
+            CountEach(
+                rows.Range(table, range, rows.Position.Revision),
+                row => Bytes += PerChange + row.Key.Length + row.Value.Length + LengthOfRecord(table, row.Key.Span)
+            );
         }
     }
 
@@ -264,7 +279,7 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
             if (isSmall)
             {
                 _slack = _slack - all;
-Bytes = Bytes + all;
+                Bytes = Bytes + all;
             }
         }
 

@@ -58,8 +58,10 @@ public ref struct EntryReader
         return kind switch
         {
             CommandKind.Transaction => new TransactionView(TransactionCodec.Read(ref reader), frame),
-            CommandKind.Clear when format >= EntryFormats.OfClearings =>
-                new TransactionView(ClearingCodec.Read(ref reader), frame),
+            CommandKind.Clear when format >= EntryFormats.OfClearings => new TransactionView(
+                ClearingCodec.Read(ref reader),
+                frame
+            ),
             _ => ReadCommand(ref reader, kind, frame),
         };
     }
@@ -87,7 +89,11 @@ public ref struct EntryReader
 
     /// <summary>Reads what follows the kind of a <see cref="Command"/>.</summary>
     private static TransactionView ReadCommand(
-        scoped ref SpanReader reader, CommandKind kind, TransactionFrame? frame) => kind switch
+        scoped ref SpanReader reader,
+        CommandKind kind,
+        TransactionFrame? frame
+    ) =>
+        kind switch
         {
             CommandKind.Put => ReadPut(ref reader, frame),
             CommandKind.Delete => ReadDelete(ref reader, frame),

@@ -22,16 +22,21 @@ public static class Growth
     }
 
     /// <summary>Whether a transaction may create or rewrite rows in user tables.</summary>
-    public static bool MayGrowUserTables(in TransactionView transaction) => transaction.Kind == CommandKind.Put
-        ? !SystemTables.IsSystem(transaction.Table)
-        : OperationsOf(transaction).Where(Grows).Any(static operation =>
-            operation is Operation.MergeChanges { Changes.IsEmpty: false } or Operation.Upload
-            || !SystemTables.IsSystem(operation.Table));
+    public static bool MayGrowUserTables(in TransactionView transaction) =>
+        transaction.Kind == CommandKind.Put
+            ? !SystemTables.IsSystem(transaction.Table)
+            : OperationsOf(transaction)
+                .Where(Grows)
+                .Any(static operation =>
+                    operation is Operation.MergeChanges { Changes.IsEmpty: false } or Operation.Upload
+                    || !SystemTables.IsSystem(operation.Table)
+                );
 
     /// <summary>The puts of a transaction that have a time to live, and so make a lease.</summary>
     /// <param name="transaction">What <see cref="EntryCodec"/> encoded, without a frame.</param>
     public static IEnumerable<Operation.Put> PutsWithTtl(ReadOnlySpan<byte> transaction) =>
-        OperationsOf(EntryReader.ReadStandalone(transaction)).OfType<Operation.Put>()
+        OperationsOf(EntryReader.ReadStandalone(transaction))
+            .OfType<Operation.Put>()
             .Where(static put => put.Lease.TtlMs > 0);
 
     /// <summary>Whether a transaction is a single put or delete, without a lease. This decodes nothing else.</summary>
@@ -49,12 +54,13 @@ public static class Growth
     /// <summary>
     /// The operations of all branches. For a clearing, the operations that accompany the removal of its range.
     /// </summary>
-    internal static IEnumerable<Operation> OperationsOf(in TransactionView transaction) => transaction switch
-    {
-        { Transaction: { } decoded } => Flatten(decoded.Then.Concat(decoded.Else)),
-        { Clearing: { } clearing } => Flatten(clearing.First.Then),
-        _ => [transaction.ToCommand().ToOperation()],
-    };
+    internal static IEnumerable<Operation> OperationsOf(in TransactionView transaction) =>
+        transaction switch
+        {
+            { Transaction: { } decoded } => Flatten(decoded.Then.Concat(decoded.Else)),
+            { Clearing: { } clearing } => Flatten(clearing.First.Then),
+            _ => [transaction.ToCommand().ToOperation()],
+        };
 
     /// <summary>Estimates the memory that the keys of a transaction need on each node.</summary>
     /// <param name="transaction">What <see cref="EntryCodec"/> encoded, without a frame.</param>
@@ -62,7 +68,11 @@ public static class Growth
     /// <param name="leases">This node's estimates for leases; null to ignore leases.</param>
     /// <param name="maxBytes">The limit at which to stop counting the memory for removals.</param>
     public static KeyMemory MemoryOfKeys(
-        ReadOnlySpan<byte> transaction, IStateMachine? store = null, LeaseMemory? leases = null, long maxBytes = 0)
+        ReadOnlySpan<byte> transaction,
+        IStateMachine? store = null,
+        LeaseMemory? leases = null,
+        long maxBytes = 0
+    )
     {
         var mayHaveLongKeys = transaction.Length > FieldLimits.MaximumKeyLength;
         if (store is null && !mayHaveLongKeys)
@@ -79,12 +89,17 @@ public static class Growth
         using var rows = store?.Read();
         if (read.Clearing is { } clearing)
         {
-            return new KeyMemory(rows?.MemoryToRemove(clearing.Table, clearing.Range, isClearing: true, maxBytes) ?? 0, 0);
+            return new KeyMemory(
+                rows?.MemoryToRemove(clearing.Table, clearing.Range, isClearing: true, maxBytes) ?? 0,
+                0
+            );
         }
 
         var decoded = read.Transaction ?? Transaction.Of(read.ToCommand().ToOperation());
         return new KeyMemory(
-            rows is null ? 0 : MemoryToRemove(decoded, rows, leases, maxBytes), mayHaveLongKeys ? BytesOfLongKeys(decoded) : 0);
+            rows is null ? 0 : MemoryToRemove(decoded, rows, leases, maxBytes),
+            mayHaveLongKeys ? BytesOfLongKeys(decoded) : 0
+        );
     }
 
     /// <summary>
@@ -103,8 +118,9 @@ public static class Growth
 
         using var rows = store.Read();
         var sum = 0L;
-        return end.Ids.SelectMany(rows.RowsOfLease).Any(
-            row => (sum += RemovalMemory.OfLeasedRow(row.Key.Length)) > maxBytes);
+        return end
+            .Ids.SelectMany(rows.RowsOfLease)
+            .Any(row => (sum += RemovalMemory.OfLeasedRow(row.Key.Length)) > maxBytes);
     }
 
     /// <summary>Returns the operation if the transaction only ends leases; otherwise null.</summary>
@@ -112,22 +128,27 @@ public static class Growth
     public static Operation.EndLeases? AsEndLeases(ReadOnlySpan<byte> transaction)
     {
         var reader = new SpanReader(transaction[EntryCodec.LengthPrefix..], "transaction");
-        return EntryCodec.ReadKind(ref reader) == CommandKind.Transaction
+        return
+            EntryCodec.ReadKind(ref reader) == CommandKind.Transaction
             && TransactionCodec.Read(ref reader).Then is [Operation.EndLeases end]
             ? end
             : null;
     }
 
-    private static long BytesOfLongKeys(Transaction transaction) => Flatten(transaction.Then.Concat(transaction.Else))
-        .Where(Grows)
-        .SelectMany(static operation => operation.Touches())
-        .Sum(static keys => IfLong(keys.Start.Length));
+    private static long BytesOfLongKeys(Transaction transaction) =>
+        Flatten(transaction.Then.Concat(transaction.Else))
+            .Where(Grows)
+            .SelectMany(static operation => operation.Touches())
+            .Sum(static keys => IfLong(keys.Start.Length));
 
     private static long IfLong(int length) => length > FieldLimits.MaximumKeyLength ? length : 0;
 
     private static long MemoryToRemove(Transaction transaction, IRowReader rows, LeaseMemory? leases, long maxBytes)
     {
-        var ofRanges = Math.Max(MemoryOfKeys(transaction.Then, rows, maxBytes), MemoryOfKeys(transaction.Else, rows, maxBytes));
+        var ofRanges = Math.Max(
+            MemoryOfKeys(transaction.Then, rows, maxBytes),
+            MemoryOfKeys(transaction.Else, rows, maxBytes)
+        );
         return leases is not null && (MayPutOnLease(transaction.Then) || MayPutOnLease(transaction.Else))
             ? Math.Max(ofRanges, MemoryOfLeases(transaction, rows, leases, maxBytes))
             : ofRanges;
@@ -140,10 +161,16 @@ public static class Growth
         {
             sum += branch[at] switch
             {
-                Operation.DeleteRange range =>
-                    rows.MemoryToRemove(range.Table, new KeyRange(range.Start, range.End), isClearing: false, maxBytes - sum),
-                Operation.Choose choose =>
-                    Math.Max(MemoryOfKeys(choose.Then, rows, maxBytes - sum), MemoryOfKeys(choose.Else, rows, maxBytes - sum)),
+                Operation.DeleteRange range => rows.MemoryToRemove(
+                    range.Table,
+                    new KeyRange(range.Start, range.End),
+                    isClearing: false,
+                    maxBytes - sum
+                ),
+                Operation.Choose choose => Math.Max(
+                    MemoryOfKeys(choose.Then, rows, maxBytes - sum),
+                    MemoryOfKeys(choose.Else, rows, maxBytes - sum)
+                ),
                 _ => 0,
             };
         }
@@ -155,19 +182,24 @@ public static class Growth
         branch.Any(static operation => operation is Operation.Choose || PutOf(operation).Lease > 0);
 
     private static long MemoryOfLeases(Transaction transaction, IRowReader rows, LeaseMemory leases, long maxBytes) =>
-        Flatten(transaction.Then.Concat(transaction.Else)).Select(PutOf)
+        Flatten(transaction.Then.Concat(transaction.Else))
+            .Select(PutOf)
             .GroupBy(static put => put.Lease, static put => (put.Table, put.Key))
-            .Max(puts => puts.Key > 0 ? leases.EstimateWith(rows, puts.Key, puts, maxBytes) : (long?)null) ?? 0;
+            .Max(puts => puts.Key > 0 ? leases.EstimateWith(rows, puts.Key, puts, maxBytes) : (long?)null)
+        ?? 0;
 
-    private static (long Lease, string Table, ReadOnlyMemory<byte> Key) PutOf(Operation operation) => operation switch
-    {
-        Operation.Put put => (put.Lease.Id, put.Table, put.Key),
-        Operation.Rewrite rewrite => (rewrite.Lease ?? 0, rewrite.Table, rewrite.Key),
-        _ => default,
-    };
+    private static (long Lease, string Table, ReadOnlyMemory<byte> Key) PutOf(Operation operation) =>
+        operation switch
+        {
+            Operation.Put put => (put.Lease.Id, put.Table, put.Key),
+            Operation.Rewrite rewrite => (rewrite.Lease ?? 0, rewrite.Table, rewrite.Key),
+            _ => default,
+        };
 
-    private static IEnumerable<Operation> Flatten(IEnumerable<Operation> operations) => operations.SelectMany(
-        static operation => operation is Operation.Choose choose ? Flatten(choose.Then.Concat(choose.Else)) : [operation]);
+    private static IEnumerable<Operation> Flatten(IEnumerable<Operation> operations) =>
+        operations.SelectMany(static operation =>
+            operation is Operation.Choose choose ? Flatten(choose.Then.Concat(choose.Else)) : [operation]
+        );
 
     private static bool Grows(Operation operation) => operation.Grows;
 }

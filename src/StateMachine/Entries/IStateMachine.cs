@@ -24,7 +24,9 @@ public interface IStateMachine : IDisposable
     /// The entry as <see cref="EntryCodec"/> encoded it; empty for one that only Raft itself uses.
     /// </param>
     /// <returns>What each transaction of the entry did, in their order.</returns>
-    /// <exception cref="InvariantException">The entry is out of order or not one that any version of this code made: the process must stop.</exception>
+    /// <exception cref="InvariantException">
+    /// The entry is out of order or not one that any version of this code made: the process must stop.
+    /// </exception>
     IReadOnlyList<Outcome> Apply(long index, long term, ReadOnlyMemory<byte> entry);
 
     /// <summary>Notified when leases start and end; may be null. Set it only while no entry is being applied.</summary>
@@ -134,9 +136,7 @@ public interface IStateMachine : IDisposable
     /// Call it again when the free space changes. Safe from any thread.
     /// </summary>
     /// <param name="freeSpace">The available bytes; 0 or less for none.</param>
-    void SetAvailableSpace(long freeSpace)
-    {
-    }
+    void SetAvailableSpace(long freeSpace) { }
 
     /// <summary>
     /// Reclaims the disk space of removed data. Called after everything below the oldest revision has been swept. One

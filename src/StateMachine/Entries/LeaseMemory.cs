@@ -20,13 +20,20 @@ public sealed class LeaseMemory
     /// <param name="puts">The rows that are put on it.</param>
     /// <param name="budget">The budget. A result above it always comes from a fresh scan.</param>
     /// <returns>The sum; it may be 0 when the lease has all these rows already.</returns>
-    public long EstimateWith(IRowReader rows, long lease, IEnumerable<(string Table, ReadOnlyMemory<byte> Key)> puts, long budget)
+    public long EstimateWith(
+        IRowReader rows,
+        long lease,
+        IEnumerable<(string Table, ReadOnlyMemory<byte> Key)> puts,
+        long budget
+    )
     {
         var added = puts.Sum(static put => RemovalMemory.OfLeasedRow(put.Key.Length));
         lock (_known)
         {
-            if (_known.TryGetValue(lease, out var known)
-                && known.Added + added <= Math.Min(budget / ScansPerBudget, budget - known.Walked))
+            if (
+                _known.TryGetValue(lease, out var known)
+                && known.Added + added <= Math.Min(budget / ScansPerBudget, budget - known.Walked)
+            )
             {
                 _known[lease] = (known.Walked, known.Added + added);
                 return known.Walked + known.Added + added;
@@ -34,8 +41,9 @@ public sealed class LeaseMemory
         }
 
         // A lease that is at its limit must still accept new values for its existing rows.
-        added = puts
-            .Where(put => put.Key.IsEmpty || rows.Get(put.Table, put.Key.Span, rows.Position.Revision)?.Lease != lease)
+        added = puts.Where(put =>
+                put.Key.IsEmpty || rows.Get(put.Table, put.Key.Span, rows.Position.Revision)?.Lease != lease
+            )
             .Sum(static put => RemovalMemory.OfLeasedRow(put.Key.Length));
         if (added == 0)
         {

@@ -16,8 +16,8 @@ public static class Notes
     private const string KeyValue = "kv";
 
     /// <summary>The transaction that records that etcd clients use this cluster.</summary>
-    public static Transaction RecordEtcdClients { get; } = Transaction.Of(
-        new Operation.Get(Table, EtcdClients.ToArray()));
+    public static Transaction RecordEtcdClients { get; } =
+        Transaction.Of(new Operation.Get(Table, EtcdClients.ToArray()));
 
     /// <summary>The transaction that forgets the last write which the quota of <c>kv</c> rejected.</summary>
     public static Transaction ForgetRejection { get; } = Transaction.Of(new Operation.Get(Table, Rejection.ToArray()));
@@ -51,15 +51,18 @@ public static class Notes
     /// <summary>Whether the last write that the quota of <c>kv</c> rejected would still be rejected.</summary>
     public static bool IsOverQuota(IRowReader rows)
     {
-        if (rows.ReadNote(Rejection) is not { Length: 2 * sizeof(long) } note
-            || rows.Get(SystemTables.Tables, "kv"u8, rows.Position.Revision) is not { } definition)
+        if (
+            rows.ReadNote(Rejection) is not { Length: 2 * sizeof(long) } note
+            || rows.Get(SystemTables.Tables, "kv"u8, rows.Position.Revision) is not { } definition
+        )
         {
             return false;
         }
 
         var change = new TableSize(
             BinaryPrimitives.ReadInt64LittleEndian(note),
-            BinaryPrimitives.ReadInt64LittleEndian(note.AsSpan(sizeof(long))));
+            BinaryPrimitives.ReadInt64LittleEndian(note.AsSpan(sizeof(long)))
+        );
         var quotas = new Quotas();
         quotas.Update(KeyValue, definition.Value.Span);
         return quotas.Find(KeyValue)?.FindViolation(KeyValue, rows.SizeOf(KeyValue), change) is not null;

@@ -33,15 +33,16 @@ public readonly ref struct PreconditionView
     }
 
     /// <inheritdoc cref="Precondition.Accepts"/>
-    public bool Accepts(long revision) => Kind switch
-    {
-        PreconditionKind.None => true,
-        PreconditionKind.Exists => revision > 0,
-        PreconditionKind.Absent => revision == 0,
-        PreconditionKind.RevisionIn => revision > 0 && Contains(revision),
-        PreconditionKind.RevisionNotIn => revision == 0 || !Contains(revision),
-        _ => throw new InvariantException($"unknown precondition {Kind}"),
-    };
+    public bool Accepts(long revision) =>
+        Kind switch
+        {
+            PreconditionKind.None => true,
+            PreconditionKind.Exists => revision > 0,
+            PreconditionKind.Absent => revision == 0,
+            PreconditionKind.RevisionIn => revision > 0 && Contains(revision),
+            PreconditionKind.RevisionNotIn => revision == 0 || !Contains(revision),
+            _ => throw new InvariantException($"unknown precondition {Kind}"),
+        };
 
     /// <summary>Copies the view into a <see cref="Precondition"/> that outlives the entry.</summary>
     public Precondition ToPrecondition()

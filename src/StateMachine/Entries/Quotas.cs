@@ -44,8 +44,11 @@ internal readonly record struct Quota(long? Rows, long? Bytes)
 
         return null;
 
-        string Describe(string what, string name, long max, long now, long then) => string.Create(
-            NumberFormatInfo.InvariantInfo, $"table '{table}' may hold {max} {what} ({name}), and holds {now}: this would make it {then}");
+        string Describe(string what, string name, long max, long now, long then) =>
+            string.Create(
+                NumberFormatInfo.InvariantInfo,
+                $"table '{table}' may hold {max} {what} ({name}), and holds {now}: this would make it {then}"
+            );
     }
 }
 
@@ -70,9 +73,15 @@ internal sealed class Quotas
     public bool Fits(IRowChanges rows, in RowMetadata current, in TransactionView put)
     {
         var table = Names.Of(put.Table);
-        return Find(table)?.FindViolation(table, rows.SizeOf(put.Table), current.Exists
-            ? new TableSize(0, put.Value.Length - rows.FoundValue.Length)
-            : new TableSize(1, put.Key.Length + put.Value.Length)) is null;
+        return Find(table)
+            ?.FindViolation(
+                table,
+                rows.SizeOf(put.Table),
+                current.Exists
+                    ? new TableSize(0, put.Value.Length - rows.FoundValue.Length)
+                    : new TableSize(1, put.Key.Length + put.Value.Length)
+            )
+            is null;
     }
 
     /// <summary>Updates the cache after a table's definition was written or removed.</summary>
@@ -106,10 +115,13 @@ internal sealed class Quotas
     }
 
     /// <inheritdoc cref="Update(string, ReadOnlySpan{byte})"/>
-    public void Update(ReadOnlySpan<byte> table, ReadOnlySpan<byte> definition) => Update(Encoding.UTF8.GetString(table), definition);
+    public void Update(ReadOnlySpan<byte> table, ReadOnlySpan<byte> definition) =>
+        Update(Encoding.UTF8.GetString(table), definition);
 
     private static long? Number(JsonElement definition, string name) =>
-        definition.TryGetProperty(name, out var number) && number.ValueKind == JsonValueKind.Number && number.TryGetInt64(out var max)
+        definition.TryGetProperty(name, out var number)
+        && number.ValueKind == JsonValueKind.Number
+        && number.TryGetInt64(out var max)
             ? max
             : null;
 }

@@ -15,7 +15,8 @@ public readonly ref struct TransactionView
         ReadOnlySpan<byte> key,
         ReadOnlySpan<byte> contentType,
         ReadOnlySpan<byte> tail,
-        TransactionFrame? frame)
+        TransactionFrame? frame
+    )
     {
         Kind = kind;
         Table = table;
@@ -84,7 +85,8 @@ public readonly ref struct TransactionView
                 _key.ToArray(),
                 _tail.ToArray(),
                 ContentType.IsEmpty ? null : Encoding.UTF8.GetString(ContentType),
-                When.ToPrecondition()),
+                When.ToPrecondition()
+            ),
             CommandKind.Delete => new Command.Delete(table, _key.ToArray(), When.ToPrecondition()),
             CommandKind.DeleteRange => new Command.DeleteRange(table, _key.ToArray(), _tail.ToArray()),
             _ => throw new InvariantException($"unknown command {Kind}"),

@@ -61,15 +61,25 @@ public sealed class TransactionWork(IRowReader rows)
     public IEnumerable<bool> Add(Transaction transaction) => Add(transaction.If, transaction.Then, transaction.Else);
 
     private static bool ScansRanges(
-        ImmutableArray<Condition> conditions, ImmutableArray<Operation> then, ImmutableArray<Operation> otherwise) =>
-        conditions.Any(static condition => condition.End is not null) || then.Any(Scans) || otherwise.Any(Scans);
+        ImmutableArray<Condition> conditions,
+        ImmutableArray<Operation> then,
+        ImmutableArray<Operation> otherwise
+    ) => conditions.Any(static condition => condition.End is not null) || then.Any(Scans) || otherwise.Any(Scans);
 
-    private static bool Scans(Operation operation) => operation is Operation.Range or Operation.DeleteRange
+    private static bool Scans(Operation operation) =>
+        operation is Operation.Range or Operation.DeleteRange
         || (operation is Operation.Choose choose && ScansRanges(choose.If, choose.Then, choose.Else));
 
-    private static bool ReadsRows(Operation operation) => operation is Operation.Choose or Operation.Range
-        or Operation.DeleteRange or Operation.Get or Operation.Patch or Operation.Add or Operation.Append
-        or Operation.Rewrite;
+    private static bool ReadsRows(Operation operation) =>
+        operation
+            is Operation.Choose
+                or Operation.Range
+                or Operation.DeleteRange
+                or Operation.Get
+                or Operation.Patch
+                or Operation.Add
+                or Operation.Append
+                or Operation.Rewrite;
 
     private static bool IsParsed(Condition condition) =>
         condition.Subject is ConditionSubject.Column or ConditionSubject.ColumnOr;
@@ -80,26 +90,30 @@ public sealed class TransactionWork(IRowReader rows)
         end.IsEmpty || key.Span.SequenceCompareTo(end.Span) < 0;
 
     private IEnumerable<bool> Add(
-        ImmutableArray<Condition> conditions, ImmutableArray<Operation> then, ImmutableArray<Operation> otherwise) =>
-        conditions.SelectMany(Add).Concat(then.Concat(otherwise).SelectMany(Add));
+        ImmutableArray<Condition> conditions,
+        ImmutableArray<Operation> then,
+        ImmutableArray<Operation> otherwise
+    ) => conditions.SelectMany(Add).Concat(then.Concat(otherwise).SelectMany(Add));
 
-    private IEnumerable<bool> Add(Condition condition) => condition.End is { } end
-        ? ScanAll(condition.Table, new KeyRange(condition.Key, end))
-        : Visit(condition.Table, condition.Key, IsParsed(condition), growth: 0);
+    private IEnumerable<bool> Add(Condition condition) =>
+        condition.End is { } end
+            ? ScanAll(condition.Table, new KeyRange(condition.Key, end))
+            : Visit(condition.Table, condition.Key, IsParsed(condition), growth: 0);
 
-    private IEnumerable<bool> Add(Operation operation) => operation switch
-    {
-        Operation.Choose choose => Add(choose.If, choose.Then, choose.Else),
-        Operation.Range range => Read(range),
-        Operation.DeleteRange delete => Delete(delete),
-        Operation.Patch patch => Change(patch.Table, patch.Key, isParsed: true, patch.Value.Length),
-        Operation.Add add => Change(add.Table, add.Key, isParsed: true, growth: 0),
-        Operation.Append append => Change(append.Table, append.Key, isParsed: false, append.Value.Length),
-        Operation.Rewrite rewrite => Change(rewrite.Table, rewrite.Key, isParsed: false, growth: 0),
-        Operation.Get get => Read(get.Table, get.Key),
-        Operation.Put put => Put(put),
-        _ => [],
-    };
+    private IEnumerable<bool> Add(Operation operation) =>
+        operation switch
+        {
+            Operation.Choose choose => Add(choose.If, choose.Then, choose.Else),
+            Operation.Range range => Read(range),
+            Operation.DeleteRange delete => Delete(delete),
+            Operation.Patch patch => Change(patch.Table, patch.Key, isParsed: true, patch.Value.Length),
+            Operation.Add add => Change(add.Table, add.Key, isParsed: true, growth: 0),
+            Operation.Append append => Change(append.Table, append.Key, isParsed: false, append.Value.Length),
+            Operation.Rewrite rewrite => Change(rewrite.Table, rewrite.Key, isParsed: false, growth: 0),
+            Operation.Get get => Read(get.Table, get.Key),
+            Operation.Put put => Put(put),
+            _ => [],
+        };
 
     private IEnumerable<bool> Put(Operation.Put put)
     {
@@ -181,7 +195,7 @@ public sealed class TransactionWork(IRowReader rows)
 
     private IEnumerable<bool> ScanToRemove(string table, KeyRange keys)
     {
-        for (long count = RowsPerStep; count == RowsPerStep && Total < MaxRemovalWork;)
+        for (long count = RowsPerStep; count == RowsPerStep && Total < MaxRemovalWork; )
         {
             var before = rows.SkippedTombstones;
             count = rows.Count(table, ref keys, rows.Position.Revision, RowsPerStep);
@@ -190,8 +204,10 @@ public sealed class TransactionWork(IRowReader rows)
         }
     }
 
-    private bool IsDeletedBefore(string table, KeyRange keys) => _deletes.Exists(earlier =>
-        earlier.Table == table && IsBefore(keys.Start, earlier.End) && IsBefore(earlier.Start, keys.End));
+    private bool IsDeletedBefore(string table, KeyRange keys) =>
+        _deletes.Exists(earlier =>
+            earlier.Table == table && IsBefore(keys.Start, earlier.End) && IsBefore(earlier.Start, keys.End)
+        );
 
     /// <summary>Counts a whole range. Each range is scanned once, however often it is named.</summary>
     private IEnumerable<bool> ScanAll(string table, KeyRange keys)
@@ -274,7 +290,9 @@ public sealed class TransactionWork(IRowReader rows)
 
     private sealed class VisitedRow
     {
-        /// <summary>The length of its value, as far as the transactions may have grown it; null before it is read.</summary>
+        /// <summary>
+        /// The length of its value, as far as the transactions may have grown it; null before it is read.
+        /// </summary>
         public long? Length { get; set; }
 
         public bool IsRead { get; set; }

@@ -25,7 +25,6 @@ internal sealed record KeptOutcome(long Time, Hash128 RequestHash, Outcome Outco
     {
         var reader = new SpanReader(record, "kept outcome");
         reader.Require(reader.U8("format") == Format, "format is unknown: a newer version wrote it, or it is damaged");
-        return new KeptOutcome(
-            reader.I64("time"), reader.Hash("request hash"), OutcomeCodec.Decode(reader.Rest()));
+        return new KeptOutcome(reader.I64("time"), reader.Hash("request hash"), OutcomeCodec.Decode(reader.Rest()));
     }
 }

@@ -9,7 +9,10 @@ public static class StoredOutcomeLookup
     /// </summary>
     /// <param name="rows">A read view.</param>
     /// <param name="options">The key and the retention time.</param>
-    public static (Hash128 RequestHash, Outcome Outcome)? FindStoredOutcome(this IRowReader rows, IdempotencyOptions options) =>
+    public static (Hash128 RequestHash, Outcome Outcome)? FindStoredOutcome(
+        this IRowReader rows,
+        IdempotencyOptions options
+    ) =>
         rows.FindOutcomeRecord(options.Key) is { } record
         && KeptOutcome.Read(record) is var stored
         && (rows.Position.Time - stored.Time) / 1000 <= options.KeepForMs

@@ -72,9 +72,17 @@ internal sealed class StoredOutcomes(IOutcomeRecords records)
             return;
         }
 
-        for (var left = BaseEvictions + (EvictionsPerOutcome * _storedInEntry); left > 0 && records.Oldest() is { } oldest; left--)
+        for (
+            var left = BaseEvictions + (EvictionsPerOutcome * _storedInEntry);
+            left > 0 && records.Oldest() is { } oldest;
+            left--
+        )
         {
-            if (records.Count <= options.KeepAtMost && records.Bytes <= MaximumBytes && !IsExpired(oldest.Time, options, now))
+            if (
+                records.Count <= options.KeepAtMost
+                && records.Bytes <= MaximumBytes
+                && !IsExpired(oldest.Time, options, now)
+            )
             {
                 return;
             }

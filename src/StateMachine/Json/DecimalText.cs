@@ -71,7 +71,7 @@ internal readonly struct DecimalText
     public int CompareTo(in DecimalText other)
     {
         var sign = Sign();
-var othersSign = other.Sign();
+        var othersSign = other.Sign();
         if (sign != othersSign || sign == 0)
         {
             return sign.CompareTo(othersSign);
@@ -87,9 +87,13 @@ var othersSign = other.Sign();
     }
 
     /// <summary>A canonical text, which is the same exactly for equal numbers.</summary>
-    public string CanonicalText() => _digits.Length == 0 ? "0" : string.Create(
-        NumberFormatInfo.InvariantInfo,
-        $"{(_negative ? "-" : "")}{Encoding.ASCII.GetString(_digits.AsSpan().TrimEnd((byte)'0'))}e{Magnitude}");
+    public string CanonicalText() =>
+        _digits.Length == 0
+            ? "0"
+            : string.Create(
+                NumberFormatInfo.InvariantInfo,
+                $"{(_negative ? "-" : "")}{Encoding.ASCII.GetString(_digits.AsSpan().TrimEnd((byte)'0'))}e{Magnitude}"
+            );
 
     /// <summary>Adds, keeping the longer fraction.</summary>
     /// <param name="other">What is added.</param>
@@ -160,20 +164,20 @@ var othersSign = other.Sign();
         return !digits.IsEmpty;
     }
 
-    private int Sign() 
-{
-if (_digits.Length == 0)
-{
-return 0;
-}
+    private int Sign()
+    {
+        if (_digits.Length == 0)
+        {
+            return 0;
+        }
 
-if (_negative)
-{
-return -1;
-}
+        if (_negative)
+        {
+            return -1;
+        }
 
-return 1;
-}
+        return 1;
+    }
 
     private bool IsWithin(int maxIntegerDigits) => Magnitude <= maxIntegerDigits && Scale <= MaximumDigits;
 
@@ -187,7 +191,8 @@ return 1;
             return BigInteger.Zero;
         }
 
-        var integer = BigInteger.Parse(Encoding.ASCII.GetString(_digits), NumberStyles.None, NumberFormatInfo.InvariantInfo)
+        var integer =
+            BigInteger.Parse(Encoding.ASCII.GetString(_digits), NumberStyles.None, NumberFormatInfo.InvariantInfo)
             * BigInteger.Pow(10, (int)(scale - Scale));
         return _negative ? -integer : integer;
     }

@@ -16,7 +16,11 @@ public static class MergePatch
     /// <param name="keepNulls">Whether a null among the patch's own members is written instead of removing.</param>
     /// <param name="missing">An object with the values of members that the target lacks; empty for none.</param>
     public static byte[] Apply(
-        JsonElement target, JsonElement patch, bool keepNulls, ReadOnlyMemory<byte> missing = default)
+        JsonElement target,
+        JsonElement patch,
+        bool keepNulls,
+        ReadOnlyMemory<byte> missing = default
+    )
     {
         using var assumed = missing.IsEmpty ? null : UserJson.TryParse(missing);
         var json = new ArrayBufferWriter<byte>();
@@ -70,7 +74,9 @@ public static class MergePatch
 
         if (missing.ValueKind == JsonValueKind.Object)
         {
-            foreach (var property in missing.EnumerateObject().Where(property => !indexByName.ContainsKey(property.Name)))
+            foreach (
+                var property in missing.EnumerateObject().Where(property => !indexByName.ContainsKey(property.Name))
+            )
             {
                 SlotFor(property) = new Member(property, property.Value, default);
             }
@@ -79,7 +85,11 @@ public static class MergePatch
         foreach (var property in patch.EnumerateObject())
         {
             ref var member = ref SlotFor(property);
-            member = new Member(member.Target.ValueKind == JsonValueKind.Undefined ? property : member.Property, member.Target, property.Value);
+            member = new Member(
+                member.Target.ValueKind == JsonValueKind.Undefined ? property : member.Property,
+                member.Target,
+                property.Value
+            );
         }
 
         return members;

@@ -52,7 +52,9 @@ internal static class UserJson
             }
             else if (letter < ' ')
             {
-                quoted.Append("\\u").Append(((int)letter).ToString("x4", System.Globalization.NumberFormatInfo.InvariantInfo));
+                quoted
+                    .Append("\\u")
+                    .Append(((int)letter).ToString("x4", System.Globalization.NumberFormatInfo.InvariantInfo));
             }
             else
             {
@@ -77,18 +79,27 @@ internal static class UserJson
             }
 
             awaitsSecond = half == Half.First;
-            escaped = escaped[(isUnit ? 6 : escaped[0] == '\\' ? 2 : 1)..];
+            escaped = escaped[
+                (
+                    isUnit ? 6
+                    : escaped[0] == '\\' ? 2
+                    : 1
+                )..
+            ];
         }
 
         return !awaitsSecond;
     }
 
-    private static Half HalfOf(ReadOnlySpan<byte> unit) => (char)(unit[0] | 0x20) != 'd' ? Half.None : (char)(unit[1] | 0x20) switch
-    {
-        '8' or '9' or 'a' or 'b' => Half.First,
-        'c' or 'd' or 'e' or 'f' => Half.Second,
-        _ => Half.None,
-    };
+    private static Half HalfOf(ReadOnlySpan<byte> unit) =>
+        (char)(unit[0] | 0x20) != 'd'
+            ? Half.None
+            : (char)(unit[1] | 0x20) switch
+            {
+                '8' or '9' or 'a' or 'b' => Half.First,
+                'c' or 'd' or 'e' or 'f' => Half.Second,
+                _ => Half.None,
+            };
 
     private enum Half
     {

@@ -53,7 +53,9 @@ public sealed record LeaseRecord(long TtlMs, bool Implicit, long Created, string
     public static long IdOf(ReadOnlySpan<byte> key)
     {
         Invariant.Holds(
-            long.TryParse(key, NumberStyles.None, NumberFormatInfo.InvariantInfo, out var id), "a lease's key is its id");
+            long.TryParse(key, NumberStyles.None, NumberFormatInfo.InvariantInfo, out var id),
+            "a lease's key is its id"
+        );
         return id;
     }
 
@@ -71,12 +73,12 @@ public sealed record LeaseRecord(long TtlMs, bool Implicit, long Created, string
     public static LeaseRecord Read(ReadOnlySpan<byte> json)
     {
         var ttl = 0L;
-var isImplicit = false;
-var created = 0L;
-var owner = (string?)null;
+        var isImplicit = false;
+        var created = 0L;
+        var owner = (string?)null;
         ImmutableArray<string> on = [];
         var isLarge = false;
-var sharedId = 0L;
+        var sharedId = 0L;
         try
         {
             var reader = new Utf8JsonReader(json);
@@ -100,7 +102,10 @@ var sharedId = 0L;
                         owner = reader.GetString();
                         break;
                     case "on":
-                        on = [.. JsonElement.ParseValue(ref reader).EnumerateArray().Select(scope => scope.GetString()!)];
+                        on =
+                        [
+                            .. JsonElement.ParseValue(ref reader).EnumerateArray().Select(scope => scope.GetString()!),
+                        ];
                         break;
                     case "large":
                         isLarge = reader.GetBoolean();
@@ -119,7 +124,12 @@ var sharedId = 0L;
         }
 
         Invariant.Holds(ttl > 0, "a lease's row says how long it lasts");
-        return new LeaseRecord(ttl, isImplicit, created, owner) { On = on, IsLarge = isLarge, SharedId = sharedId };
+        return new LeaseRecord(ttl, isImplicit, created, owner)
+        {
+            On = on,
+            IsLarge = isLarge,
+            SharedId = sharedId,
+        };
     }
 
     /// <summary>Encodes the value of the lease's row.</summary>

@@ -96,7 +96,11 @@ internal sealed class Guards
     /// <param name="end">The exclusive end; empty for no bound.</param>
     /// <param name="fences">The writer's fences, already validated.</param>
     public string? FindMissingFence(
-        ReadOnlySpan<byte> table, ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, ReadOnlySpan<Fence> fences)
+        ReadOnlySpan<byte> table,
+        ReadOnlySpan<byte> start,
+        ReadOnlySpan<byte> end,
+        ReadOnlySpan<Fence> fences
+    )
     {
         var isEmpty = !end.IsEmpty && start.SequenceCompareTo(end) >= 0;
         if (isEmpty || !_tableOf.TryGetValue(table, out var guarded))
@@ -121,7 +125,8 @@ internal sealed class Guards
 
     /// <summary>Strings are stored in UTF-16, and the prefix in UTF-8 too.</summary>
     private static long MemoryOf(string name, Guard guard) =>
-        BytesOfGuard + (2 * (name.Length + guard.Table.Length + guard.Prefix.Length))
+        BytesOfGuard
+        + (2 * (name.Length + guard.Table.Length + guard.Prefix.Length))
         + Encoding.UTF8.GetByteCount(guard.Prefix);
 
     private static bool Overlaps(ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, ReadOnlySpan<byte> prefix) =>
@@ -162,7 +167,7 @@ internal sealed class Guards
     private void Add(string name, Guard guard)
     {
         var table = Encoding.UTF8.GetBytes(guard.Table);
-var prefix = Encoding.UTF8.GetBytes(guard.Prefix);
+        var prefix = Encoding.UTF8.GetBytes(guard.Prefix);
         if (!_tables.TryGetValue(table, out var guarded))
         {
             _tables.Add(table, guarded = new Guarded([]));
@@ -184,7 +189,7 @@ var prefix = Encoding.UTF8.GetBytes(guard.Prefix);
     private void Remove(string name, Guard guard)
     {
         var table = Encoding.UTF8.GetBytes(guard.Table);
-var prefix = Encoding.UTF8.GetBytes(guard.Prefix);
+        var prefix = Encoding.UTF8.GetBytes(guard.Prefix);
         var guarded = _tables[table];
         var prefixes = guarded.ByLength[prefix.Length];
         prefixes[prefix].Remove(name);

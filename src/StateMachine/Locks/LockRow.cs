@@ -16,7 +16,12 @@ namespace RaftCluster.StateMachine.Locks;
 /// <param name="Fence">The fence of the latest grant, which derives from the revision of that grant.</param>
 /// <param name="Holder">The current holder; null if the lock is free.</param>
 /// <param name="Waiters">The waiters in queue order; empty if the lock is free.</param>
-public sealed record LockRow(ImmutableArray<Guard> Guards, long Fence, LockHolder? Holder, ImmutableArray<LockWaiter> Waiters)
+public sealed record LockRow(
+    ImmutableArray<Guard> Guards,
+    long Fence,
+    LockHolder? Holder,
+    ImmutableArray<LockWaiter> Waiters
+)
 {
     /// <summary>The maximum number of waiters for one lock.</summary>
     public const int MaximumWaiters = 1024;
@@ -66,15 +71,26 @@ public sealed record LockRow(ImmutableArray<Guard> Guards, long Fence, LockHolde
                 GuardsOf(row),
                 row.GetProperty("fence").GetInt64(),
                 row.TryGetProperty("owner", out var owner)
-                    ? new LockHolder(owner.GetString()!, row.GetProperty("lease").GetInt64(), row.GetProperty("since").GetInt64())
+                    ? new LockHolder(
+                        owner.GetString()!,
+                        row.GetProperty("lease").GetInt64(),
+                        row.GetProperty("since").GetInt64()
+                    )
                     : null,
-                [.. row.GetProperty("waiters").EnumerateArray().Select(waiter => new LockWaiter(
-                    waiter.GetProperty("owner").GetString()!,
-                    waiter.GetProperty("lease").GetInt64(),
-                    waiter.GetProperty("since").GetInt64(),
-                    GuardsOf(waiter)))]);
+                [
+                    .. row.GetProperty("waiters")
+                        .EnumerateArray()
+                        .Select(waiter => new LockWaiter(
+                            waiter.GetProperty("owner").GetString()!,
+                            waiter.GetProperty("lease").GetInt64(),
+                            waiter.GetProperty("since").GetInt64(),
+                            GuardsOf(waiter)
+                        )),
+                ]
+            );
         }
-        catch (Exception malformed) when (malformed is JsonException or KeyNotFoundException or InvalidOperationException or FormatException)
+        catch (Exception malformed)
+            when (malformed is JsonException or KeyNotFoundException or InvalidOperationException or FormatException)
         {
             throw new InvariantException($"a lock's row is malformed: {malformed.Message}");
         }
@@ -122,10 +138,18 @@ public sealed record LockRow(ImmutableArray<Guard> Guards, long Fence, LockHolde
 
     private sealed record Remembered(byte[] Value, LockRow Row);
 
-    private static ImmutableArray<Guard> GuardsOf(JsonElement of) => of.TryGetProperty("guard", out var guards)
-        ? [.. guards.EnumerateArray().Select(guard => new Guard(
-            guard.GetProperty("table").GetString()!, guard.GetProperty("prefix").GetString()!))]
-        : [];
+    private static ImmutableArray<Guard> GuardsOf(JsonElement of) =>
+        of.TryGetProperty("guard", out var guards)
+            ?
+            [
+                .. guards
+                    .EnumerateArray()
+                    .Select(guard => new Guard(
+                        guard.GetProperty("table").GetString()!,
+                        guard.GetProperty("prefix").GetString()!
+                    )),
+            ]
+            : [];
 
     private static void Write(RowJson json, ImmutableArray<Guard> guards)
     {

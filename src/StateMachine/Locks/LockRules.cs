@@ -33,7 +33,10 @@ internal static class LockRules
                     Holder = new LockHolder(first.Owner, first.Lease, rows.Time),
                     Waiters = after.Waiters.RemoveAt(0),
                 }
-                : after with { Holder = null };
+                : after with
+                {
+                    Holder = null,
+                };
         }
 
         Save(rows, key, after);
@@ -46,7 +49,9 @@ internal static class LockRules
         LockRow.Read(value) is { Holder: not null } row ? row.Fence : 0;
 
     public static LockRow Read(ITransactionRows rows, string name) =>
-        rows.Find(SystemTables.Locks, Encoding.UTF8.GetBytes(name)) is { } row ? LockRow.Read(row.Value.Span) : LockRow.Free;
+        rows.Find(SystemTables.Locks, Encoding.UTF8.GetBytes(name)) is { } row
+            ? LockRow.Read(row.Value.Span)
+            : LockRow.Free;
 
     /// <returns>The length of the row in bytes.</returns>
     public static int Save(ITransactionRows rows, ReadOnlySpan<byte> key, LockRow row)

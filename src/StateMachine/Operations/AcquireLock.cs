@@ -40,7 +40,8 @@ public abstract partial record Operation
                 reader.ReadOwner(),
                 reader.ReadTtl(),
                 (flags & 1) != 0,
-                (flags & 2) != 0 ? ReadGuards(ref reader) : default);
+                (flags & 2) != 0 ? ReadGuards(ref reader) : default
+            );
         }
 
         internal override void Write(ByteWriter writer)
@@ -56,20 +57,33 @@ public abstract partial record Operation
         {
             var rows = context.Rows;
             var key = Encoding.UTF8.GetBytes(Name);
-var row = LockRules.Read(rows, Name);
+            var row = LockRules.Read(rows, Name);
             var guards = Guards.IsDefault ? [] : Guards;
             var allGuards = row.Waiters.Aggregate(
                 LockRules.Union(row.Guards, guards),
-                (all, waiter) => waiter.Guards.IsEmpty ? all : LockRules.Union(all, waiter.Guards));
+                (all, waiter) => waiter.Guards.IsEmpty ? all : LockRules.Union(all, waiter.Guards)
+            );
             if (allGuards.Length > LockRow.MaximumGuards)
             {
-                return context.Fail(FailureKind.OutOfRange, $"the lock would guard more than {LockRow.MaximumGuards} prefixes");
+                return context.Fail(
+                    FailureKind.OutOfRange,
+                    $"the lock would guard more than {LockRow.MaximumGuards} prefixes"
+                );
             }
 
             if (row.Holder is not { } holder)
             {
                 holder = new LockHolder(Owner, CreateLease(rows, key), rows.Time);
-                LockRules.Save(rows, key, row with { Guards = LockRules.Union(row.Guards, guards), Fence = rows.NewId, Holder = holder });
+                LockRules.Save(
+                    rows,
+                    key,
+                    row with
+                    {
+                        Guards = LockRules.Union(row.Guards, guards),
+                        Fence = rows.NewId,
+                        Holder = holder,
+                    }
+                );
                 return new OperationResult.LockHeld(rows.NewId, holder.Lease, holder.Since);
             }
 
@@ -196,10 +210,17 @@ public abstract partial record OperationResult
     /// <param name="Holder">The current holder.</param>
     /// <param name="Fence">The holder's fence.</param>
     /// <param name="SinceMicros">Since when it is held, in microseconds since 1970 (UTC).</param>
-    public sealed record LockQueued(int Position, long Lease, string Holder, long Fence, long SinceMicros) : OperationResult
+    public sealed record LockQueued(int Position, long Lease, string Holder, long Fence, long SinceMicros)
+        : OperationResult
     {
         internal static LockQueued Read(scoped ref SpanReader reader) =>
-            new((int)reader.U32("position"), reader.I64("lease"), reader.ReadOwner(), reader.I64("fence"), reader.I64("since"));
+            new(
+                (int)reader.U32("position"),
+                reader.I64("lease"),
+                reader.ReadOwner(),
+                reader.I64("fence"),
+                reader.I64("since")
+            );
 
         internal override void Write(ByteWriter writer)
         {

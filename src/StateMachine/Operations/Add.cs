@@ -39,7 +39,8 @@ public abstract partial record Operation
         string? Column,
         ReadOnlyMemory<byte> Amount,
         bool MustExist = false,
-        ReadOnlyMemory<byte> Missing = default) : Operation(Table)
+        ReadOnlyMemory<byte> Missing = default
+    ) : Operation(Table)
     {
         private const int HidesShift = 3;
 
@@ -69,7 +70,8 @@ public abstract partial record Operation
                 (flags & 1) == 0 ? null : reader.ReadColumn(),
                 reader.Slice(reader.U16("amount length"), "amount").ToArray(),
                 MustExist: (flags & 2) != 0,
-                (flags & 4) == 0 ? default : reader.Slice(reader.U16("missing length"), "what is missing").ToArray())
+                (flags & 4) == 0 ? default : reader.Slice(reader.U16("missing length"), "what is missing").ToArray()
+            )
             {
                 Hides = (HiddenValues)(flags >> HidesShift),
             };
@@ -97,16 +99,16 @@ public abstract partial record Operation
         {
             var row = context.Rows.Find(Table, Key.Span);
             if (row is null && MustExist)
-{
-return context.Fail(FailureKind.RowAbsent, "there is no row of this key");
-}
+            {
+                return context.Fail(FailureKind.RowAbsent, "there is no row of this key");
+            }
 
-if (Column is { } column)
-{
-return AddToColumn(context.Rows, row, column);
-}
+            if (Column is { } column)
+            {
+                return AddToColumn(context.Rows, row, column);
+            }
 
-return AddToValue(context.Rows, row);
+            return AddToValue(context.Rows, row);
         }
 
         private protected override string Details() =>
@@ -144,8 +146,9 @@ return AddToValue(context.Rows, row);
             }
 
             var isPresent = json.RootElement.TryGetProperty(column, out var member) && !IsHidden(member.ValueKind);
-            var number = isPresent && member.ValueKind != JsonValueKind.Null
-                ? System.Runtime.InteropServices.JsonMarshal.GetRawUtf8Value(member)
+            var number =
+                isPresent && member.ValueKind != JsonValueKind.Null
+                    ? System.Runtime.InteropServices.JsonMarshal.GetRawUtf8Value(member)
                 : isPresent || row is null || Missing.IsEmpty ? "0"u8
                 : Missing.Span;
             if (Sum(rows, number, $"column {column} is no number") is not { } sum)
@@ -165,12 +168,13 @@ return AddToValue(context.Rows, row);
                 : null;
         }
 
-        private bool IsHidden(JsonValueKind kind) => kind switch
-        {
-            JsonValueKind.Number => false,
-            JsonValueKind.Null => Hides == HiddenValues.OtherTypesAndNull,
-            _ => Hides != HiddenValues.None,
-        };
+        private bool IsHidden(JsonValueKind kind) =>
+            kind switch
+            {
+                JsonValueKind.Number => false,
+                JsonValueKind.Null => Hides == HiddenValues.OtherTypesAndNull,
+                _ => Hides != HiddenValues.None,
+            };
 
         private byte[]? Sum(Overlay rows, ReadOnlySpan<byte> number, string notANumberDetail)
         {

@@ -17,8 +17,13 @@ public abstract partial record Operation
     /// The maximum length of the resulting value. The entry carries the leader's limit, so that all replicas decide
     /// alike.
     /// </param>
-    public sealed record Append(string Table, ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value, string? ContentType, int MaxLength)
-        : Operation(Table)
+    public sealed record Append(
+        string Table,
+        ReadOnlyMemory<byte> Key,
+        ReadOnlyMemory<byte> Value,
+        string? ContentType,
+        int MaxLength
+    ) : Operation(Table)
     {
         internal override OperationKind Kind => OperationKind.Append;
 
@@ -34,16 +39,25 @@ public abstract partial record Operation
         internal static Append Read(scoped ref SpanReader reader)
         {
             var table = reader.ReadTable();
-var key = reader.ReadKey();
+            var key = reader.ReadKey();
             var contentType = reader.Utf8Slice(reader.U8("content type length"), "content type");
             var longest = reader.U32("longest value");
             reader.Require(longest <= Transaction.MaximumComputedValueLength, "longest value is beyond its limit");
-            return new Append(table, key, reader.LongBytes("value"), contentType.IsEmpty ? null : Encoding.UTF8.GetString(contentType), (int)longest);
+            return new Append(
+                table,
+                key,
+                reader.LongBytes("value"),
+                contentType.IsEmpty ? null : Encoding.UTF8.GetString(contentType),
+                (int)longest
+            );
         }
 
         internal override void Write(ByteWriter writer)
         {
-            Invariant.Holds(MaxLength is >= 0 and <= Transaction.MaximumComputedValueLength, "the longest value is within its limit");
+            Invariant.Holds(
+                MaxLength is >= 0 and <= Transaction.MaximumComputedValueLength,
+                "the longest value is within its limit"
+            );
             writer.WriteTable(Table);
             writer.WriteKey(Key.Span);
             writer.TinyText(ContentType, FieldLimits.MaximumContentTypeLength, "a content type is within its limit");
@@ -58,12 +72,19 @@ var key = reader.ReadKey();
             var length = before.Length + Value.Length;
             if (length > MaxLength)
             {
-                return context.Fail(FailureKind.ResultTooLarge, $"the row's value would have {length} bytes, and may have {MaxLength}");
+                return context.Fail(
+                    FailureKind.ResultTooLarge,
+                    $"the row's value would have {length} bytes, and may have {MaxLength}"
+                );
             }
 
             byte[] value = [.. before.Span, .. Value.Span];
             var (contentType, lease) = row is null ? (ContentType, 0) : (row.ContentType, row.Lease);
-            return new OperationResult.Written(Key, context.Rows.Put(Table, Key.Span, contentType, value, lease), lease);
+            return new OperationResult.Written(
+                Key,
+                context.Rows.Put(Table, Key.Span, contentType, value, lease),
+                lease
+            );
         }
 
         private protected override string Details() => $"{FormatRow(Key)} ({Value.Length} bytes)";

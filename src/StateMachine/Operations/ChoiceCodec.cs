@@ -12,7 +12,11 @@ internal static class ChoiceCodec
     private const byte RangeFlag = 0x80;
 
     public static void Write(
-        ByteWriter writer, ImmutableArray<Condition> conditions, ImmutableArray<Operation> then, ImmutableArray<Operation> otherwise)
+        ByteWriter writer,
+        ImmutableArray<Condition> conditions,
+        ImmutableArray<Operation> then,
+        ImmutableArray<Operation> otherwise
+    )
     {
         writer.U16(conditions.Length, "conditions");
         foreach (var condition in conditions)
@@ -39,9 +43,15 @@ internal static class ChoiceCodec
 
     private static void WriteBranch(ByteWriter writer, ImmutableArray<Operation> branch)
     {
-        Invariant.Holds(branch.Length <= Transaction.MaximumOperations, "a transaction's operations are within their limit");
+        Invariant.Holds(
+            branch.Length <= Transaction.MaximumOperations,
+            "a transaction's operations are within their limit"
+        );
         CheckLeases(branch);
-        Invariant.Holds(branch is [_] || !branch.Any(static operation => operation is Operation.Compact { Raises: true }), "who raises the revision does nothing else");
+        Invariant.Holds(
+            branch is [_] || !branch.Any(static operation => operation is Operation.Compact { Raises: true }),
+            "who raises the revision does nothing else"
+        );
         writer.U16(branch.Length, "operations");
         foreach (var operation in branch)
         {
@@ -53,7 +63,7 @@ internal static class ChoiceCodec
     private static void CheckLeases(ImmutableArray<Operation> branch)
     {
         var newLeases = 0;
-var ttl = 0L;
+        var ttl = 0L;
         foreach (var operation in branch)
         {
             if (operation is Operation.Put { Lease.TtlMs: > 0 } put)
@@ -87,7 +97,9 @@ var ttl = 0L;
     private static void Write(ByteWriter writer, Condition condition)
     {
         Invariant.Holds(
-            condition.Comparison is >= Comparison.Equal and <= Comparison.GreaterOrEqual, "a condition's comparison is known");
+            condition.Comparison is >= Comparison.Equal and <= Comparison.GreaterOrEqual,
+            "a condition's comparison is known"
+        );
         writer.U8((byte)((byte)condition.Subject | (condition.End is null ? 0 : RangeFlag)));
         writer.U8((byte)condition.Comparison);
         writer.WriteTable(condition.Table);
@@ -99,7 +111,11 @@ var ttl = 0L;
 
         switch (condition.Subject)
         {
-            case ConditionSubject.Revision or ConditionSubject.Version or ConditionSubject.Created or ConditionSubject.Exists or ConditionSubject.Lease:
+            case ConditionSubject.Revision
+            or ConditionSubject.Version
+            or ConditionSubject.Created
+            or ConditionSubject.Exists
+            or ConditionSubject.Lease:
                 writer.I64(condition.Number);
                 break;
             case ConditionSubject.Value:
@@ -124,7 +140,8 @@ var ttl = 0L;
                 var revisions = condition.Operand.Span;
                 Invariant.Holds(
                     revisions.Length % 8 == 0 && revisions.Length / 8 <= FieldLimits.MaximumRevisions,
-                    "a condition names no more revisions than its limit");
+                    "a condition names no more revisions than its limit"
+                );
                 Invariant.Holds(condition.Comparison <= Comparison.NotEqual, "several revisions have no order");
                 writer.U8((byte)(revisions.Length / 8));
                 writer.Bytes(revisions);
@@ -147,15 +164,27 @@ var ttl = 0L;
         }
 
         var end = reader.ReadKey(minLength: 0);
-        return ReadCondition(ref reader, (ConditionSubject)(kind & ~RangeFlag), comparison, table, key) with { End = end };
+        return ReadCondition(ref reader, (ConditionSubject)(kind & ~RangeFlag), comparison, table, key) with
+        {
+            End = end,
+        };
     }
 
     private static Condition ReadCondition(
-        scoped ref SpanReader reader, ConditionSubject subject, Comparison comparison, string table, byte[] key)
+        scoped ref SpanReader reader,
+        ConditionSubject subject,
+        Comparison comparison,
+        string table,
+        byte[] key
+    )
     {
         switch (subject)
         {
-            case ConditionSubject.Revision or ConditionSubject.Version or ConditionSubject.Created or ConditionSubject.Exists or ConditionSubject.Lease:
+            case ConditionSubject.Revision
+            or ConditionSubject.Version
+            or ConditionSubject.Created
+            or ConditionSubject.Exists
+            or ConditionSubject.Lease:
                 return Condition.OnNumber(table, key, subject, comparison, reader.I64("number"));
             case ConditionSubject.Value:
                 return Condition.OnValue(table, key, comparison, reader.LongBytes("operand"));
@@ -169,7 +198,7 @@ var ttl = 0L;
             case ConditionSubject.ColumnOr:
                 var named = reader.ReadColumn();
                 var operand = reader.LongBytes("operand");
-var missing = reader.LongBytes("what is missing");
+                var missing = reader.LongBytes("what is missing");
                 reader.Require(missing.Length > 0, "what a missing column counts as is empty");
                 return Condition.OnColumn(table, key, named, comparison, operand, missing);
             case ConditionSubject.RevisionIn:

@@ -12,8 +12,11 @@ public abstract partial record Operation
     /// <param name="If">What must all be true for <paramref name="Then"/>; an empty list is true.</param>
     /// <param name="Then">The operations to run if all conditions hold.</param>
     /// <param name="Else">The operations to run otherwise.</param>
-    public sealed record Choose(ImmutableArray<Condition> If, ImmutableArray<Operation> Then, ImmutableArray<Operation> Else)
-        : Operation(SystemTables.Tables)
+    public sealed record Choose(
+        ImmutableArray<Condition> If,
+        ImmutableArray<Operation> Then,
+        ImmutableArray<Operation> Else
+    ) : Operation(SystemTables.Tables)
     {
         internal override OperationKind Kind => OperationKind.Choose;
 
@@ -63,7 +66,8 @@ public abstract partial record Operation
             WriteBranch(json, "else", Else);
         }
 
-        private static string DescribeBranch(ImmutableArray<Operation> branch) => string.Concat(branch.Select(operation => $"{operation.Describe()};"));
+        private static string DescribeBranch(ImmutableArray<Operation> branch) =>
+            string.Concat(branch.Select(operation => $"{operation.Describe()};"));
 
         private static void WriteBranch(Utf8JsonWriter json, string name, ImmutableArray<Operation> branch)
         {

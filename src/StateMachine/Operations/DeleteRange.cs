@@ -8,7 +8,8 @@ public abstract partial record Operation
     /// <param name="Table">The table's name.</param>
     /// <param name="Start">The first key that is removed; empty for the first of the table.</param>
     /// <param name="End">The first key that is kept; empty for no bound.</param>
-    public sealed record DeleteRange(string Table, ReadOnlyMemory<byte> Start, ReadOnlyMemory<byte> End) : Operation(Table)
+    public sealed record DeleteRange(string Table, ReadOnlyMemory<byte> Start, ReadOnlyMemory<byte> End)
+        : Operation(Table)
     {
         internal override OperationKind Kind => OperationKind.DeleteRange;
 
@@ -31,10 +32,16 @@ public abstract partial record Operation
             writer.WriteKey(End.Span, minLength: 0);
         }
 
-        internal override OperationResult? Evaluate(in OperationContext context) => context.FailIfOverspent(
-            new OperationResult.RangeDeleted(Remove(context.Rows, Table, new KeyRange(Start, End), context.Allowance)));
+        internal override OperationResult? Evaluate(in OperationContext context) =>
+            context.FailIfOverspent(
+                new OperationResult.RangeDeleted(
+                    Remove(context.Rows, Table, new KeyRange(Start, End), context.Allowance)
+                )
+            );
 
-        /// <summary>Removes the rows one by one, and counts them. It removes none when the allowance runs out.</summary>
+        /// <summary>
+        /// Removes the rows one by one, and counts them. It removes none when the allowance runs out.
+        /// </summary>
         internal static int Remove(Overlay rows, string table, KeyRange range, ReadAllowance? allowance = null)
         {
             var keys = new List<ReadOnlyMemory<byte>>();

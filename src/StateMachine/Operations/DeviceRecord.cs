@@ -11,7 +11,11 @@ namespace RaftCluster.StateMachine;
 /// <param name="Rejected">Its writes that were rejected.</param>
 /// <param name="Token">The token whose quota it counts against; null for none.</param>
 internal sealed record DeviceRecord(
-    long Number, Hash128 Hash, ImmutableArray<UploadRefusal> Rejected, string? Token = null)
+    long Number,
+    Hash128 Hash,
+    ImmutableArray<UploadRefusal> Rejected,
+    string? Token = null
+)
 {
     /// <summary>
     /// The maximum bytes of details and column names in one upload's rejections. A rejection that does not fit is
@@ -28,10 +32,11 @@ internal sealed record DeviceRecord(
     public static ImmutableArray<UploadRefusal> Trim(IEnumerable<UploadRefusal> rejections)
     {
         var trimmed = ImmutableArray.CreateBuilder<UploadRefusal>();
-var remainingBytes = MaxTextBytes;
+        var remainingBytes = MaxTextBytes;
         foreach (var rejection in rejections.OrderBy(static rejection => rejection.Write))
         {
-            var length = Encoding.UTF8.GetByteCount(rejection.Detail)
+            var length =
+                Encoding.UTF8.GetByteCount(rejection.Detail)
                 + rejection.Columns.Sum(static column => Encoding.UTF8.GetByteCount(column) + 1L);
             var fits = length <= remainingBytes && rejection.Columns.Length <= MaxColumns;
             remainingBytes -= fits ? (int)length : 0;
@@ -48,13 +53,19 @@ var remainingBytes = MaxTextBytes;
         return new DeviceRecord(
             json.GetProperty("number").GetInt64(),
             Hash128.Read(Convert.FromHexString(json.GetProperty("hash").GetString()!)),
-            [.. json.GetProperty("refused").EnumerateArray().Select(static one => new UploadRefusal(
-                one.GetProperty("write").GetInt32(),
-                one.GetProperty("row").GetInt32(),
-                (RejectionKind)one.GetProperty("kind").GetByte(),
-                one.GetProperty("detail").GetString()!,
-                [.. one.GetProperty("columns").EnumerateArray().Select(static column => column.GetString()!)]))],
-            json.TryGetProperty("token", out var token) ? token.GetString() : null);
+            [
+                .. json.GetProperty("refused")
+                    .EnumerateArray()
+                    .Select(static one => new UploadRefusal(
+                        one.GetProperty("write").GetInt32(),
+                        one.GetProperty("row").GetInt32(),
+                        (RejectionKind)one.GetProperty("kind").GetByte(),
+                        one.GetProperty("detail").GetString()!,
+                        [.. one.GetProperty("columns").EnumerateArray().Select(static column => column.GetString()!)]
+                    )),
+            ],
+            json.TryGetProperty("token", out var token) ? token.GetString() : null
+        );
     }
 
     public byte[] ToBytes()

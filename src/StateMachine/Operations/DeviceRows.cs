@@ -44,7 +44,8 @@ internal static class DeviceRows
 
         return change.Bytes > 0 && used.Bytes > quota.Bytes
             ? FormattableString.Invariant(
-                $"the refusals of the token '{quota.Token}' may take {quota.Bytes} bytes in $devices; {advice}")
+                $"the refusals of the token '{quota.Token}' may take {quota.Bytes} bytes in $devices; {advice}"
+            )
             : null;
     }
 
@@ -75,7 +76,8 @@ internal static class DeviceRows
             using var json = JsonDocument.Parse(row.Value);
             used = new Usage(
                 change.Devices + json.RootElement.GetProperty("devices").GetInt64(),
-                change.Bytes + json.RootElement.GetProperty("bytes").GetInt64());
+                change.Bytes + json.RootElement.GetProperty("bytes").GetInt64()
+            );
         }
 
         if (used.Devices == 0)

@@ -27,8 +27,7 @@ public abstract partial record Operation
 
         internal override string Label => "end-leases";
 
-        internal override byte Format =>
-            Created.Length > 0 ? EntryFormats.OfChoices : EntryFormats.OfTransactions;
+        internal override byte Format => Created.Length > 0 ? EntryFormats.OfChoices : EntryFormats.OfTransactions;
 
         internal override bool Grows => false;
 
@@ -61,8 +60,13 @@ public abstract partial record Operation
         internal override OperationResult? Evaluate(in OperationContext context)
         {
             var rows = context.Rows;
-            var (leases, deletedRows) = Term == 0 ? LeaseRules.End(rows, Ids.AsSpan())
-                : Term == rows.Term ? LeaseRules.End(rows, [.. Ids.Where((id, at) => CreatedOf(rows, id) == (Created.IsEmpty ? id : Created[at]))])
+            var (leases, deletedRows) =
+                Term == 0 ? LeaseRules.End(rows, Ids.AsSpan())
+                : Term == rows.Term
+                    ? LeaseRules.End(
+                        rows,
+                        [.. Ids.Where((id, at) => CreatedOf(rows, id) == (Created.IsEmpty ? id : Created[at]))]
+                    )
                 : (0, 0);
             return new OperationResult.LeasesEnded(leases, deletedRows);
         }
@@ -82,7 +86,8 @@ public abstract partial record Operation
         }
 
         /// <summary>The revision that created a lease; null when there is none.</summary>
-        private static long? CreatedOf(Overlay rows, long id) => rows.Find(SystemTables.Leases, LeaseRecord.KeyOf(id))?.Created;
+        private static long? CreatedOf(Overlay rows, long id) =>
+            rows.Find(SystemTables.Leases, LeaseRecord.KeyOf(id))?.Created;
 
         private static ImmutableArray<long> Numbers(ReadOnlySpan<byte> bytes)
         {

@@ -76,15 +76,23 @@ public abstract partial record Operation
             var rows = context.Rows;
             if (Id > 0 && rows.Find(SystemTables.Leases, LeaseRecord.KeyOf(Id)) is not null)
             {
-                return context.Fail(FailureKind.LeaseExists, string.Create(NumberFormatInfo.InvariantInfo, $"there is a lease {Id} already"));
+                return context.Fail(
+                    FailureKind.LeaseExists,
+                    string.Create(NumberFormatInfo.InvariantInfo, $"there is a lease {Id} already")
+                );
             }
 
             var id = Id > 0 ? Id : LeaseRules.FindUnusedId(rows);
-            LeaseRules.Create(rows, id, new LeaseRecord(TtlMs, Implicit: false, rows.Time, Owner) { On = On, IsLarge = IsLarge });
+            LeaseRules.Create(
+                rows,
+                id,
+                new LeaseRecord(TtlMs, Implicit: false, rows.Time, Owner) { On = On, IsLarge = IsLarge }
+            );
             return new OperationResult.LeaseGranted(id, TtlMs);
         }
 
-        private protected override string Details() => (Id > 0 ? $"{Id} for {TtlMs} ms" : $"for {TtlMs} ms")
+        private protected override string Details() =>
+            (Id > 0 ? $"{Id} for {TtlMs} ms" : $"for {TtlMs} ms")
             + (Owner is null ? "" : " to " + BytesText.Format(Owner))
             + (On.IsEmpty ? "" : " on " + string.Join(' ', On.Select(BytesText.Format)));
 

@@ -15,9 +15,13 @@ public abstract partial record Operation
     /// <param name="Version">The row's version afterwards: 1 recreates the row, and 0 deletes it.</param>
     /// <param name="BeginsRevision">Whether it starts a new revision after the previous operation.</param>
     public sealed record Import(
-        string Table, ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value, long Lease, long Version,
-        bool BeginsRevision)
-        : Operation(Table)
+        string Table,
+        ReadOnlyMemory<byte> Key,
+        ReadOnlyMemory<byte> Value,
+        long Lease,
+        long Version,
+        bool BeginsRevision
+    ) : Operation(Table)
     {
         /// <summary>
         /// The highest version that can be imported. It is low enough that later writes can't overflow.
@@ -41,7 +45,7 @@ public abstract partial record Operation
             var table = reader.ReadTable();
             var key = reader.ReadKey();
             var lease = reader.I64("lease id");
-var version = reader.I64("version");
+            var version = reader.I64("version");
             reader.Require(lease >= 0 && version is >= 0 and <= HighestVersion, "lease or version is out of range");
             return new Import(table, key, reader.LongBytes("value"), lease, version, begins);
         }
@@ -74,7 +78,9 @@ var version = reader.I64("version");
         }
 
         private protected override string Details() =>
-            Version == 0 ? $"{FormatRow(Key)} as deleted" : $"{FormatRow(Key)} ({Value.Length} bytes) as version {Version}";
+            Version == 0
+                ? $"{FormatRow(Key)} as deleted"
+                : $"{FormatRow(Key)} ({Value.Length} bytes) as version {Version}";
 
         private protected override void WriteDetails(Utf8JsonWriter json)
         {

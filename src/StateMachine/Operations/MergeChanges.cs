@@ -16,7 +16,8 @@ public abstract partial record Operation
     /// <param name="Staged">
     /// The key prefix in <see cref="SystemTables.Staged"/> of the list's earlier chunks; empty for none.
     /// </param>
-    public sealed record MergeChanges(ulong Sender, ReadOnlyMemory<byte> Changes, ReadOnlyMemory<byte> Staged = default) : Operation(SystemTables.Versions)
+    public sealed record MergeChanges(ulong Sender, ReadOnlyMemory<byte> Changes, ReadOnlyMemory<byte> Staged = default)
+        : Operation(SystemTables.Versions)
     {
         internal override OperationKind Kind => OperationKind.MergeChanges;
 
@@ -29,7 +30,8 @@ public abstract partial record Operation
         /// <summary>Returns no keys: clients can't request this operation, and guards do not apply to it.</summary>
         public override TouchedKeys[] Touches() => [];
 
-        internal static MergeChanges Read(scoped ref SpanReader reader) => new((ulong)reader.I64("sender"), reader.LongBytes("changes"), reader.LongBytes("staged"));
+        internal static MergeChanges Read(scoped ref SpanReader reader) =>
+            new((ulong)reader.I64("sender"), reader.LongBytes("changes"), reader.LongBytes("staged"));
 
         internal override void Write(ByteWriter writer)
         {
@@ -39,9 +41,11 @@ public abstract partial record Operation
         }
 
         // It creates several revisions, so EntryApplication applies it instead.
-        internal override OperationResult? Evaluate(in OperationContext context) => throw new InvariantException("changes of a site stand first in their transaction");
+        internal override OperationResult? Evaluate(in OperationContext context) =>
+            throw new InvariantException("changes of a site stand first in their transaction");
 
-        private protected override string Details() => string.Create(NumberFormatInfo.InvariantInfo, $"of {Sender:x16} ({Changes.Length} bytes)");
+        private protected override string Details() =>
+            string.Create(NumberFormatInfo.InvariantInfo, $"of {Sender:x16} ({Changes.Length} bytes)");
 
         private protected override void WriteDetails(Utf8JsonWriter json)
         {

@@ -48,7 +48,9 @@ public abstract partial record Operation(string Table)
     /// <returns>The result; null if the operation failed the transaction.</returns>
     internal abstract OperationResult? Evaluate(in OperationContext context);
 
-    /// <summary>Finds a lock that guards what it writes and whose fence the writer lacks; null when there is none.</summary>
+    /// <summary>
+    /// Finds a lock that guards what it writes and whose fence the writer lacks; null when there is none.
+    /// </summary>
     internal virtual string? FindGuard(in OperationContext context) => context.FindGuard(Touches());
 
     private protected abstract string Details();

@@ -46,39 +46,40 @@ internal static class OperationCodec
         operation.Write(writer);
     }
 
-    public static Operation Read(scoped ref SpanReader reader) => (OperationKind)reader.U8("operation kind") switch
-    {
-        OperationKind.Put => Operation.Put.Read(ref reader),
-        OperationKind.Delete => Operation.Delete.Read(ref reader),
-        OperationKind.DeleteRange => Operation.DeleteRange.Read(ref reader),
-        OperationKind.Get => Operation.Get.Read(ref reader),
-        OperationKind.Range => Operation.Range.Read(ref reader, isLong: false),
-        OperationKind.Patch => Operation.Patch.Read(ref reader),
-        OperationKind.Add => Operation.Add.Read(ref reader),
-        OperationKind.GrantLease => Operation.GrantLease.Read(ref reader, isExtended: false),
-        OperationKind.EndLeases => Operation.EndLeases.Read(ref reader, hasCreatedRevisions: false),
-        OperationKind.AcquireLock => Operation.AcquireLock.Read(ref reader),
-        OperationKind.ReleaseLock => Operation.ReleaseLock.Read(ref reader),
-        OperationKind.LeaveQueue => Operation.LeaveQueue.Read(ref reader),
-        OperationKind.GrantLaterLease => Operation.GrantLease.Read(ref reader, isExtended: true),
-        OperationKind.EndMadeLeases => Operation.EndLeases.Read(ref reader, hasCreatedRevisions: true),
-        OperationKind.Compact => Operation.Compact.Read(ref reader, raises: false),
-        OperationKind.MergeChanges => Operation.MergeChanges.Read(ref reader),
-        OperationKind.MergeRow => Operation.MergeRow.Read(ref reader),
-        OperationKind.Rewrite => Operation.Rewrite.Read(ref reader),
-        OperationKind.Choose => Operation.Choose.Read(ref reader),
-        OperationKind.LongRange => Operation.Range.Read(ref reader, isLong: true),
-        OperationKind.Raise => Operation.Compact.Read(ref reader, raises: true),
-        OperationKind.SaveProgress => Operation.SaveProgress.Read(ref reader),
-        OperationKind.Append => Operation.Append.Read(ref reader),
-        OperationKind.Import => Operation.Import.Read(ref reader),
-        OperationKind.Upload => UploadCodec.Read(ref reader, hasQuota: false),
-        OperationKind.UploadWithQuota => UploadCodec.Read(ref reader, hasQuota: true),
-        OperationKind.ForgetDevice => Operation.ForgetDevice.Read(ref reader),
-        OperationKind.RenewExpiry => Operation.RenewExpiry.Read(ref reader),
-        OperationKind.TrimLease => Operation.TrimLease.Read(ref reader),
-        _ => Unknown(ref reader),
-    };
+    public static Operation Read(scoped ref SpanReader reader) =>
+        (OperationKind)reader.U8("operation kind") switch
+        {
+            OperationKind.Put => Operation.Put.Read(ref reader),
+            OperationKind.Delete => Operation.Delete.Read(ref reader),
+            OperationKind.DeleteRange => Operation.DeleteRange.Read(ref reader),
+            OperationKind.Get => Operation.Get.Read(ref reader),
+            OperationKind.Range => Operation.Range.Read(ref reader, isLong: false),
+            OperationKind.Patch => Operation.Patch.Read(ref reader),
+            OperationKind.Add => Operation.Add.Read(ref reader),
+            OperationKind.GrantLease => Operation.GrantLease.Read(ref reader, isExtended: false),
+            OperationKind.EndLeases => Operation.EndLeases.Read(ref reader, hasCreatedRevisions: false),
+            OperationKind.AcquireLock => Operation.AcquireLock.Read(ref reader),
+            OperationKind.ReleaseLock => Operation.ReleaseLock.Read(ref reader),
+            OperationKind.LeaveQueue => Operation.LeaveQueue.Read(ref reader),
+            OperationKind.GrantLaterLease => Operation.GrantLease.Read(ref reader, isExtended: true),
+            OperationKind.EndMadeLeases => Operation.EndLeases.Read(ref reader, hasCreatedRevisions: true),
+            OperationKind.Compact => Operation.Compact.Read(ref reader, raises: false),
+            OperationKind.MergeChanges => Operation.MergeChanges.Read(ref reader),
+            OperationKind.MergeRow => Operation.MergeRow.Read(ref reader),
+            OperationKind.Rewrite => Operation.Rewrite.Read(ref reader),
+            OperationKind.Choose => Operation.Choose.Read(ref reader),
+            OperationKind.LongRange => Operation.Range.Read(ref reader, isLong: true),
+            OperationKind.Raise => Operation.Compact.Read(ref reader, raises: true),
+            OperationKind.SaveProgress => Operation.SaveProgress.Read(ref reader),
+            OperationKind.Append => Operation.Append.Read(ref reader),
+            OperationKind.Import => Operation.Import.Read(ref reader),
+            OperationKind.Upload => UploadCodec.Read(ref reader, hasQuota: false),
+            OperationKind.UploadWithQuota => UploadCodec.Read(ref reader, hasQuota: true),
+            OperationKind.ForgetDevice => Operation.ForgetDevice.Read(ref reader),
+            OperationKind.RenewExpiry => Operation.RenewExpiry.Read(ref reader),
+            OperationKind.TrimLease => Operation.TrimLease.Read(ref reader),
+            _ => Unknown(ref reader),
+        };
 
     private static Operation Unknown(scoped ref SpanReader reader)
     {

@@ -12,7 +12,13 @@ namespace RaftCluster.StateMachine;
 /// <param name="decisions">
 /// The results of the nested transactions' conditions, in execution order; null if there are none.
 /// </param>
-internal readonly ref struct OperationContext(Overlay rows, Guards guards, ReadOnlySpan<Fence> fences, SharedTables shared, Queue<bool>? decisions = null)
+internal readonly ref struct OperationContext(
+    Overlay rows,
+    Guards guards,
+    ReadOnlySpan<Fence> fences,
+    SharedTables shared,
+    Queue<bool>? decisions = null
+)
 {
     private readonly ReadOnlySpan<Fence> _fences = fences;
 
@@ -55,7 +61,8 @@ internal readonly ref struct OperationContext(Overlay rows, Guards guards, ReadO
     public bool NextDecision() => decisions!.Dequeue();
 
     /// <summary>Finds a lock that guards a row and whose fence the writer lacks.</summary>
-    public string? FindGuard(string table, ReadOnlySpan<byte> key) => guards.FindMissingFence(Encoding.UTF8.GetBytes(table), key, _fences);
+    public string? FindGuard(string table, ReadOnlySpan<byte> key) =>
+        guards.FindMissingFence(Encoding.UTF8.GetBytes(table), key, _fences);
 
     /// <summary>Finds a lock that guards one of the written rows and whose fence the writer lacks.</summary>
     public string? FindGuard(TouchedKeys[] touched)

@@ -22,7 +22,8 @@ public abstract partial record Operation
         ReadOnlyMemory<byte> Key,
         ReadOnlyMemory<byte> Value,
         bool MustExist,
-        bool KeepNulls = false) : Operation(Table)
+        bool KeepNulls = false
+    ) : Operation(Table)
     {
         /// <summary>
         /// A JSON object with the values that readers see in columns which were added after the row was written; may be
@@ -41,12 +42,13 @@ public abstract partial record Operation
 
         internal override string Label => "patch";
 
-        internal override byte Format => this switch
-        {
-            { MaxItems: > 0 } => EntryFormats.OfBoundedPatches,
-            { Missing.IsEmpty: false } => EntryFormats.OfPatchedDefaults,
-            _ => FormatOf(Key),
-        };
+        internal override byte Format =>
+            this switch
+            {
+                { MaxItems: > 0 } => EntryFormats.OfBoundedPatches,
+                { Missing.IsEmpty: false } => EntryFormats.OfPatchedDefaults,
+                _ => FormatOf(Key),
+            };
 
         internal override bool Grows => true;
 
@@ -61,7 +63,8 @@ public abstract partial record Operation
                 reader.ReadKey(),
                 reader.LongBytes("patch"),
                 MustExist: (flags & 1) != 0,
-                KeepNulls: (flags & 2) != 0)
+                KeepNulls: (flags & 2) != 0
+            )
             {
                 Missing = (flags & 4) == 0 ? default : reader.LongBytes("missing members"),
                 MaxItems = (flags & 8) == 0 ? 0 : reader.I64("maximum of items"),
@@ -105,16 +108,27 @@ public abstract partial record Operation
         /// <summary>Writes a row with a patch merged in.</summary>
         /// <returns>The row's version; null when the transaction fails.</returns>
         internal static long? Merge(
-            Overlay rows, string table, Row row, ReadOnlyMemory<byte> patchJson, bool keepNulls,
-            ReadOnlyMemory<byte> missing = default)
+            Overlay rows,
+            string table,
+            Row row,
+            ReadOnlyMemory<byte> patchJson,
+            bool keepNulls,
+            ReadOnlyMemory<byte> missing = default
+        )
         {
             using var target = UserJson.TryParse(row.Value);
             using var patch = UserJson.TryParse(patchJson);
-            if (target?.RootElement.ValueKind != JsonValueKind.Object || patch?.RootElement.ValueKind != JsonValueKind.Object)
+            if (
+                target?.RootElement.ValueKind != JsonValueKind.Object
+                || patch?.RootElement.ValueKind != JsonValueKind.Object
+            )
             {
                 rows.Fail(
                     FailureKind.NotAnObject,
-                    patch?.RootElement.ValueKind != JsonValueKind.Object ? "the patch is no JSON object" : "the row's value is no JSON object");
+                    patch?.RootElement.ValueKind != JsonValueKind.Object
+                        ? "the patch is no JSON object"
+                        : "the row's value is no JSON object"
+                );
                 return null;
             }
 

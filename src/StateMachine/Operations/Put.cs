@@ -23,7 +23,8 @@ public abstract partial record Operation
         ReadOnlyMemory<byte> Value,
         string? ContentType,
         LeaseChoice Lease = default,
-        bool KeyIsRevision = false) : Operation(Table)
+        bool KeyIsRevision = false
+    ) : Operation(Table)
     {
         internal override OperationKind Kind => OperationKind.Put;
 
@@ -35,7 +36,11 @@ public abstract partial record Operation
 
         /// <inheritdoc/>
         public override TouchedKeys[] Touches() =>
-            [Key.IsEmpty ? TouchedKeys.Rows(Table, KeyRange.All, writes: true) : TouchedKeys.Row(Table, Key, writes: true)];
+            [
+                Key.IsEmpty
+                    ? TouchedKeys.Rows(Table, KeyRange.All, writes: true)
+                    : TouchedKeys.Row(Table, Key, writes: true),
+            ];
 
         internal static Put Read(scoped ref SpanReader reader)
         {
@@ -45,19 +50,19 @@ public abstract partial record Operation
             reader.Require(key.Length == 0 == keyIsRevision, "a key is given or the revision");
             var contentType = reader.Utf8Slice(reader.U8("content type length"), "content type");
             var lease = new LeaseChoice(reader.I64("lease id"), reader.I64("lease time"));
-            reader.Require(lease is { Id: >= 0, TtlMs: >= 0 } and not { Id: > 0, TtlMs: > 0 }, "the lease is neither there nor new");
-            return new Put(
-                table,
-                key,
-                reader.LongBytes("value"),
-                Names.OrNull(contentType),
-                lease,
-                keyIsRevision);
+            reader.Require(
+                lease is { Id: >= 0, TtlMs: >= 0 } and not { Id: > 0, TtlMs: > 0 },
+                "the lease is neither there nor new"
+            );
+            return new Put(table, key, reader.LongBytes("value"), Names.OrNull(contentType), lease, keyIsRevision);
         }
 
         internal override void Write(ByteWriter writer)
         {
-            Invariant.Holds(Lease is { Id: >= 0, TtlMs: >= 0 } and not { Id: > 0, TtlMs: > 0 }, "a lease is there or new");
+            Invariant.Holds(
+                Lease is { Id: >= 0, TtlMs: >= 0 } and not { Id: > 0, TtlMs: > 0 },
+                "a lease is there or new"
+            );
             Invariant.Holds(!KeyIsRevision || Key.IsEmpty, "a key that is the revision is not given");
             writer.Flag(KeyIsRevision);
             writer.WriteTable(Table);
@@ -76,14 +81,20 @@ public abstract partial record Operation
             if (lease > 0 && !rows.GetMetadata(SystemTables.Leases, LeaseRecord.KeyOf(lease)).Exists)
             {
                 return context.Fail(
-                    FailureKind.LeaseAbsent, $"there is no lease {lease.ToString(NumberFormatInfo.InvariantInfo)}");
+                    FailureKind.LeaseAbsent,
+                    $"there is no lease {lease.ToString(NumberFormatInfo.InvariantInfo)}"
+                );
             }
 
             if (lease > 0 && IsFull(rows, lease, out var maxRows) && rows.GetMetadata(Table, key).Lease != lease)
             {
                 return context.Fail(
                     FailureKind.LeaseFull,
-                    string.Create(NumberFormatInfo.InvariantInfo, $"the lease {lease} has {maxRows} rows, as many as may go at once: put further rows on another"));
+                    string.Create(
+                        NumberFormatInfo.InvariantInfo,
+                        $"the lease {lease} has {maxRows} rows, as many as may go at once: put further rows on another"
+                    )
+                );
             }
 
             if (Lease.TtlMs > 0)
@@ -102,7 +113,8 @@ public abstract partial record Operation
         }
 
         // A generated key is known only when the operation runs.
-        internal override string? FindGuard(in OperationContext context) => context.FindGuard(Table, ResolveKey(context.Rows));
+        internal override string? FindGuard(in OperationContext context) =>
+            context.FindGuard(Table, ResolveKey(context.Rows));
 
         private protected override string Details() =>
             (KeyIsRevision ? $"{BytesText.Format(Table)} (its revision)" : FormatRow(Key))
@@ -151,9 +163,10 @@ public abstract partial record Operation
             return count >= maxRows;
         }
 
-        private ReadOnlySpan<byte> ResolveKey(Overlay rows) => KeyIsRevision
-            ? Encoding.ASCII.GetBytes(rows.Revision.ToString("d19", NumberFormatInfo.InvariantInfo))
-            : Key.Span;
+        private ReadOnlySpan<byte> ResolveKey(Overlay rows) =>
+            KeyIsRevision
+                ? Encoding.ASCII.GetBytes(rows.Revision.ToString("d19", NumberFormatInfo.InvariantInfo))
+                : Key.Span;
     }
 }
 

@@ -25,7 +25,8 @@ public abstract partial record Operation
         int Limit,
         bool KeysOnly = false,
         bool CountOnly = false,
-        bool Descending = false) : Operation(Table)
+        bool Descending = false
+    ) : Operation(Table)
     {
         /// <summary>
         /// The highest <see cref="Limit"/> that clients may specify. <see cref="int.MaxValue"/> means no limit.
@@ -49,11 +50,12 @@ public abstract partial record Operation
             var flags = reader.ReadFlags(3);
             var table = reader.ReadTable();
             var start = reader.ReadKey(minLength: 0);
-var end = reader.ReadKey(minLength: 0);
+            var end = reader.ReadKey(minLength: 0);
             var limit = isLong ? reader.U32("limit") : reader.U16("limit");
             reader.Require(
                 isLong ? limit is > MaximumLimit and <= int.MaxValue : limit is >= 1 and <= MaximumLimit,
-                "limit is beyond its limits");
+                "limit is beyond its limits"
+            );
             return new Range(table, start, end, (int)limit, (flags & 1) != 0, (flags & 2) != 0, (flags & 4) != 0);
         }
 
@@ -79,7 +81,7 @@ var end = reader.ReadKey(minLength: 0);
             var rows = context.Rows;
             var found = ImmutableArray.CreateBuilder<Row>();
             var count = 0L;
-var more = false;
+            var more = false;
             var keys = new KeyRange(Start, End);
             if (CountOnly && rows.CountFromIndex(Table, keys) is { } all)
             {

@@ -43,10 +43,11 @@ internal sealed class ReadAllowance
         _bytesLeft -= row is null ? 0 : RowBytes + row.Key.Length + (row.ContentType?.Length ?? 0) + row.Value.Length;
 
     /// <summary>The failure if the budget is exceeded; otherwise null.</summary>
-    public OperationFailure.Impossible? Overspent() => (_bytesLeft, _rowsLeft) switch
-    {
-        ( < 0, _) => new(FailureKind.ResultTooLarge, "the transaction's reads would answer with more than 4 MiB"),
-        (_, < 0) => new(FailureKind.ResultTooLarge, "the transaction's ranges hold more than 1,000,000 rows"),
-        _ => null,
-    };
+    public OperationFailure.Impossible? Overspent() =>
+        (_bytesLeft, _rowsLeft) switch
+        {
+            (< 0, _) => new(FailureKind.ResultTooLarge, "the transaction's reads would answer with more than 4 MiB"),
+            (_, < 0) => new(FailureKind.ResultTooLarge, "the transaction's ranges hold more than 1,000,000 rows"),
+            _ => null,
+        };
 }

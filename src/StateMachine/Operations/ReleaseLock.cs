@@ -54,7 +54,7 @@ public abstract partial record Operation
         {
             var rows = context.Rows;
             var key = Encoding.UTF8.GetBytes(Name);
-var row = LockRules.Read(rows, Name);
+            var row = LockRules.Read(rows, Name);
             var drops = DropGuard && !row.Guards.IsEmpty;
             if (row.Holder is { } holder && !MayRelease(row, holder))
             {
@@ -75,7 +75,8 @@ var row = LockRules.Read(rows, Name);
             return new OperationResult.LockReleased(drops || row.Holder is not null);
         }
 
-        private protected override string Details() => BytesText.Format(Name)
+        private protected override string Details() =>
+            BytesText.Format(Name)
             + (Owner is null ? "" : " of " + BytesText.Format(Owner))
             + (Fence > 0 ? $" with fence {Fence}" : "")
             + (Force ? " by force" : "");
@@ -95,9 +96,11 @@ var row = LockRules.Read(rows, Name);
 
         private bool MayRelease(LockRow row, LockHolder holder) =>
             Force
-            || ((Owner is not null || Fence > 0)
+            || (
+                (Owner is not null || Fence > 0)
                 && (Owner is null || Owner == holder.Owner)
-                && (Fence == 0 || Fence == row.Fence));
+                && (Fence == 0 || Fence == row.Fence)
+            );
     }
 }
 

@@ -29,28 +29,29 @@ internal enum ResultKind : byte
 /// </summary>
 internal static class ResultCodec
 {
-    public static OperationResult Read(scoped ref SpanReader reader) => (ResultKind)reader.U8("result kind") switch
-    {
-        ResultKind.Written => OperationResult.Written.Read(ref reader),
-        ResultKind.Deleted => OperationResult.Deleted.Read(ref reader),
-        ResultKind.RangeDeleted => OperationResult.RangeDeleted.Read(ref reader),
-        ResultKind.Got => OperationResult.Got.Read(ref reader),
-        ResultKind.Ranged => OperationResult.Ranged.Read(ref reader, isLong: false),
-        ResultKind.Patched => OperationResult.Patched.Read(ref reader),
-        ResultKind.Added => OperationResult.Added.Read(ref reader),
-        ResultKind.LeaseGranted => OperationResult.LeaseGranted.Read(ref reader),
-        ResultKind.LeasesEnded => OperationResult.LeasesEnded.Read(ref reader),
-        ResultKind.LockHeld => OperationResult.LockHeld.Read(ref reader),
-        ResultKind.LockQueued => OperationResult.LockQueued.Read(ref reader),
-        ResultKind.LockTaken => OperationResult.LockTaken.Read(ref reader),
-        ResultKind.LockReleased => OperationResult.LockReleased.Read(ref reader),
-        ResultKind.Compacted => OperationResult.Compacted.Read(ref reader),
-        ResultKind.Uploaded => OperationResult.Uploaded.Read(ref reader),
-        ResultKind.Merged => OperationResult.Merged.Read(ref reader),
-        ResultKind.Chosen => OperationResult.Chosen.Read(ref reader),
-        ResultKind.LongRanged => OperationResult.Ranged.Read(ref reader, isLong: true),
-        _ => Unknown(ref reader),
-    };
+    public static OperationResult Read(scoped ref SpanReader reader) =>
+        (ResultKind)reader.U8("result kind") switch
+        {
+            ResultKind.Written => OperationResult.Written.Read(ref reader),
+            ResultKind.Deleted => OperationResult.Deleted.Read(ref reader),
+            ResultKind.RangeDeleted => OperationResult.RangeDeleted.Read(ref reader),
+            ResultKind.Got => OperationResult.Got.Read(ref reader),
+            ResultKind.Ranged => OperationResult.Ranged.Read(ref reader, isLong: false),
+            ResultKind.Patched => OperationResult.Patched.Read(ref reader),
+            ResultKind.Added => OperationResult.Added.Read(ref reader),
+            ResultKind.LeaseGranted => OperationResult.LeaseGranted.Read(ref reader),
+            ResultKind.LeasesEnded => OperationResult.LeasesEnded.Read(ref reader),
+            ResultKind.LockHeld => OperationResult.LockHeld.Read(ref reader),
+            ResultKind.LockQueued => OperationResult.LockQueued.Read(ref reader),
+            ResultKind.LockTaken => OperationResult.LockTaken.Read(ref reader),
+            ResultKind.LockReleased => OperationResult.LockReleased.Read(ref reader),
+            ResultKind.Compacted => OperationResult.Compacted.Read(ref reader),
+            ResultKind.Uploaded => OperationResult.Uploaded.Read(ref reader),
+            ResultKind.Merged => OperationResult.Merged.Read(ref reader),
+            ResultKind.Chosen => OperationResult.Chosen.Read(ref reader),
+            ResultKind.LongRanged => OperationResult.Ranged.Read(ref reader, isLong: true),
+            _ => Unknown(ref reader),
+        };
 
     private static OperationResult Unknown(scoped ref SpanReader reader)
     {

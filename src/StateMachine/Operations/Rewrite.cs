@@ -9,7 +9,8 @@ public abstract partial record Operation
     /// <param name="Key">1 to 1,572,864 bytes.</param>
     /// <param name="Value">The new value; null to keep the one that the row has.</param>
     /// <param name="Lease">The new lease, or 0 for none; null to keep the current lease.</param>
-    public sealed record Rewrite(string Table, ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte>? Value, long? Lease) : Operation(Table)
+    public sealed record Rewrite(string Table, ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte>? Value, long? Lease)
+        : Operation(Table)
     {
         internal override OperationKind Kind => OperationKind.Rewrite;
 
@@ -29,7 +30,8 @@ public abstract partial record Operation
                 reader.ReadTable(),
                 reader.ReadKey(),
                 (flags & 1) == 0 ? (ReadOnlyMemory<byte>?)null : reader.LongBytes("value"),
-                (flags & 2) == 0 ? null : reader.I64("lease id"));
+                (flags & 2) == 0 ? null : reader.I64("lease id")
+            );
         }
 
         internal override void Write(ByteWriter writer)
@@ -51,8 +53,13 @@ public abstract partial record Operation
 
         internal override OperationResult? Evaluate(in OperationContext context) =>
             context.Rows.Find(Table, Key.Span) is { } row
-                ? new Put(Table, Key, Value ?? row.Value, row.ContentType, new LeaseChoice(Lease ?? row.Lease, 0))
-                    .Evaluate(context)
+                ? new Put(
+                    Table,
+                    Key,
+                    Value ?? row.Value,
+                    row.ContentType,
+                    new LeaseChoice(Lease ?? row.Lease, 0)
+                ).Evaluate(context)
                 : context.Fail(FailureKind.RowAbsent, "there is no row of which a part could be kept");
 
         private protected override string Details() => FormatRow(Key);

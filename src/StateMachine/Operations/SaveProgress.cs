@@ -14,8 +14,12 @@ public abstract partial record Operation
     /// The revision that the subscription's row must have, or the transaction fails; 0 for no row.
     /// </param>
     public sealed record SaveProgress(
-        string Name, ProgressPart Part, ReadOnlyMemory<byte> Content, long Term = 0, long Definition = 0)
-        : Operation(SystemTables.Subscriptions)
+        string Name,
+        ProgressPart Part,
+        ReadOnlyMemory<byte> Content,
+        long Term = 0,
+        long Definition = 0
+    ) : Operation(SystemTables.Subscriptions)
     {
         /// <summary>The value of <see cref="Definition"/> that accepts any revision of the row.</summary>
         public const long AnyDefinition = -1;
@@ -34,10 +38,10 @@ public abstract partial record Operation
         internal static SaveProgress Read(scoped ref SpanReader reader)
         {
             var name = reader.Text(FieldLimits.MaximumKeyLength, "name");
-var part = (ProgressPart)reader.U8("part");
+            var part = (ProgressPart)reader.U8("part");
             reader.Require(name.Length > 0 && part <= ProgressPart.Secrets, "name or part is unknown");
             var term = reader.I64("term");
-var definition = reader.I64("definition");
+            var definition = reader.I64("definition");
             return new SaveProgress(name, part, reader.LongBytes("content"), term, definition);
         }
 

@@ -5,14 +5,21 @@ namespace RaftCluster.StateMachine;
 /// <param name="Start">The row's key, or the first key of the range.</param>
 /// <param name="End">The exclusive end of the range, empty for no bound; null for one row.</param>
 /// <param name="Writes">Whether the rows may change.</param>
-public readonly record struct TouchedKeys(string Table, ReadOnlyMemory<byte> Start, ReadOnlyMemory<byte>? End, bool Writes)
+public readonly record struct TouchedKeys(
+    string Table,
+    ReadOnlyMemory<byte> Start,
+    ReadOnlyMemory<byte>? End,
+    bool Writes
+)
 {
     /// <summary>One row.</summary>
     public static TouchedKeys Row(string table, ReadOnlyMemory<byte> key, bool writes) => new(table, key, null, writes);
 
     /// <summary>A range of rows.</summary>
-    public static TouchedKeys Rows(string table, KeyRange range, bool writes) => new(table, range.Start, range.End, writes);
+    public static TouchedKeys Rows(string table, KeyRange range, bool writes) =>
+        new(table, range.Start, range.End, writes);
 
     /// <summary>The rows that a condition tests.</summary>
-    public static TouchedKeys Of(Condition condition) => new(condition.Table, condition.Key, condition.End, Writes: false);
+    public static TouchedKeys Of(Condition condition) =>
+        new(condition.Table, condition.Key, condition.End, Writes: false);
 }

@@ -16,7 +16,8 @@ public sealed record Transaction(
     ImmutableArray<TableRequirement> Requires,
     ImmutableArray<Condition> If,
     ImmutableArray<Operation> Then,
-    ImmutableArray<Operation> Else)
+    ImmutableArray<Operation> Else
+)
 {
     /// <summary>The maximum number of operations in both branches together, and also of conditions.</summary>
     public const int MaximumOperations = 1024;
@@ -40,5 +41,7 @@ public sealed record Transaction(
 
 /// <summary>The definition of a table that a transaction was checked against.</summary>
 /// <param name="Table">The table's name.</param>
-/// <param name="Revision">The revision of its definition's row in <see cref="SystemTables.Tables"/>; 0: there must be none.</param>
+/// <param name="Revision">
+/// The revision of its definition's row in <see cref="SystemTables.Tables"/>; 0: there must be none.
+/// </param>
 public readonly record struct TableRequirement(string Table, long Revision);

@@ -33,8 +33,8 @@ public abstract partial record Operation
         internal static TrimLease Read(scoped ref SpanReader reader)
         {
             var lease = reader.I64("lease id");
-var created = reader.I64("revision");
-var term = reader.I64("term");
+            var created = reader.I64("revision");
+            var term = reader.I64("term");
             reader.Require(lease > 0 && term >= 0, "lease id or term is out of range");
             var rows = new RowName[reader.U16("row count")];
             for (var at = 0; at < rows.Length; at++)
@@ -59,9 +59,11 @@ var term = reader.I64("term");
         internal override OperationResult? Evaluate(in OperationContext context)
         {
             var rows = context.Rows;
-var deletedRows = 0L;
-            if ((Term != 0 && Term != rows.Term)
-                || rows.Find(SystemTables.Leases, LeaseRecord.KeyOf(Lease))?.Created != Created)
+            var deletedRows = 0L;
+            if (
+                (Term != 0 && Term != rows.Term)
+                || rows.Find(SystemTables.Leases, LeaseRecord.KeyOf(Lease))?.Created != Created
+            )
             {
                 return new OperationResult.LeasesEnded(0, 0);
             }

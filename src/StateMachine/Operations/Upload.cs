@@ -23,7 +23,8 @@ public abstract partial record Operation
         int MaxRowLength,
         ImmutableArray<UploadTable> Tables,
         ImmutableArray<UploadedWrite> Writes,
-        ImmutableArray<UploadRefusal> Rejected) : Operation(SystemTables.Devices)
+        ImmutableArray<UploadRefusal> Rejected
+    ) : Operation(SystemTables.Devices)
     {
         /// <summary>
         /// The maximum total bytes of the rows that one write produces. They stay in memory until all are merged.
@@ -35,14 +36,17 @@ public abstract partial record Operation
 
         internal override string Label => "upload";
 
-        internal override byte Format =>
-            Sender?.Limit is null ? EntryFormats.OfUploads : EntryFormats.OfDeviceQuotas;
+        internal override byte Format => Sender?.Limit is null ? EntryFormats.OfUploads : EntryFormats.OfDeviceQuotas;
 
         internal override bool Grows => true;
 
         /// <inheritdoc/>
-        public override TouchedKeys[] Touches() => [.. Writes.SelectMany(static write => write.Rows)
-            .Select(row => TouchedKeys.Row(Tables[row.Table].Name, row.Key, writes: true))];
+        public override TouchedKeys[] Touches() =>
+            [
+                .. Writes
+                    .SelectMany(static write => write.Rows)
+                    .Select(row => TouchedKeys.Row(Tables[row.Table].Name, row.Key, writes: true)),
+            ];
 
         internal override void Write(ByteWriter writer) => UploadCodec.Write(writer, this);
 
@@ -66,7 +70,11 @@ public abstract partial record Operation
             }
 
             var record = new DeviceRecord(
-                Sender?.Number ?? 0, Sender?.Hash ?? default, DeviceRecord.Trim(rejections), Sender?.Limit?.Token);
+                Sender?.Number ?? 0,
+                Sender?.Hash ?? default,
+                DeviceRecord.Trim(rejections),
+                Sender?.Limit?.Token
+            );
             if (Sender is not null && DeviceRows.Store(context.Rows, Sender, record) is { } quotaError)
             {
                 return context.Fail(FailureKind.QuotaExceeded, quotaError);
@@ -112,14 +120,18 @@ public abstract partial record Operation
         }
 
         private static (RejectionKind Kind, string Detail)? FindKeyRejection(
-            in OperationContext context, string table, ReadOnlySpan<byte> key)
+            in OperationContext context,
+            string table,
+            ReadOnlySpan<byte> key
+        )
         {
             if (context.FindGuard(table, key) is { } guard)
             {
                 return (RejectionKind.Fenced, $"the lock '{guard}' guards the row");
             }
 
-            return context.Shared.Find(table) is { } shared
+            return
+                context.Shared.Find(table) is { } shared
                 && LocalWrites.Reject(context.Rows, context.Shared, shared, key) is var (kind, reason)
                 ? (kind == FailureKind.NotHome ? RejectionKind.NotHome : RejectionKind.ConflictOpen, reason)
                 : null;
@@ -129,12 +141,12 @@ public abstract partial record Operation
         private UploadRefusal? Apply(in OperationContext context, int writeIndex)
         {
             var write = Writes[writeIndex];
-var remainingBytes = MaxBytesPerWrite;
+            var remainingBytes = MaxBytesPerWrite;
             var changes = new List<(UploadRow Row, ReadOnlyMemory<byte> Value, long Lease)>(write.Rows.Length);
             for (var at = 0; at < write.Rows.Length; at++)
             {
                 var row = write.Rows[at];
-var table = Tables[write.Rows[at].Table];
+                var table = Tables[write.Rows[at].Table];
                 if (FindKeyRejection(context, table.Name, row.Key.Span) is var (kind, reason))
                 {
                     return new UploadRefusal(writeIndex, at, kind, reason, []);
@@ -152,13 +164,29 @@ var table = Tables[write.Rows[at].Table];
                     case MergeResult.Unfit unfit:
                         return new UploadRefusal(writeIndex, at, RejectionKind.Malformed, unfit.Detail, []);
                     case MergeResult.Changed when stored is null && table.MakesKeys:
-                        return new UploadRefusal(writeIndex, at, RejectionKind.Malformed, "the table makes its keys", []);
+                        return new UploadRefusal(
+                            writeIndex,
+                            at,
+                            RejectionKind.Malformed,
+                            "the table makes its keys",
+                            []
+                        );
                     case MergeResult.Changed { Value.Length: var length } when length > MaxRowLength:
                         return new UploadRefusal(
-                            writeIndex, at, RejectionKind.TooLarge, "the merged row is longer than --max-value", []);
+                            writeIndex,
+                            at,
+                            RejectionKind.TooLarge,
+                            "the merged row is longer than --max-value",
+                            []
+                        );
                     case MergeResult.Changed { Value.Length: var length } when length > remainingBytes:
                         return new UploadRefusal(
-                            writeIndex, at, RejectionKind.TooLarge, "the write's rows have more than 16 MiB", []);
+                            writeIndex,
+                            at,
+                            RejectionKind.TooLarge,
+                            "the write's rows have more than 16 MiB",
+                            []
+                        );
                     case MergeResult.Changed changed:
                         remainingBytes -= changed.Value.Length;
                         changes.Add((row, changed.Value, stored?.Lease ?? 0));
@@ -209,15 +237,21 @@ public abstract partial record OperationResult
     /// <param name="FirstRevision">For a replay, the revision that the upload created; otherwise 0.</param>
     /// <param name="Rejected">The writes that were rejected, in order.</param>
     public sealed record Uploaded(
-        UploadState State, long Number, Hash128 Hash, long FirstRevision, ImmutableArray<UploadRefusal> Rejected)
-        : OperationResult
+        UploadState State,
+        long Number,
+        Hash128 Hash,
+        long FirstRevision,
+        ImmutableArray<UploadRefusal> Rejected
+    ) : OperationResult
     {
-        internal static Uploaded Read(scoped ref SpanReader reader) => new(
-            (UploadState)reader.U8("state"),
-            reader.I64("number"),
-            reader.Hash("hash"),
-            reader.I64("revision"),
-            UploadCodec.ReadRejections(ref reader));
+        internal static Uploaded Read(scoped ref SpanReader reader) =>
+            new(
+                (UploadState)reader.U8("state"),
+                reader.I64("number"),
+                reader.Hash("hash"),
+                reader.I64("revision"),
+                UploadCodec.ReadRejections(ref reader)
+            );
 
         internal override void Write(ByteWriter writer)
         {

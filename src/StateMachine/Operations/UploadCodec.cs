@@ -30,11 +30,15 @@ internal static class UploadCodec
 
         writer.U32((uint)upload.MaxRowLength);
         WriteList(writer, upload.Tables, WriteTable);
-        WriteList(writer, upload.Writes, static (writer, write) =>
-        {
-            writer.Flag(write.Wins);
-            WriteList(writer, write.Rows, WriteRow);
-        });
+        WriteList(
+            writer,
+            upload.Writes,
+            static (writer, write) =>
+            {
+                writer.Flag(write.Wins);
+                WriteList(writer, write.Rows, WriteRow);
+            }
+        );
         WriteRejections(writer, upload.Rejected);
     }
 
@@ -54,19 +58,25 @@ internal static class UploadCodec
         var tables = ReadList(ref reader, ReadTable);
         var writes = ReadList(ref reader, ReadWrite);
         reader.Require(
-            writes.All(write => write.Rows.All(row => row.Table < tables.Length)), "a row's table is not listed");
+            writes.All(write => write.Rows.All(row => row.Table < tables.Length)),
+            "a row's table is not listed"
+        );
         return new Operation.Upload(sender, longest, tables, writes, ReadRejections(ref reader));
     }
 
     public static void WriteRejections(ByteWriter writer, ImmutableArray<UploadRefusal> rejections) =>
-        WriteList(writer, rejections, static (writer, rejection) =>
-        {
-            writer.U16(rejection.Write, "a write's place is within its limit");
-            writer.U16(rejection.Row, "a row's place is within its limit");
-            writer.U8((byte)rejection.Kind);
-            WriteText(writer, rejection.Detail);
-            WriteList(writer, rejection.Columns, WriteText);
-        });
+        WriteList(
+            writer,
+            rejections,
+            static (writer, rejection) =>
+            {
+                writer.U16(rejection.Write, "a write's place is within its limit");
+                writer.U16(rejection.Row, "a row's place is within its limit");
+                writer.U8((byte)rejection.Kind);
+                WriteText(writer, rejection.Detail);
+                WriteList(writer, rejection.Columns, WriteText);
+            }
+        );
 
     public static ImmutableArray<UploadRefusal> ReadRejections(scoped ref SpanReader reader) =>
         ReadList(ref reader, ReadRejection);
@@ -74,8 +84,8 @@ internal static class UploadCodec
     private static UploadRefusal ReadRejection(scoped ref SpanReader reader)
     {
         var write = reader.U16("write");
-var row = reader.U16("row");
-var kind = (RejectionKind)reader.U8("refusal");
+        var row = reader.U16("row");
+        var kind = (RejectionKind)reader.U8("refusal");
         reader.Require(Enum.IsDefined(kind), "refusal is unknown");
         return new UploadRefusal(write, row, kind, ReadText(ref reader), ReadList(ref reader, ReadText));
     }
@@ -84,21 +94,25 @@ var kind = (RejectionKind)reader.U8("refusal");
     {
         writer.WriteTable(table.Name);
         writer.WriteFlags(table.Columns.IsDefault, table.MakesKeys);
-        WriteList(writer, table.Columns.IsDefault ? [] : table.Columns, static (writer, column) =>
-        {
-            writer.WriteColumn(column.Name);
-            writer.U8((byte)column.Rule);
-            writer.U8(column.Kinds);
-            writer.LongBytes(column.Earlier.Span);
-            writer.LongBytes(column.Default.Span);
-            writer.Flag(column.IsGenerated);
-        });
+        WriteList(
+            writer,
+            table.Columns.IsDefault ? [] : table.Columns,
+            static (writer, column) =>
+            {
+                writer.WriteColumn(column.Name);
+                writer.U8((byte)column.Rule);
+                writer.U8(column.Kinds);
+                writer.LongBytes(column.Earlier.Span);
+                writer.LongBytes(column.Default.Span);
+                writer.Flag(column.IsGenerated);
+            }
+        );
     }
 
     private static UploadTable ReadTable(scoped ref SpanReader reader)
     {
         var name = reader.ReadTable();
-var flags = reader.ReadFlags(2);
+        var flags = reader.ReadFlags(2);
         var columns = ReadList(ref reader, ReadColumn);
         return new UploadTable(name, (flags & 1) != 0 ? default : columns, MakesKeys: (flags & 2) != 0);
     }
@@ -106,11 +120,17 @@ var flags = reader.ReadFlags(2);
     private static TableColumn ReadColumn(scoped ref SpanReader reader)
     {
         var name = reader.ReadColumn();
-var rule = (ColumnRule)reader.U8("rule");
-var kinds = reader.U8("kinds");
+        var rule = (ColumnRule)reader.U8("rule");
+        var kinds = reader.U8("kinds");
         reader.Require(Enum.IsDefined(rule), "rule is unknown");
         return new TableColumn(
-            name, rule, kinds, reader.LongBytes("earlier"), reader.LongBytes("default"), reader.Flag("generated"));
+            name,
+            rule,
+            kinds,
+            reader.LongBytes("earlier"),
+            reader.LongBytes("default"),
+            reader.Flag("generated")
+        );
     }
 
     private static UploadedWrite ReadWrite(scoped ref SpanReader reader) =>
@@ -125,12 +145,14 @@ var kinds = reader.U8("kinds");
         writer.LongBytes(row.Generated.Span);
     }
 
-    private static UploadRow ReadRow(scoped ref SpanReader reader) => new(
-        reader.U16("table"),
-        reader.ReadKey(),
-        reader.LongBytes("base"),
-        reader.LongBytes("value"),
-        reader.LongBytes("generated"));
+    private static UploadRow ReadRow(scoped ref SpanReader reader) =>
+        new(
+            reader.U16("table"),
+            reader.ReadKey(),
+            reader.LongBytes("base"),
+            reader.LongBytes("value"),
+            reader.LongBytes("generated")
+        );
 
     private static void WriteText(ByteWriter writer, string text) => writer.LongBytes(Encoding.UTF8.GetBytes(text));
 

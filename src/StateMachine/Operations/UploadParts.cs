@@ -37,7 +37,13 @@ public enum RejectionKind : byte
 /// <param name="Kind">Why.</param>
 /// <param name="Detail">A message for people; empty if the kind is enough.</param>
 /// <param name="Columns">The columns that are in conflict.</param>
-public sealed record UploadRefusal(int Write, int Row, RejectionKind Kind, string Detail, ImmutableArray<string> Columns);
+public sealed record UploadRefusal(
+    int Write,
+    int Row,
+    RejectionKind Kind,
+    string Detail,
+    ImmutableArray<string> Columns
+);
 
 /// <summary>The device that sends an upload.</summary>
 /// <param name="Key">Its key in <see cref="SystemTables.Devices"/>.</param>
@@ -72,7 +78,8 @@ public sealed record UploadRow(
     ReadOnlyMemory<byte> Key,
     ReadOnlyMemory<byte> Base,
     ReadOnlyMemory<byte> Value,
-    ReadOnlyMemory<byte> Generated = default);
+    ReadOnlyMemory<byte> Generated = default
+);
 
 /// <summary>Rows that change together or not at all.</summary>
 /// <param name="Wins">Whether it also overwrites changes that the device has not seen.</param>

@@ -16,7 +16,8 @@ internal sealed class LeaseLists(IRowChanges rows)
         _lists.Count == 0 ? [] : _lists.SelectMany(list => list.Value.Select(row => (list.Key, row.Key, row.Value)));
 
     /// <summary>The leases that lost rows, in order.</summary>
-    public long[] LeasesWithRemovals => _lists.Count == 0 ? [] : [.. _lists.Where(list => list.Value.ContainsValue(false)).Select(list => list.Key)];
+    public long[] LeasesWithRemovals =>
+        _lists.Count == 0 ? [] : [.. _lists.Where(list => list.Value.ContainsValue(false)).Select(list => list.Key)];
 
     /// <summary>Adds a row to a lease's list, or removes it.</summary>
     public void Set(long lease, in RowId row, bool listed)

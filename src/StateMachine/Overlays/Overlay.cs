@@ -62,18 +62,22 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
         }
 
         var metadata = rows.Find(Utf8(table), key);
-        return !metadata.Exists ? null : new Row(
-            key.ToArray(),
-            rows.FoundValue.ToArray(),
-            rows.FoundContentType,
-            metadata.Revision,
-            metadata.Created,
-            metadata.Version,
-            metadata.Lease);
+        return !metadata.Exists
+            ? null
+            : new Row(
+                key.ToArray(),
+                rows.FoundValue.ToArray(),
+                rows.FoundContentType,
+                metadata.Revision,
+                metadata.Created,
+                metadata.Version,
+                metadata.Lease
+            );
     }
 
     /// <summary>The value that a changed row had before this transaction; empty when there was no row.</summary>
-    public byte[] ValueBefore(OverlayRow row) => rows.Find(row.Id.Table, row.Id.Key).Exists ? rows.FoundValue.ToArray() : [];
+    public byte[] ValueBefore(OverlayRow row) =>
+        rows.Find(row.Id.Table, row.Id.Key).Exists ? rows.FoundValue.ToArray() : [];
 
     public IReadOnlyList<Row> Range(string table, KeyRange range) => [.. Scan(table, range)];
 
@@ -103,11 +107,14 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
         using var stored = rows.Scan(Utf8(table), range.Start.Span, range.End.Span, descending);
         using var touched = TableOf(table).Between(range.Start.Span, range.End.Span, descending).GetEnumerator();
         var hasStored = stored.Next();
-var hasTouched = touched.MoveNext();
+        var hasTouched = touched.MoveNext();
         while (hasStored || hasTouched)
         {
             // Negative if the stored row comes next, positive if the changed row does, and 0 if both have the same key.
-            var order = !hasTouched ? -1 : !hasStored ? 1 : stored.Key.SequenceCompareTo(touched.Current.Id.Key) * (descending ? -1 : 1);
+            var order =
+                !hasTouched ? -1
+                : !hasStored ? 1
+                : stored.Key.SequenceCompareTo(touched.Current.Id.Key) * (descending ? -1 : 1);
             if (order < 0)
             {
                 yield return ToRow(stored, withValues);
@@ -123,7 +130,13 @@ var hasTouched = touched.MoveNext();
         }
     }
 
-    public long Put(string table, ReadOnlySpan<byte> key, string? contentType, ReadOnlyMemory<byte> value, long lease = 0)
+    public long Put(
+        string table,
+        ReadOnlySpan<byte> key,
+        string? contentType,
+        ReadOnlyMemory<byte> value,
+        long lease = 0
+    )
     {
         var row = Touch(table, key);
         var metadata = row.Metadata;
@@ -198,7 +211,7 @@ var hasTouched = touched.MoveNext();
         Invariant.Holds(_touched.Count == 0, "who raises the revision does nothing else");
         position = position with { Revision = revision - 1 };
         Floor = revision;
-Raises = true;
+        Raises = true;
         return Floor;
     }
 
@@ -206,14 +219,16 @@ Raises = true;
 
     public void Fail(OperationFailure failure) => Failure ??= failure;
 
-    private static Row ToRow(IRowIterator stored, bool withValue) => new(
-        stored.Key.ToArray(),
-        withValue ? stored.Value.ToArray() : default,
-        stored.ContentType,
-        stored.Metadata.Revision,
-        stored.Metadata.Created,
-        stored.Metadata.Version,
-        stored.Metadata.Lease);
+    private static Row ToRow(IRowIterator stored, bool withValue) =>
+        new(
+            stored.Key.ToArray(),
+            withValue ? stored.Value.ToArray() : default,
+            stored.ContentType,
+            stored.Metadata.Revision,
+            stored.Metadata.Created,
+            stored.Metadata.Version,
+            stored.Metadata.Lease
+        );
 
     private void Change(OverlayRow row, in RowMetadata after)
     {
@@ -239,7 +254,8 @@ Raises = true;
         return row;
     }
 
-    private OverlayRow? FindTouched(string table, ReadOnlySpan<byte> key) => _touched.Count > 0 ? TableOf(table).Find(key) : null;
+    private OverlayRow? FindTouched(string table, ReadOnlySpan<byte> key) =>
+        _touched.Count > 0 ? TableOf(table).Find(key) : null;
 
     private byte[] Utf8(string table) => TableOf(table).Name;
 

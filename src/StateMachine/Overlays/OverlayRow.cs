@@ -22,6 +22,16 @@ internal sealed class OverlayRow(RowId id, in RowMetadata before)
     /// <summary>Whether the row has a net change. A row that was created and removed again has none.</summary>
     public bool IsChanged => Before.Exists || Metadata.Exists;
 
-    public Row? ToRow(bool withValue = true) => !Metadata.Exists ? null : new Row(
-        Id.Key, withValue ? Value : default, ContentType, Metadata.Revision, Metadata.Created, Metadata.Version, Metadata.Lease);
+    public Row? ToRow(bool withValue = true) =>
+        !Metadata.Exists
+            ? null
+            : new Row(
+                Id.Key,
+                withValue ? Value : default,
+                ContentType,
+                Metadata.Revision,
+                Metadata.Created,
+                Metadata.Version,
+                Metadata.Lease
+            );
 }

@@ -40,15 +40,19 @@ internal sealed class OverlayTable(byte[] name)
         var first = Probe(start.ToArray());
         if (end.IsEmpty)
         {
-            return OverlayRow.Order.Compare(_inOrder.Max, first) < 0 ? [] : InDirection(_inOrder.GetViewBetween(first, _inOrder.Max!), descending);
+            return OverlayRow.Order.Compare(_inOrder.Max, first) < 0
+                ? []
+                : InDirection(_inOrder.GetViewBetween(first, _inOrder.Max!), descending);
         }
 
         var last = Probe(end.ToArray());
         // The view includes its upper bound, but the range does not.
-        return InDirection(_inOrder.GetViewBetween(first, last), descending).Where(row => OverlayRow.Order.Compare(row, last) != 0);
+        return InDirection(_inOrder.GetViewBetween(first, last), descending)
+            .Where(row => OverlayRow.Order.Compare(row, last) != 0);
     }
 
-    private static IEnumerable<OverlayRow> InDirection(SortedSet<OverlayRow> rows, bool descending) => descending ? rows.Reverse() : rows;
+    private static IEnumerable<OverlayRow> InDirection(SortedSet<OverlayRow> rows, bool descending) =>
+        descending ? rows.Reverse() : rows;
 
     private OverlayRow Probe(byte[] key) => new(new RowId(name, key), default);
 }

@@ -18,14 +18,17 @@ internal sealed class RecordedApplication(IRowChanges rows)
     {
         if (transaction.Revision != before.Revision + 1)
         {
-            throw new HistoryMismatchException($"revision {transaction.Revision} does not follow on revision {before.Revision}");
+            throw new HistoryMismatchException(
+                $"revision {transaction.Revision} does not follow on revision {before.Revision}"
+            );
         }
 
         if (transaction.Index < before.Index || transaction.Term < before.Term || transaction.Time < before.Time)
         {
             throw new HistoryMismatchException(
                 $"revision {transaction.Revision} is of entry {transaction.Index}, term {transaction.Term}, and revision {before.Revision} "
-                + $"before it of entry {before.Index}, term {before.Term}");
+                    + $"before it of entry {before.Index}, term {before.Term}"
+            );
         }
 
         _transaction = transaction;
@@ -38,7 +41,12 @@ internal sealed class RecordedApplication(IRowChanges rows)
     /// An inserted row already exists, or an updated row does not.
     /// </exception>
     public void Write(
-        ChangeOperation operation, in RowId row, in RecordedVersion version, ReadOnlySpan<byte> contentType, ReadOnlySpan<byte> value)
+        ChangeOperation operation,
+        in RowId row,
+        in RecordedVersion version,
+        ReadOnlySpan<byte> contentType,
+        ReadOnlySpan<byte> value
+    )
     {
         var found = Find(operation, row);
         var after = new RowMetadata(_transaction.Revision, version.Created, version.Version, version.Lease);
@@ -93,7 +101,13 @@ internal sealed class RecordedApplication(IRowChanges rows)
     {
         var hash = _changes.Complete();
         rows.AppendToChangeLog(_transaction.Revision, _changes.Record);
-        return new AppliedPosition(_transaction.Index, _transaction.Term, _transaction.Revision, hash, _transaction.Time);
+        return new AppliedPosition(
+            _transaction.Index,
+            _transaction.Term,
+            _transaction.Revision,
+            hash,
+            _transaction.Time
+        );
     }
 
     private RowMetadata Find(ChangeOperation operation, in RowId row)
@@ -103,7 +117,8 @@ internal sealed class RecordedApplication(IRowChanges rows)
             ? found
             : throw new HistoryMismatchException(
                 $"revision {_transaction.Revision} has an {operation.ToString().ToLowerInvariant()} of a row of "
-                + $"{Encoding.UTF8.GetString(row.Table)} that is {(found.Exists ? "" : "not ")}there");
+                    + $"{Encoding.UTF8.GetString(row.Table)} that is {(found.Exists ? "" : "not ")}there"
+            );
     }
 
     /// <summary>The additional leases that a lock's row is listed with: those of its holder and its waiters.</summary>

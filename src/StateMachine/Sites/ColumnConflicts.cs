@@ -26,12 +26,13 @@ internal static class ColumnConflicts
         {
             switch (column, other.Columns.GetValueOrDefault(name))
             {
-                case (MergedColumn.Latest mine, MergedColumn.Latest theirs) when Loses(new(mine.Stamp, mine.Json ?? default), new(theirs.Stamp, theirs.Json ?? default)):
+                case (MergedColumn.Latest mine, MergedColumn.Latest theirs)
+                    when Loses(new(mine.Stamp, mine.Json ?? default), new(theirs.Stamp, theirs.Json ?? default)):
                     yield return (mine.Stamp, theirs.Stamp);
                     break;
                 case (_, { } theirs) when theirs.Rank != column.Rank && (one.IsBranched || other.IsBranched):
                     var lost = column.LatestUnseen(one.Seen, other.Seen);
-var winner = theirs.LatestUnseen(other.Seen, one.Seen);
+                    var winner = theirs.LatestUnseen(other.Seen, one.Seen);
                     // The time 1 marks a default, which no client wrote.
                     if (lost.Time > 1 && lost < winner)
                     {
@@ -42,7 +43,11 @@ var winner = theirs.LatestUnseen(other.Seen, one.Seen);
                 case (MergedColumn.Many { IsMap: true } mine, MergedColumn.Many theirs):
                     foreach (var (member, writes) in mine.Items)
                     {
-                        if (theirs.Items.TryGetValue(member, out var others) && !one.Seen.Has(others.Last().Key) && Loses(writes.Last(), others.Last()))
+                        if (
+                            theirs.Items.TryGetValue(member, out var others)
+                            && !one.Seen.Has(others.Last().Key)
+                            && Loses(writes.Last(), others.Last())
+                        )
                         {
                             yield return (writes.Last().Key, others.Last().Key);
                         }
@@ -58,10 +63,13 @@ var winner = theirs.LatestUnseen(other.Seen, one.Seen);
 
     /// <summary>Whether a row still has a value from a write that could lose.</summary>
     public static bool HasValueFrom(MergedRow row, Stamp write) =>
-        row.Last == write || row.Columns.Values.Any(column => column switch
-    {
-        MergedColumn.Latest latest => latest.Stamp == write,
-        MergedColumn.Many { IsMap: true } map => map.Items.Values.Any(writes => writes.ContainsKey(write)),
-        _ => false,
-    });
+        row.Last == write
+        || row.Columns.Values.Any(column =>
+            column switch
+            {
+                MergedColumn.Latest latest => latest.Stamp == write,
+                MergedColumn.Many { IsMap: true } map => map.Items.Values.Any(writes => writes.ContainsKey(write)),
+                _ => false,
+            }
+        );
 }

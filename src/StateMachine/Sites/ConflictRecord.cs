@@ -22,8 +22,12 @@ public static class ConflictRecord
 
     /// <summary>Encodes a version that lost.</summary>
     public static byte[] Lost(
-        ReadOnlyMemory<byte> key, RowVersion lost, long noted, VersionVector? winners = null, ulong copiedFrom = 0) =>
-        Write(key, "lost", lost, noted, winners, copiedFrom);
+        ReadOnlyMemory<byte> key,
+        RowVersion lost,
+        long noted,
+        VersionVector? winners = null,
+        ulong copiedFrom = 0
+    ) => Write(key, "lost", lost, noted, winners, copiedFrom);
 
     /// <summary>The writes that a lost version lost to: all other writes that its record has seen.</summary>
     /// <remarks>
@@ -32,7 +36,7 @@ public static class ConflictRecord
     public static VersionVector WinnersOf(SharedRecord lost)
     {
         var seen = lost.Versions.Seen;
-var stamp = lost.Versions.Newest!.Stamp;
+        var stamp = lost.Versions.Newest!.Stamp;
         return seen.Has(Stamp.At(stamp.Time + 1, stamp.Origin)) ? seen : seen.Without(stamp.Origin);
     }
 
@@ -44,8 +48,8 @@ var stamp = lost.Versions.Newest!.Stamp;
     {
         var known = WinnersOf(stored);
         var all = VersionVector.Of(
-            known.Origins.Concat(further.Origins).OrderBy(static one => one.Number).DistinctBy(
-                static one => one.Origin));
+            known.Origins.Concat(further.Origins).OrderBy(static one => one.Number).DistinctBy(static one => one.Origin)
+        );
         return known.Origins.IsEmpty || all.Equals(known) ? null : all;
     }
 
@@ -65,7 +69,9 @@ var stamp = lost.Versions.Newest!.Stamp;
 
         var stamp = Stamp.At(time.GetInt64(), OriginOf(root.GetProperty("site").GetString()!));
         var seen = root.TryGetProperty("to", out var winners)
-            ? VersionVector.Of(winners.EnumerateObject().Select(static one => (OriginOf(one.Name), one.Value.GetInt64())))
+            ? VersionVector.Of(
+                winners.EnumerateObject().Select(static one => (OriginOf(one.Name), one.Value.GetInt64()))
+            )
             : VersionVector.Empty;
         var content = root.TryGetProperty("value", out var value) ? JsonMarshal.GetRawUtf8Value(value).ToArray() : null;
         return new SharedRecord(key, RowVersions.Of(seen, [new RowVersion(stamp, IsDelete: content is null, content)]))
@@ -78,7 +84,13 @@ var stamp = lost.Versions.Newest!.Stamp;
         ulong.Parse(site, NumberStyles.AllowHexSpecifier, NumberFormatInfo.InvariantInfo);
 
     private static byte[] Write(
-        ReadOnlyMemory<byte> key, string state, RowVersion? lost, long noted, VersionVector? winners = null, ulong from = 0)
+        ReadOnlyMemory<byte> key,
+        string state,
+        RowVersion? lost,
+        long noted,
+        VersionVector? winners = null,
+        ulong from = 0
+    )
     {
         var json = new RowJson();
         json.Begin('{');

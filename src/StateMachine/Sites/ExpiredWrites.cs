@@ -20,23 +20,24 @@ internal static class ExpiredWrites
     private const int MaximumListed = 16;
 
     /// <summary>The expired writes that a record lists.</summary>
-    public static IEnumerable<Stamp> Of(SharedRecord record) => CanList(record.Versions)
-        ? record.Expiries.Timed().Where(stamp => !Has(record.Versions, stamp))
-        : [];
+    public static IEnumerable<Stamp> Of(SharedRecord record) =>
+        CanList(record.Versions) ? record.Expiries.Timed().Where(stamp => !Has(record.Versions, stamp)) : [];
 
     /// <summary>A record's row, with the expired writes that another record has kept alive.</summary>
     public static RowVersions Revive(SharedRecord record, SharedRecord other)
     {
         var mine = record.Versions;
-var theirs = other.Versions;
+        var theirs = other.Versions;
         if (record.Expiries.IsEmpty)
         {
             return mine;
         }
 
         var renewed = Of(record)
-            .Where(stamp => other.Expiries.Of(stamp) is { IsTimed: true } later
-                && later.Deadline > record.Expiries.Of(stamp).Deadline)
+            .Where(stamp =>
+                other.Expiries.Of(stamp) is { IsTimed: true } later
+                && later.Deadline > record.Expiries.Of(stamp).Deadline
+            )
             .ToList();
         if (mine.Merged is null && theirs.Merged is null)
         {
@@ -67,7 +68,8 @@ var theirs = other.Versions;
             return expiries;
         }
 
-        var expired = Ended(one).Union(Ended(other))
+        var expired = Ended(one)
+            .Union(Ended(other))
             .Where(stamp => !Has(merged, stamp) && !HasRemoved(one, stamp) && !HasRemoved(other, stamp));
         return List(expiries, expired, one.Expiries.With(other.Expiries));
     }

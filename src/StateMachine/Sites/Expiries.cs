@@ -27,13 +27,14 @@ public sealed class Expiries
     public Expiry Of(in Stamp stamp) => _all.GetValueOrDefault(stamp);
 
     /// <summary>When the row that readers see expires. A merged row lasts as long as one of its writes.</summary>
-    public Expiry OfRow(RowVersions row) => row switch
-    {
-        _ when IsEmpty => default,
-        { Merged: { Exists: true } merged } => OfLongest(merged.Writes),
-        { Newest: { IsDelete: false } newest } => Of(newest.Stamp),
-        _ => default,
-    };
+    public Expiry OfRow(RowVersions row) =>
+        row switch
+        {
+            _ when IsEmpty => default,
+            { Merged: { Exists: true } merged } => OfLongest(merged.Writes),
+            { Newest: { IsDelete: false } newest } => Of(newest.Stamp),
+            _ => default,
+        };
 
     /// <summary>The expiry for the write that resolves a row's conflict.</summary>
     /// <remarks>It lasts as long as the version whose value it takes, or else as the longest-lived one.</remarks>
@@ -59,15 +60,21 @@ public sealed class Expiries
     {
         var live = row.Versions.FirstOrDefault(static version => !version.IsDelete);
         var kept = live is null ? default : Of(live.Stamp);
-        return !kept.IsNever && row.Versions.All(version => Of(version.Stamp) is var other
-            && other.SharedId == kept.SharedId && (!version.IsDelete || other.Deadline < kept.Deadline))
+        return
+            !kept.IsNever
+            && row.Versions.All(version =>
+                Of(version.Stamp) is var other
+                && other.SharedId == kept.SharedId
+                && (!version.IsDelete || other.Deadline < kept.Deadline)
+            )
             ? live
             : null;
     }
 
     /// <summary>Whether one version lasts at least as long as another. A client's lease may last forever.</summary>
     public bool Outlasts(in Stamp one, in Stamp other) =>
-        Of(one).IsNever || Of(one).IsOnClientLease
+        Of(one).IsNever
+        || Of(one).IsOnClientLease
         || (!Of(other).IsNever && !Of(other).IsOnClientLease && Of(one).Deadline >= Of(other).Deadline);
 
     /// <summary>
@@ -81,25 +88,28 @@ public sealed class Expiries
         other.IsEmpty ? this : other._all.Aggregate(this, static (all, one) => all.With(one.Key, one.Value));
 
     /// <summary>Returns a copy with an expiry for all writes that make up the visible row.</summary>
-    public Expiries WithRow(RowVersions row, Expiry expiry) => row.Merged is { } merged
-        ? merged.Writes.Aggregate(this, (all, stamp) => all.With(stamp, expiry))
-        : With(row.Newest!.Stamp, expiry);
+    public Expiries WithRow(RowVersions row, Expiry expiry) =>
+        row.Merged is { } merged
+            ? merged.Writes.Aggregate(this, (all, stamp) => all.With(stamp, expiry))
+            : With(row.Newest!.Stamp, expiry);
 
     /// <summary>Returns a copy without clients' leases, which older sites would mistake for deadlines.</summary>
-    public Expiries WithoutClientLeases() => IsEmpty
-        ? this
-        : new Expiries(_all.RemoveRange(_all.Where(static one => one.Value.IsOnClientLease).Select(static one => one.Key)));
+    public Expiries WithoutClientLeases() =>
+        IsEmpty
+            ? this
+            : new Expiries(
+                _all.RemoveRange(_all.Where(static one => one.Value.IsOnClientLease).Select(static one => one.Key))
+            );
 
     /// <summary>Returns a copy in which each version has the latest deadline of its lease.</summary>
-    public Expiries AlignedByLease() =>
-        _all.Aggregate(this, (all, one) => all.With(one.Key, LatestOfLease(one.Value)));
+    public Expiries AlignedByLease() => _all.Aggregate(this, (all, one) => all.With(one.Key, LatestOfLease(one.Value)));
 
     /// <summary>Returns a copy in which the versions on a lease have its new deadline.</summary>
     /// <param name="lease">The lease.</param>
     /// <param name="except">The versions whose deadlines stay; null for none.</param>
-    public Expiries RenewedTo(Expiry lease, IEnumerable<Stamp>? except = null) => _all
-        .Where(one => one.Value.SharedId == lease.SharedId && except?.Contains(one.Key) != true)
-        .Aggregate(this, (all, one) => all.With(one.Key, lease));
+    public Expiries RenewedTo(Expiry lease, IEnumerable<Stamp>? except = null) =>
+        _all.Where(one => one.Value.SharedId == lease.SharedId && except?.Contains(one.Key) != true)
+            .Aggregate(this, (all, one) => all.With(one.Key, lease));
 
     /// <summary>Keeps only the expiries of the versions that a row has.</summary>
     /// <remarks>
@@ -118,7 +128,9 @@ public sealed class Expiries
         }
 
         return row.Versions.Aggregate(
-            None, (all, one) => all.With(one.Stamp, one.IsDelete ? Of(one.Stamp) : LatestOfLease(Of(one.Stamp))));
+            None,
+            (all, one) => all.With(one.Stamp, one.IsDelete ? Of(one.Stamp) : LatestOfLease(Of(one.Stamp)))
+        );
     }
 
     /// <summary>Whether a version has this expiry.</summary>
@@ -140,7 +152,8 @@ public sealed class Expiries
             reader.Require(expiry.Deadline is > 0 and <= Expiry.MaxDeadline, "a deadline is no time");
             reader.Require(
                 expiry.TtlMs > 0 && expiry.TtlMs <= expiry.Deadline / 1000 && expiry.SharedId > 0,
-                "a deadline has no lease");
+                "a deadline has no lease"
+            );
             all = all.With(stamp, expiry);
         }
 

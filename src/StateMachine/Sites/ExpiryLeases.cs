@@ -27,11 +27,17 @@ public static class ExpiryLeases
     private const long FirstProxyId = FirstId + (FirstId / 2);
 
     /// <summary>
-    /// When the rows on a lease expire at all sites. For a lease that a client created, use <see cref="OfClientLease"/>.
+    /// When the rows on a lease expire at all sites. For a lease that a client created, use
+    /// <see cref="OfClientLease"/>.
     /// </summary>
-    public static Expiry ExpiryOf(long id, LeaseRecord lease) => lease.Implicit
-        ? new Expiry(Math.Min(lease.Created + (1000 * lease.TtlMs), Expiry.MaxDeadline), lease.TtlMs, SharedIdOf(id, lease))
-        : default;
+    public static Expiry ExpiryOf(long id, LeaseRecord lease) =>
+        lease.Implicit
+            ? new Expiry(
+                Math.Min(lease.Created + (1000 * lease.TtlMs), Expiry.MaxDeadline),
+                lease.TtlMs,
+                SharedIdOf(id, lease)
+            )
+            : default;
 
     /// <summary>The expiry that is sent to the other sites with a row on a lease.</summary>
     /// <remarks>
@@ -54,7 +60,10 @@ public static class ExpiryLeases
         foreach (var row in view.Range(SystemTables.Leases, keys, view.Position.Revision))
         {
             var id = LeaseRecord.IdOf(row.Key.Span);
-            if (id >= FirstProxyId && ExpiryOf(id, LeaseRecord.Read(row.Value.Span)) is { IsOnClientLease: true } expiry)
+            if (
+                id >= FirstProxyId
+                && ExpiryOf(id, LeaseRecord.Read(row.Value.Span)) is { IsOnClientLease: true } expiry
+            )
             {
                 yield return (id, row.Created, expiry);
             }
@@ -203,12 +212,19 @@ public static class ExpiryLeases
 
     /// <summary>Whether a row was removed by the end of its lease, rather than by a writer.</summary>
     internal static bool WasRemovedByLease(Overlay rows, OverlayRow row) =>
-        !row.Metadata.Exists && row.Before.Lease > 0
-        && (row.Before.Lease == rows.TrimmedLease
-            || !rows.GetMetadata(SystemTables.Leases, LeaseRecord.KeyOf(row.Before.Lease)).Exists);
+        !row.Metadata.Exists
+        && row.Before.Lease > 0
+        && (
+            row.Before.Lease == rows.TrimmedLease
+            || !rows.GetMetadata(SystemTables.Leases, LeaseRecord.KeyOf(row.Before.Lease)).Exists
+        );
 
-    private static void Create(Overlay rows, long id, Expiry expiry) => LeaseRules.Create(
-        rows, id, new LeaseRecord(expiry.TtlMs, Implicit: true, expiry.Renewed) { SharedId = expiry.SharedId });
+    private static void Create(Overlay rows, long id, Expiry expiry) =>
+        LeaseRules.Create(
+            rows,
+            id,
+            new LeaseRecord(expiry.TtlMs, Implicit: true, expiry.Renewed) { SharedId = expiry.SharedId }
+        );
 
     /// <summary>
     /// The id of a lease at all sites. A deadline is not enough, because all puts in one entry have the same time.

@@ -20,9 +20,11 @@ internal static class LocalWrites
     {
         foreach (var row in rows.Changes)
         {
-            if (shared.Find(row.Id.Table) is { Rule: ConflictRule.Prompt or ConflictRule.Home } table
+            if (
+                shared.Find(row.Id.Table) is { Rule: ConflictRule.Prompt or ConflictRule.Home } table
                 && !ExpiryLeases.WasRemovedByLease(rows, row)
-                && Reject(rows, shared, table, row.Id.Key) is { } rejection)
+                && Reject(rows, shared, table, row.Id.Key) is { } rejection
+            )
             {
                 return rejection;
             }
@@ -33,7 +35,11 @@ internal static class LocalWrites
 
     /// <summary>Why this site may not write one row of a shared table; null when it may.</summary>
     public static (FailureKind Kind, string Why)? Reject(
-        Overlay rows, SharedTables shared, SharedTable table, ReadOnlySpan<byte> key)
+        Overlay rows,
+        SharedTables shared,
+        SharedTable table,
+        ReadOnlySpan<byte> key
+    )
     {
         if (table.Rule is not (ConflictRule.Prompt or ConflictRule.Home))
         {
@@ -52,19 +58,25 @@ internal static class LocalWrites
             return (FailureKind.NotHome, elsewhere);
         }
 
-        if (table.Rule == ConflictRule.Prompt
+        if (
+            table.Rule == ConflictRule.Prompt
             && record is not null
-            && SharedRecord.Read(record.Value).Versions.Versions.Length > 1)
+            && SharedRecord.Read(record.Value).Versions.Versions.Length > 1
+        )
         {
-            return (FailureKind.ConflictOpen,
+            return (
+                FailureKind.ConflictOpen,
                 $"row '{Encoding.UTF8.GetString(key)}' of {table.Name} has several versions, and a writer must choose: "
-                + "read them with ?conflicts=true, and send their context as Raft-Resolve; nothing changed");
+                    + "read them with ?conflicts=true, and send their context as Raft-Resolve; nothing changed"
+            );
         }
 
         return null;
     }
 
-    /// <summary>Stamps the rows of a transaction, all with one time. Each replaces all versions that this cluster has.</summary>
+    /// <summary>
+    /// Stamps the rows of a transaction, all with one time. Each replaces all versions that this cluster has.
+    /// </summary>
     public static void StampAll(Overlay rows, SharedTables shared)
     {
         List<(SharedTable Table, OverlayRow Row, byte[] Place, RowVersions? Before)>? written = null;
@@ -98,7 +110,8 @@ internal static class LocalWrites
             // A stored row may have any time, even the maximum.
             Invariant.Holds(
                 SharedRows.LatestIn(before.Seen) is var latest && (time > latest || latest == long.MaxValue),
-                "a write is later than all that its site has seen of the row");
+                "a write is later than all that its site has seen of the row"
+            );
 #if CHAOS
             stamp = Mutant.Is(SiteMutants.TimeWithoutStep) ? Stamp.At(rows.Time, stamp.Origin) : stamp;
 #endif
@@ -107,8 +120,12 @@ internal static class LocalWrites
                 ? ExpiryLeases.ExpiryOfWrite(rows, shared, row.Metadata.Lease, recordKey)
                 : default;
             var expiries = Expiries.None.With(MergedWrites.StampOf(versions), expiry);
-            if (shared.UsesRulesV3 && before.Newest is not null && !expiry.IsNever
-                && rows.Find(SystemTables.Versions, recordKey) is { } stored)
+            if (
+                shared.UsesRulesV3
+                && before.Newest is not null
+                && !expiry.IsNever
+                && rows.Find(SystemTables.Versions, recordKey) is { } stored
+            )
             {
                 var record = new SharedRecord(row.Id.Key, before)
                 {
@@ -134,19 +151,33 @@ internal static class LocalWrites
     }
 
     private static RowVersions Write(
-        Overlay rows, SharedTables shared, SharedTable table, OverlayRow row, RowVersions before, Stamp stamp)
+        Overlay rows,
+        SharedTables shared,
+        SharedTable table,
+        OverlayRow row,
+        RowVersions before,
+        Stamp stamp
+    )
     {
         if (table.Columns is null)
         {
             var seen = before.Seen;
 #if CHAOS
-            seen = Mutant.Is(SiteMutants.ClaimSeenAll) ? VersionVector.Of(seen.Origins.Select(one => (one.Origin, stamp.Time - 1))) : seen;
+            seen = Mutant.Is(SiteMutants.ClaimSeenAll)
+                ? VersionVector.Of(seen.Origins.Select(one => (one.Origin, stamp.Time - 1)))
+                : seen;
 #endif
             return RowVersions.Of(seen, [new RowVersion(stamp, IsDelete: !row.Metadata.Exists, default)]);
         }
 
         var merged = MergedWrites.Write(
-            rows, shared, table, before, stamp, row.Metadata.Exists ? row.Value : (ReadOnlyMemory<byte>?)null);
+            rows,
+            shared,
+            table,
+            before,
+            stamp,
+            row.Metadata.Exists ? row.Value : (ReadOnlyMemory<byte>?)null
+        );
         // Store the merged form, so that the row has the same bytes at all sites.
         rows.SetValue(row, merged.Newest!.Content);
         return merged;

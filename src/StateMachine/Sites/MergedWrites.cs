@@ -22,8 +22,13 @@ internal static class MergedWrites
     /// <param name="stamp">The write's stamp.</param>
     /// <param name="value">The new value; null to delete the row.</param>
     public static RowVersions Write(
-        Overlay rows, SharedTables shared, SharedTable table, RowVersions before, in Stamp stamp,
-        ReadOnlyMemory<byte>? value)
+        Overlay rows,
+        SharedTables shared,
+        SharedTable table,
+        RowVersions before,
+        in Stamp stamp,
+        ReadOnlyMemory<byte>? value
+    )
     {
         var row = SharedRows.InColumns(before, table.Columns!);
         if (!shared.UsesRulesV2 && !row.IsBranched)

@@ -58,12 +58,21 @@ internal static class RowExpiry
                 // the row again.
                 var recordKey = SharedRows.KeyOf(name, key.Span);
                 var before = SharedRows.Of(
-                    key, rows.Find(SystemTables.Versions, recordKey)?.Value, row.Value, table.BaseOrigin);
+                    key,
+                    rows.Find(SystemTables.Versions, recordKey)?.Value,
+                    row.Value,
+                    table.BaseOrigin
+                );
                 var stamp = NextStamp(rows, shared.OriginIn(table), before.Versions);
                 var versions = MergedWrites.Write(rows, shared, table, before.Versions, stamp, row.Value);
                 var expiries = Expiries.None.With(MergedWrites.StampOf(versions), expiry);
                 expiries = shared.UsesRulesV3 ? ExpiredWrites.AfterWrite(expiries, versions, before) : expiries;
-                SharedRows.Store(rows, recordKey, new SharedRecord(key, versions) { Expiries = expiries }, before.Versions);
+                SharedRows.Store(
+                    rows,
+                    recordKey,
+                    new SharedRecord(key, versions) { Expiries = expiries },
+                    before.Versions
+                );
             }
         }
 
@@ -85,13 +94,19 @@ internal static class RowExpiry
                 {
                     RenewRecord(rows, shared, key.ToArray(), expiry);
                 }
-                else if (shared.Find(name) is { } table && SharedRows.KeyOf(name, key.Span) is var recordKey
-                    && !RenewRecord(rows, shared, recordKey, expiry))
+                else if (
+                    shared.Find(name) is { } table
+                    && SharedRows.KeyOf(name, key.Span) is var recordKey
+                    && !RenewRecord(rows, shared, recordKey, expiry)
+                )
                 {
                     // The row is older than the sharing, or its lease was kept alive outside the log.
                     var record = SharedRows.Of(
-                        key, rows.Find(SystemTables.Versions, recordKey)?.Value, default(ReadOnlyMemory<byte>),
-                        table.BaseOrigin);
+                        key,
+                        rows.Find(SystemTables.Versions, recordKey)?.Value,
+                        default(ReadOnlyMemory<byte>),
+                        table.BaseOrigin
+                    );
                     var expiries = Expiries.None.With(MergedWrites.StampOf(record.Versions), expiry);
                     SharedRows.Store(rows, recordKey, record with { Expiries = expiries }, record.Versions);
                 }
@@ -102,8 +117,10 @@ internal static class RowExpiry
     /// <returns>False when there is no record that has expiries.</returns>
     private static bool RenewRecord(Overlay rows, SharedTables shared, byte[] recordKey, Expiry expiry)
     {
-        if (rows.Find(SystemTables.Versions, recordKey) is not { } stored
-            || SharedRecord.ExpiriesOf(stored.Value.Span) is not { IsEmpty: false } known)
+        if (
+            rows.Find(SystemTables.Versions, recordKey) is not { } stored
+            || SharedRecord.ExpiriesOf(stored.Value.Span) is not { IsEmpty: false } known
+        )
         {
             return false;
         }
@@ -122,7 +139,11 @@ internal static class RowExpiry
 
             // The agreeing versions were already sent with the revision that found them.
             SharedRows.Store(
-                rows, recordKey, stored.Revision == rows.Revision ? record : record with { Agreed = [] }, record.Versions);
+                rows,
+                recordKey,
+                stored.Revision == rows.Revision ? record : record with { Agreed = [] },
+                record.Versions
+            );
         }
 
         return true;
@@ -131,13 +152,13 @@ internal static class RowExpiry
     private static void EndNewest(Overlay rows, SharedTables shared, SharedTable table, OverlayRow row)
     {
         var key = row.Id.Key;
-var recordKey = SharedRows.KeyOf(table.Name, row.Id.Key);
+        var recordKey = SharedRows.KeyOf(table.Name, row.Id.Key);
         var stored = rows.Find(SystemTables.Versions, recordKey);
         var before = stored is null
             ? SharedRows.Of(key, null, rows.ValueBefore(row), table.BaseOrigin)
             : SharedRecord.Read(stored.Value);
         var versions = before.Versions;
-var expiries = before.Expiries;
+        var expiries = before.Expiries;
         if (table.Columns is not null)
         {
             // A stamp supersedes all earlier writes of its site. One with the clock's time would also supersede those
@@ -151,7 +172,8 @@ var expiries = before.Expiries;
                 versions.Seen,
                 versions.Versions.Length > 1
                     ? versions.Versions.Skip(1)
-                    : [new RowVersion(versions.Newest!.Stamp, IsDelete: true, default)]);
+                    : [new RowVersion(versions.Newest!.Stamp, IsDelete: true, default)]
+            );
         }
 
         if (before.Versions.Versions.Length == 1 && !expiries.Of(versions.Newest!.Stamp).IsTimed)
@@ -164,8 +186,13 @@ var expiries = before.Expiries;
         SharedRows.Store(rows, recordKey, new SharedRecord(key, versions) { Expiries = remaining }, before.Versions);
         if (versions.Newest is { IsDelete: false } next)
         {
-            rows.Put(table.Name, key, SystemTables.ContentType, next.Content.ToArray(),
-                ExpiryLeases.FindOrCreate(rows, expiries.OfRow(versions), 0));
+            rows.Put(
+                table.Name,
+                key,
+                SystemTables.ContentType,
+                next.Content.ToArray(),
+                ExpiryLeases.FindOrCreate(rows, expiries.OfRow(versions), 0)
+            );
         }
     }
 
@@ -175,8 +202,10 @@ var expiries = before.Expiries;
     /// </summary>
     private static void EndOlderVersion(Overlay rows, SharedTables shared, byte[] recordKey)
     {
-        if (shared.Find(Encoding.UTF8.GetString(recordKey, 0, Array.IndexOf(recordKey, (byte)0))) is not { } table
-            || rows.Find(SystemTables.Versions, recordKey) is not { } stored)
+        if (
+            shared.Find(Encoding.UTF8.GetString(recordKey, 0, Array.IndexOf(recordKey, (byte)0))) is not { } table
+            || rows.Find(SystemTables.Versions, recordKey) is not { } stored
+        )
         {
             return;
         }
@@ -185,7 +214,8 @@ var expiries = before.Expiries;
         var due = before.FirstExpiryOfOlderVersions();
         var remaining = RowVersions.Of(
             before.Versions.Seen,
-            before.Versions.Versions.Where((one, at) => at == 0 || before.Expiries.Of(one.Stamp) != due));
+            before.Versions.Versions.Where((one, at) => at == 0 || before.Expiries.Of(one.Stamp) != due)
+        );
         var expiries = before.Expiries.For(remaining);
         expiries = shared.UsesRulesV3 ? ExpiredWrites.AfterEnd(expiries, before) : expiries;
         SharedRows.Store(rows, recordKey, before with { Versions = remaining, Expiries = expiries }, before.Versions);

@@ -12,11 +12,16 @@ internal sealed class RowHomes
     private RowHomes((byte[], string)[] homes) => _homes = homes;
 
     /// <summary>Reads them from a definition; null when it has none.</summary>
-    public static RowHomes? Read(JsonElement definition) => definition.TryGetProperty("home", out var home)
-        ? new RowHomes([.. home.EnumerateObject()
-            .Select(static one => (Encoding.UTF8.GetBytes(one.Name), one.Value.GetProperty("site").GetString()!))
-            .OrderByDescending(static one => one.Item1.Length)])
-        : null;
+    public static RowHomes? Read(JsonElement definition) =>
+        definition.TryGetProperty("home", out var home)
+            ? new RowHomes([
+                .. home.EnumerateObject()
+                    .Select(static one =>
+                        (Encoding.UTF8.GetBytes(one.Name), one.Value.GetProperty("site").GetString()!)
+                    )
+                    .OrderByDescending(static one => one.Item1.Length),
+            ])
+            : null;
 
     /// <summary>The home of a row; null if no prefix matches.</summary>
     public string? SiteOf(ReadOnlySpan<byte> key)

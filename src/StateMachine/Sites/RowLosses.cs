@@ -23,10 +23,12 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
         {
             shared.Conflicts.Add(table.Rule, 1);
         }
-        else if (winners is not null
+        else if (
+            winners is not null
             && rows.Find(SystemTables.Conflicts, KeyOf(lost.Stamp)) is { } row
             && ConflictRecord.Read(row.Value) is var kept
-            && ConflictRecord.MoreWinners(kept, winners) is { } more)
+            && ConflictRecord.MoreWinners(kept, winners) is { } more
+        )
         {
             var record = ConflictRecord.Lost(key, kept.Versions.Newest!, rows.Time, more);
             rows.Put(SystemTables.Conflicts, KeyOf(lost.Stamp), SystemTables.ContentType, record);
@@ -51,9 +53,11 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
         var isSuperseded = mine.Versions.Newest is null
             ? forgotten.Has(lost.Stamp) && forgotten.Covers(winners)
             : IsPast(mine, lost.Stamp);
-        if ((IsWrittenBy(lost, sender) && table.Columns is not null)
+        if (
+            (IsWrittenBy(lost, sender) && table.Columns is not null)
             || rows.GetMetadata(SystemTables.Conflicts, KeyOf(lost.Stamp)).Exists
-            || !isSuperseded)
+            || !isSuperseded
+        )
         {
             Keep(lost, winners);
         }
@@ -76,7 +80,7 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
         foreach (var kept in Recent(mine, theirs.Versions))
         {
             var stamp = kept.Versions.Newest!.Stamp;
-var winners = ConflictRecord.WinnersOf(kept).Origins;
+            var winners = ConflictRecord.WinnersOf(kept).Origins;
             var wasUnaware = !winners.IsEmpty && !winners.Any(one => seen.Has(Stamp.At(one.Number, one.Origin)));
             if (wasUnaware && (IsPast(theirs, stamp) || losesAgain?.Invoke(stamp) == true))
             {
@@ -90,11 +94,14 @@ var winners = ConflictRecord.WinnersOf(kept).Origins;
 
     /// <summary>Whether a row has seen a write, and no longer has anything of it.</summary>
     /// <remarks>An expired version yields without being stored as lost, so its site has not moved past it.</remarks>
-    private bool IsPast(SharedRecord row, Stamp write) => row.Versions.Seen.Has(write)
-        && (row.Versions.Merged is { } merged
-            ? !ColumnConflicts.HasValueFrom(merged, write)
-            : row.Versions.Versions.All(one => one.Stamp != write)
-                && !(shared.UsesRulesV3 && ExpiredWrites.Of(row).Contains(write)));
+    private bool IsPast(SharedRecord row, Stamp write) =>
+        row.Versions.Seen.Has(write)
+        && (
+            row.Versions.Merged is { } merged
+                ? !ColumnConflicts.HasValueFrom(merged, write)
+                : row.Versions.Versions.All(one => one.Stamp != write)
+                    && !(shared.UsesRulesV3 && ExpiredWrites.Of(row).Contains(write))
+        );
 
     private byte[] KeyOf(Stamp stamp) => SharedRows.LostKey(table.Name, key.Span, stamp);
 
@@ -121,7 +128,8 @@ var winners = ConflictRecord.WinnersOf(kept).Origins;
 
         return
         [
-            .. kept.OfType<Row>().Select(static row => ConflictRecord.Read(row.Value))
+            .. kept.OfType<Row>()
+                .Select(static row => ConflictRecord.Read(row.Value))
                 .Where(record => record.Versions.Newest is not null && record.Key.Span.SequenceEqual(rowKey.Span)),
         ];
     }

@@ -43,7 +43,12 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
     {
         var recordKey = SharedRows.KeyOf(table.Name, key.Span);
         var row = rows.Find(table.Name, key.Span);
-        var stored = SharedRows.Of(key, rows.Find(SystemTables.Versions, recordKey)?.Value, row?.Value, table.BaseOrigin);
+        var stored = SharedRows.Of(
+            key,
+            rows.Find(SystemTables.Versions, recordKey)?.Value,
+            row?.Value,
+            table.BaseOrigin
+        );
         if (shared.UsesRulesV3 && !theirs.IsResolution && stored.MustDelayRevival(theirs))
         {
             return false;
@@ -51,9 +56,13 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
 
         var known = ExpiriesOf(stored, row?.Lease ?? 0);
         var mine = stored.Versions;
-var expiries = known.With(theirs.Expiries);
-        if (shared.UsesRulesV2 && table.Rule == ConflictRule.Newest && !theirs.IsResolution
-            && !theirs.Versions.Seen.Covers(mine.Seen))
+        var expiries = known.With(theirs.Expiries);
+        if (
+            shared.UsesRulesV2
+            && table.Rule == ConflictRule.Newest
+            && !theirs.IsResolution
+            && !theirs.Versions.Seen.Covers(mine.Seen)
+        )
         {
             Losses.DropReplaced(mine, theirs);
         }
@@ -82,22 +91,39 @@ var expiries = known.With(theirs.Expiries);
         }
 
 #if CHAOS
-        if (Mutant.Is(SiteMutants.TiesByArrival) && !table.Rule.KeepsConcurrentVersions() && result.Versions is [var one, var other] && one.Stamp.Time == other.Stamp.Time)
+        if (
+            Mutant.Is(SiteMutants.TiesByArrival)
+            && !table.Rule.KeepsConcurrentVersions()
+            && result.Versions is [var one, var other]
+            && one.Stamp.Time == other.Stamp.Time
+        )
         {
             Losses.Keep(theirs.Versions.Newest!);
             result = RowVersions.Of(result.Seen, mine.Versions);
         }
 
-        if (Mutant.Is(SiteMutants.ForwardAsOwn) && result is { Merged: null, Versions: [var only] } && !result.IsSame(mine))
+        if (
+            Mutant.Is(SiteMutants.ForwardAsOwn)
+            && result is { Merged: null, Versions: [var only] }
+            && !result.IsSame(mine)
+        )
         {
-            result = RowVersions.Of(result.Seen, [only with { Stamp = Stamp.At(SharedRows.LatestIn(result.Seen) + 1, shared.Origin) }]);
+            result = RowVersions.Of(
+                result.Seen,
+                [only with { Stamp = Stamp.At(SharedRows.LatestIn(result.Seen) + 1, shared.Origin) }]
+            );
         }
 #endif
-        (result, var agreed) = result.Versions.Length > 1 && !result.IsSame(mine) ? ApplyConflictRule(mine, result, expiries) : (result, []);
+        (result, var agreed) =
+            result.Versions.Length > 1 && !result.IsSame(mine)
+                ? ApplyConflictRule(mine, result, expiries)
+                : (result, []);
         expiries = expiries.For(result);
         var currentLease = row?.Lease ?? 0;
         var clientLease = ExpiryLeases.OfLocalClientLease(rows, shared, currentLease);
-        var keepsLease = currentLease != 0 && result.Newest is { IsDelete: false }
+        var keepsLease =
+            currentLease != 0
+            && result.Newest is { IsDelete: false }
             && StaysOnLease(mine, result, known.OfRow(mine), expiries.OfRow(result), clientLease);
         if (keepsLease)
         {
@@ -173,7 +199,7 @@ var expiries = known.With(theirs.Expiries);
         // When a sharing ends, the other sites keep their rows, without the lease. If they continued sharing, their row
         // still has this site's stamp.
         var isOld = SharedRows.IsBeforeSharing(mine.Newest.Stamp);
-var localOrigin = shared.Origin;
+        var localOrigin = shared.Origin;
         bool IsCopy(Stamp write) =>
             SharedRows.IsBeforeSharing(write) || (isOld && SiteNames.AreOfOneSite(write.Origin, localOrigin));
         if (result.Merged is not { } merged)
@@ -238,14 +264,17 @@ var localOrigin = shared.Origin;
     /// </summary>
     private Expiries ExpiriesOf(SharedRecord stored, long lease)
     {
-        if (!shared.UsesRulesV2 || stored.Versions.Newest is not { } newest
-            || !stored.Expiries.OfRow(stored.Versions).IsNever)
+        if (
+            !shared.UsesRulesV2
+            || stored.Versions.Newest is not { } newest
+            || !stored.Expiries.OfRow(stored.Versions).IsNever
+        )
         {
             return stored.Expiries;
         }
 
-        return stored.Expiries
-            .With(newest.Stamp, ExpiryLeases.ExpiryOf(rows, lease))
+        return stored
+            .Expiries.With(newest.Stamp, ExpiryLeases.ExpiryOf(rows, lease))
             .WithRow(stored.Versions, ExpiryLeases.OfLocalClientLease(rows, shared, lease));
     }
 
@@ -260,7 +289,8 @@ var localOrigin = shared.Origin;
         {
             // A restored site writes under a new origin, and may then pass on old versions of this row. The record
             // must have seen those, or they would come back. Other writers have caught up, and cost no echo this way.
-            var mayBeRestored = shared.UsesRulesV3
+            var mayBeRestored =
+                shared.UsesRulesV3
                 && theirs.Versions.Any(version => forgotten.Origins.All(one => one.Origin != version.Stamp.Origin));
             return mayBeRestored ? RowVersions.Of(theirs.Seen.With(forgotten), theirs.Versions) : theirs;
         }
@@ -282,29 +312,46 @@ var localOrigin = shared.Origin;
     }
 
     private RowVersions MergeColumns(
-        SharedRecord stored, SharedRecord received, IReadOnlyDictionary<string, ColumnRule> columns, Expiries expiries)
+        SharedRecord stored,
+        SharedRecord received,
+        IReadOnlyDictionary<string, ColumnRule> columns,
+        Expiries expiries
+    )
     {
         var mine = shared.UsesRulesV3 ? ExpiredWrites.Revive(stored, received) : stored.Versions;
         var theirs = shared.UsesRulesV3 ? ExpiredWrites.Revive(received, stored) : received.Versions;
         var here = SharedRows.InColumns(mine, columns);
-var there = SharedRows.InColumns(theirs, columns);
+        var there = SharedRows.InColumns(theirs, columns);
         if (!here.Seen.Covers(there.Seen) && !there.Seen.Covers(here.Seen))
         {
             var lostHere = LostBy(here, there, expiries);
-var lostThere = LostBy(there, here, expiries);
+            var lostThere = LostBy(there, here, expiries);
             if (shared.UsesRulesV2)
             {
                 Losses.DropReplaced(
-                    mine, received with { Versions = theirs },
-                    kept => lostThere.Exists(one => one.Lost.Origin == kept.Origin && one.Lost > kept));
+                    mine,
+                    received with
+                    {
+                        Versions = theirs,
+                    },
+                    kept => lostThere.Exists(one => one.Lost.Origin == kept.Origin && one.Lost > kept)
+                );
             }
 
-            foreach (var (row, losses) in (ReadOnlySpan<(MergedRow, List<(Stamp, Stamp)>)>)[(here, lostHere),
-                (there, lostThere)])
+            foreach (
+                var (row, losses) in (ReadOnlySpan<(MergedRow, List<(Stamp, Stamp)>)>)
+                    [(here, lostHere), (there, lostThere)]
+            )
             {
                 foreach (var (stamp, winner) in losses)
                 {
-                    Losses.Keep(row.Version with { Stamp = stamp }, VersionVector.Empty.With(winner).Without(stamp.Origin));
+                    Losses.Keep(
+                        row.Version with
+                        {
+                            Stamp = stamp,
+                        },
+                        VersionVector.Empty.With(winner).Without(stamp.Origin)
+                    );
                 }
             }
         }
@@ -333,12 +380,23 @@ var lostThere = LostBy(there, here, expiries);
     /// </summary>
     /// <returns>The row, and its <see cref="SharedRecord.Agreed"/>.</returns>
     private (RowVersions Row, ImmutableArray<Stamp> Agreed) ApplyConflictRule(
-        RowVersions before, RowVersions result, Expiries expiries)
+        RowVersions before,
+        RowVersions result,
+        Expiries expiries
+    )
     {
-        var different = result.Versions.Where((version, at) => !result.Versions.Take(at).Any(newer =>
-            newer.IsDelete == version.IsDelete
-            && newer.Content.Span.SequenceEqual(version.Content.Span)
-            && expiries.Outlasts(newer.Stamp, version.Stamp))).ToList();
+        var different = result
+            .Versions.Where(
+                (version, at) =>
+                    !result
+                        .Versions.Take(at)
+                        .Any(newer =>
+                            newer.IsDelete == version.IsDelete
+                            && newer.Content.Span.SequenceEqual(version.Content.Span)
+                            && expiries.Outlasts(newer.Stamp, version.Stamp)
+                        )
+            )
+            .ToList();
         if (table.Rule.KeepsConcurrentVersions())
         {
             var live = different.FindAll(version => !expiries.HasEnded(version));
@@ -360,7 +418,11 @@ var lostThere = LostBy(there, here, expiries);
     public void Forget(RowVersions tombstone)
     {
         var recordKey = SharedRows.KeyOf(table.Name, key.Span);
-        if (rows.Find(SystemTables.Versions, recordKey) is { } stored && SharedRecord.Read(stored.Value) is { IsTombstone: true } record && record.Versions.IsSame(tombstone))
+        if (
+            rows.Find(SystemTables.Versions, recordKey) is { } stored
+            && SharedRecord.Read(stored.Value) is { IsTombstone: true } record
+            && record.Versions.IsSame(tombstone)
+        )
         {
             rows.Delete(SystemTables.Versions, recordKey);
 #if CHAOS

@@ -116,9 +116,10 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
         new(key, RowVersions.Of(seen, [new RowVersion(Stamp.At(1, Unstamped), value is null, value ?? default)]));
 
     /// <summary>Writes it in the stored form.</summary>
-    public byte[] ToStored() => Versions.Merged is null && Versions.Newest is { Content.IsEmpty: false }
-        ? (this with { Versions = Versions.WithContent(default) }).ToArray()
-        : ToArray();
+    public byte[] ToStored() =>
+        Versions.Merged is null && Versions.Newest is { Content.IsEmpty: false }
+            ? (this with { Versions = Versions.WithContent(default) }).ToArray()
+            : ToArray();
 
     /// <summary>Reads one, without its sender.</summary>
     /// <exception cref="InvariantException">The record is malformed.</exception>
@@ -164,32 +165,44 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
     }
 
     /// <summary>Whether another record of the row has anything that this one lacks.</summary>
-    public bool Lacks(SharedRecord other) => !Versions.Seen.Covers(other.Versions.Seen)
+    public bool Lacks(SharedRecord other) =>
+        !Versions.Seen.Covers(other.Versions.Seen)
         || !MergeVersions(other, revives: true).IsSame(Versions)
-        || !ExpiredWrites.AfterMerge(Expiries.With(other.Expiries).For(Versions), Versions, this, other)
+        || !ExpiredWrites
+            .AfterMerge(Expiries.With(other.Expiries).For(Versions), Versions, this, other)
             .IsSame(Expiries);
 
     /// <summary>Fills the newest version with the row's value.</summary>
     /// <param name="value">The row's value; null when there is none.</param>
-    public SharedRecord With(ReadOnlyMemory<byte>? value) => Versions.Merged is null && Versions.Newest is { IsDelete: false } && value is { } content
-        ? this with { Versions = Versions.WithContent(content) }
-        : this;
+    public SharedRecord With(ReadOnlyMemory<byte>? value) =>
+        Versions.Merged is null && Versions.Newest is { IsDelete: false } && value is { } content
+            ? this with
+            {
+                Versions = Versions.WithContent(content),
+            }
+            : this;
 
     /// <summary>The earliest expiry among the concurrent versions other than the newest.</summary>
-    internal Expiry FirstExpiryOfOlderVersions() => Expiries.IsEmpty
-        ? default
-        : Versions.Versions.Skip(1).Select(one => Expiries.Of(one.Stamp)).Where(static one => !one.IsNever)
-            .DefaultIfEmpty().MinBy(static one => one.Deadline);
+    internal Expiry FirstExpiryOfOlderVersions() =>
+        Expiries.IsEmpty
+            ? default
+            : Versions
+                .Versions.Skip(1)
+                .Select(one => Expiries.Of(one.Stamp))
+                .Where(static one => !one.IsNever)
+                .DefaultIfEmpty()
+                .MinBy(static one => one.Deadline);
 
     /// <summary>The versions, with one that expired here revived if another site has kept it alive meanwhile.</summary>
     private RowVersions RenewedBy(SharedRecord other, bool revives)
     {
         var row = revives ? ExpiredWrites.Revive(this, other) : Versions;
-        return Versions is { Merged: null, Versions: [var ended] }
+        return
+            Versions is { Merged: null, Versions: [var ended] }
             && Expiries.HasEnded(ended)
             && other.Expiries.Of(ended.Stamp).Deadline > Expiries.Of(ended.Stamp).Deadline
             && other.Versions.Versions.FirstOrDefault(one => one.Stamp == ended.Stamp) is { } alive
-                ? RowVersions.Of(row.Seen, row.Versions.Where(one => one.Stamp != ended.Stamp).Append(alive))
-                : row;
+            ? RowVersions.Of(row.Seen, row.Versions.Where(one => one.Stamp != ended.Stamp).Append(alive))
+            : row;
     }
 }

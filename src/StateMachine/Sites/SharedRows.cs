@@ -28,7 +28,11 @@ public static class SharedRows
 
     /// <summary>The key of a row's record. The records of one table are adjacent, in the order of its keys.</summary>
     public static byte[] KeyOf(string table, ReadOnlySpan<byte> key) =>
-        [.. Encoding.UTF8.GetBytes(table), 0, .. key.Length <= MaxVerbatimKeyLength ? key : [.. key[..MaxVerbatimKeyLength], .. SHA256.HashData(key)]];
+        [
+            .. Encoding.UTF8.GetBytes(table),
+            0,
+            .. key.Length <= MaxVerbatimKeyLength ? key : [.. key[..MaxVerbatimKeyLength], .. SHA256.HashData(key)],
+        ];
 
     /// <summary>The range of the record keys of a table.</summary>
     public static KeyRange KeysOf(string table) => KeyRange.Prefix(KeyOf(table, [])) with { Start = KeyOf(table, [0]) };
@@ -39,14 +43,28 @@ public static class SharedRows
     /// <param name="key">The row's key.</param>
     /// <param name="revision">The revision to read at.</param>
     /// <param name="baseOrigin">The origin of the table's rows from before the sharing.</param>
-    public static SharedRecord Read(IRowReader rows, string table, ReadOnlyMemory<byte> key, long revision, ulong baseOrigin) => Of(
-        key, rows.Get(SystemTables.Versions, KeyOf(table, key.Span), revision)?.Value, rows.Get(table, key.Span, revision)?.Value, baseOrigin);
+    public static SharedRecord Read(
+        IRowReader rows,
+        string table,
+        ReadOnlyMemory<byte> key,
+        long revision,
+        ulong baseOrigin
+    ) =>
+        Of(
+            key,
+            rows.Get(SystemTables.Versions, KeyOf(table, key.Span), revision)?.Value,
+            rows.Get(table, key.Span, revision)?.Value,
+            baseOrigin
+        );
 
     /// <summary>Reads <see cref="SharedTables.UsesRulesV2"/> from a read view.</summary>
     public static bool UsesRulesV2(IRowReader rows)
     {
         var shared = new SharedTables();
-        shared.OnSiteChanged(LocalSiteKey, (rows.Get(SystemTables.Sites, LocalSiteKey, rows.Position.Revision)?.Value ?? default).Span);
+        shared.OnSiteChanged(
+            LocalSiteKey,
+            (rows.Get(SystemTables.Sites, LocalSiteKey, rows.Position.Revision)?.Value ?? default).Span
+        );
         return shared.UsesRulesV2;
     }
 
@@ -55,20 +73,31 @@ public static class SharedRows
         ReplicaRecord.Read(rows.Get(SystemTables.Versions, KeyOf(table, []), revision)?.Value ?? default).Seen;
 
     /// <summary>All versions of a row, from its stored record and its value. Each is null when there is none.</summary>
-    public static SharedRecord Of(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte>? record, ReadOnlyMemory<byte>? value, ulong baseOrigin) 
-{
-if (record is { } stored)
-{
-return SharedRecord.Read(stored).With(value);
-}
+    public static SharedRecord Of(
+        ReadOnlyMemory<byte> key,
+        ReadOnlyMemory<byte>? record,
+        ReadOnlyMemory<byte>? value,
+        ulong baseOrigin
+    )
+    {
+        if (record is { } stored)
+        {
+            return SharedRecord.Read(stored).With(value);
+        }
 
-if (value is { } old)
-{
-return new SharedRecord(key, RowVersions.Of(VersionVector.Empty, [new RowVersion(Stamp.At(BeforeSharing, baseOrigin), IsDelete: false, old)]));
-}
+        if (value is { } old)
+        {
+            return new SharedRecord(
+                key,
+                RowVersions.Of(
+                    VersionVector.Empty,
+                    [new RowVersion(Stamp.At(BeforeSharing, baseOrigin), IsDelete: false, old)]
+                )
+            );
+        }
 
-return new SharedRecord(key, RowVersions.None);
-}
+        return new SharedRecord(key, RowVersions.None);
+    }
 
     /// <summary>
     /// Whether a key of <see cref="SystemTables.Conflicts"/> is that of a lost version, rather than of an open
@@ -81,7 +110,13 @@ return new SharedRecord(key, RowVersions.None);
     /// The key of a lost version: its row's record key and its stamp, so that all entries of a row are adjacent.
     /// </summary>
     public static byte[] LostKey(string table, ReadOnlySpan<byte> key, in Stamp stamp) =>
-        [.. KeyOf(table, key), 0, .. Encoding.ASCII.GetBytes(string.Create(NumberFormatInfo.InvariantInfo, $"{stamp.Time:d19}-{stamp.Origin:x16}"))];
+        [
+            .. KeyOf(table, key),
+            0,
+            .. Encoding.ASCII.GetBytes(
+                string.Create(NumberFormatInfo.InvariantInfo, $"{stamp.Time:d19}-{stamp.Origin:x16}")
+            ),
+        ];
 
     /// <summary>The time of the latest write that was seen. Sites number their writes by their times.</summary>
     public static long LatestIn(VersionVector seen)
@@ -100,19 +135,34 @@ return new SharedRecord(key, RowVersions.None);
 
     /// <summary>A row in its merged-columns form. One from before the sharing counts as written at once.</summary>
     internal static MergedRow InColumns(RowVersions row, IReadOnlyDictionary<string, ColumnRule> columns) =>
-        row.Merged ?? (row.Newest is { } only ? MergedRow.None.Write(only.Stamp, ValueOf(only), default, columns) : MergedRow.None);
+        row.Merged
+        ?? (
+            row.Newest is { } only ? MergedRow.None.Write(only.Stamp, ValueOf(only), default, columns) : MergedRow.None
+        );
 
-    internal static ReadOnlyMemory<byte>? ValueOf(RowVersion version) => version.IsDelete ? (ReadOnlyMemory<byte>?)null : version.Content;
+    internal static ReadOnlyMemory<byte>? ValueOf(RowVersion version) =>
+        version.IsDelete ? (ReadOnlyMemory<byte>?)null : version.Content;
 
-    /// <summary>Stores a row's record, and lists the row among the open conflicts while it has several versions.</summary>
+    /// <summary>
+    /// Stores a row's record, and lists the row among the open conflicts while it has several versions.
+    /// </summary>
     internal static void Store(Overlay rows, byte[] recordKey, SharedRecord record, RowVersions before)
     {
         rows.Put(SystemTables.Versions, recordKey, null, record.ToStored());
         if (record.Versions.Versions.Length > 1)
         {
             var lease = ExpiryLeases.FindOrCreate(
-                rows, record.FirstExpiryOfOlderVersions(), rows.GetMetadata(SystemTables.Conflicts, recordKey).Lease);
-            rows.Put(SystemTables.Conflicts, recordKey, SystemTables.ContentType, ConflictRecord.Open(record.Key), lease);
+                rows,
+                record.FirstExpiryOfOlderVersions(),
+                rows.GetMetadata(SystemTables.Conflicts, recordKey).Lease
+            );
+            rows.Put(
+                SystemTables.Conflicts,
+                recordKey,
+                SystemTables.ContentType,
+                ConflictRecord.Open(record.Key),
+                lease
+            );
         }
         else if (before.Versions.Length > 1)
         {
@@ -123,8 +173,13 @@ return new SharedRecord(key, RowVersions.None);
     /// <summary>Stores a version that lost.</summary>
     /// <returns>False if it was stored already.</returns>
     internal static bool KeepLost(
-        Overlay rows, string table, ReadOnlyMemory<byte> key, RowVersion lost, VersionVector? winners = null,
-        ulong copiedFrom = 0)
+        Overlay rows,
+        string table,
+        ReadOnlyMemory<byte> key,
+        RowVersion lost,
+        VersionVector? winners = null,
+        ulong copiedFrom = 0
+    )
     {
 #if CHAOS
         if (Mutant.Is(SiteMutants.DropLoser))
@@ -139,8 +194,12 @@ return new SharedRecord(key, RowVersions.None);
             return false;
         }
 
-        rows.Put(SystemTables.Conflicts, recordKey, SystemTables.ContentType,
-            ConflictRecord.Lost(key, lost, rows.Time, winners, copiedFrom));
+        rows.Put(
+            SystemTables.Conflicts,
+            recordKey,
+            SystemTables.ContentType,
+            ConflictRecord.Lost(key, lost, rows.Time, winners, copiedFrom)
+        );
         return true;
     }
 }

@@ -53,7 +53,10 @@ internal sealed class SharedTable(string name)
             return null;
         }
 
-        _ = ConflictRules.TryParse(root.TryGetProperty("conflicts", out var specified) ? specified.GetString() : null, out var rule);
+        _ = ConflictRules.TryParse(
+            root.TryGetProperty("conflicts", out var specified) ? specified.GetString() : null,
+            out var rule
+        );
         var columns = rule == ConflictRule.Merge ? ColumnsIn(root) : null;
         return new SharedTable(name)
         {
@@ -64,7 +67,11 @@ internal sealed class SharedTable(string name)
             Homes = RowHomes.Read(root),
             IsCatchingUp = root.TryGetProperty("sharing", out var notes) && notes.TryGetProperty("held", out _),
             BaseOrigin = root.TryGetProperty("sharing", out var sharing)
-                ? ulong.Parse(sharing.GetProperty("base").GetString()!, NumberStyles.AllowHexSpecifier, NumberFormatInfo.InvariantInfo)
+                ? ulong.Parse(
+                    sharing.GetProperty("base").GetString()!,
+                    NumberStyles.AllowHexSpecifier,
+                    NumberFormatInfo.InvariantInfo
+                )
                 : 0,
         };
     }
@@ -73,21 +80,28 @@ internal sealed class SharedTable(string name)
     /// The combined version vector of the forgotten tombstones. It replaces them for every row without a record.
     /// </summary>
     public VersionVector Forgotten(Overlay rows) =>
-        _forgotten ??= ReplicaRecord.Read(rows.Find(SystemTables.Versions, SharedRows.KeyOf(name, []))?.Value ?? default).Seen;
+        _forgotten ??= ReplicaRecord
+            .Read(rows.Find(SystemTables.Versions, SharedRows.KeyOf(name, []))?.Value ?? default)
+            .Seen;
 
     /// <summary>Adds a tombstone to <see cref="Forgotten"/>, in a transaction that can't fail any more.</summary>
     public void Forget(Overlay rows, VersionVector seen)
     {
         _forgotten = Forgotten(rows).With(seen);
-        rows.Put(SystemTables.Versions, SharedRows.KeyOf(name, []), null, ReplicaRecord.Encode(RowVersions.Of(_forgotten, [])));
+        rows.Put(
+            SystemTables.Versions,
+            SharedRows.KeyOf(name, []),
+            null,
+            ReplicaRecord.Encode(RowVersions.Of(_forgotten, []))
+        );
     }
 
     private static Dictionary<string, ColumnForm> FormsIn(JsonElement definition, Dictionary<string, ColumnRule> rules)
     {
         var forms = new Dictionary<string, ColumnForm>(StringComparer.Ordinal);
-        foreach (var column in definition.TryGetProperty("columns", out var columns)
-            ? columns.EnumerateArray()
-            : default)
+        foreach (
+            var column in definition.TryGetProperty("columns", out var columns) ? columns.EnumerateArray() : default
+        )
         {
             var name = column.GetProperty("name").GetString()!;
             var earlier = column.TryGetProperty("earlier", out var shown)
@@ -102,7 +116,9 @@ internal sealed class SharedTable(string name)
     private static Dictionary<string, ColumnRule> ColumnsIn(JsonElement definition)
     {
         var rules = new Dictionary<string, ColumnRule>(StringComparer.Ordinal);
-        foreach (var column in definition.TryGetProperty("columns", out var columns) ? columns.EnumerateArray() : default)
+        foreach (
+            var column in definition.TryGetProperty("columns", out var columns) ? columns.EnumerateArray() : default
+        )
         {
             if (column.TryGetProperty("merge", out var merge) && ColumnRules.TryParse(merge.GetString(), out var rule))
             {

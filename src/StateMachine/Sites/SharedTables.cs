@@ -48,7 +48,9 @@ internal sealed class SharedTables
     public SharedTable? Find(ReadOnlySpan<byte> table)
     {
         Span<char> name = stackalloc char[FieldLimits.MaximumTableLength];
-        return Encoding.UTF8.TryGetChars(table, name, out var length) && _tables.GetAlternateLookup<ReadOnlySpan<char>>().TryGetValue(name[..length], out var found)
+        return
+            Encoding.UTF8.TryGetChars(table, name, out var length)
+            && _tables.GetAlternateLookup<ReadOnlySpan<char>>().TryGetValue(name[..length], out var found)
             ? found
             : null;
     }
@@ -64,15 +66,16 @@ internal sealed class SharedTables
     public ulong OriginIn(SharedTable table) => UsesRulesV2 ? Origin ^ (uint)table.BaseOrigin : Origin;
 
     /// <summary>Why this site may not write a row that has a home; null if it may.</summary>
-    public string? RejectUnlessHome(SharedTable table, ReadOnlySpan<byte> key) => table.Homes?.SiteOf(key) switch
-    {
-        { } site when site != _name =>
-            $"row '{Encoding.UTF8.GetString(key)}' of {table.Name} is written at the site {site} alone; nothing "
-            + $"changed",
-        not null when table.IsCatchingUp =>
-            $"this site writes the rows of {table.Name} once it has heard all other sites; nothing changed",
-        _ => null,
-    };
+    public string? RejectUnlessHome(SharedTable table, ReadOnlySpan<byte> key) =>
+        table.Homes?.SiteOf(key) switch
+        {
+            { } site when site != _name =>
+                $"row '{Encoding.UTF8.GetString(key)}' of {table.Name} is written at the site {site} alone; nothing "
+                    + $"changed",
+            not null when table.IsCatchingUp =>
+                $"this site writes the rows of {table.Name} once it has heard all other sites; nothing changed",
+            _ => null,
+        };
 
     /// <summary>Updates the cache for a table definition that was written or removed.</summary>
     /// <param name="table">The table's name.</param>
@@ -98,8 +101,8 @@ internal sealed class SharedTables
         }
 
         Origin = 0;
-_name = null;
-UsesRulesV2 = false;
+        _name = null;
+        UsesRulesV2 = false;
         UsesRulesV3 = false;
         if (!row.IsEmpty)
         {

@@ -68,7 +68,7 @@ public readonly record struct SiteChange(SiteChangeKind Kind, string Table, Read
         var length = 1 + 1 + table.Length + 4 + Record.Length;
         var target = list.GetSpan(length);
         target[0] = (byte)Kind;
-target[1] = (byte)table.Length;
+        target[1] = (byte)table.Length;
         table.CopyTo(target[2..]);
         var writer = new SpanWriter(target[(2 + table.Length)..length]);
         writer.U32((uint)Record.Length);

@@ -13,9 +13,7 @@ public sealed class SiteNames
     private readonly List<string> _names = [];
     private string? _localName;
 
-    private SiteNames()
-    {
-    }
+    private SiteNames() { }
 
     /// <summary>The upper half of each origin of a site.</summary>
     public static ulong HashOf(string site) => XxHash32.HashToUInt32(Encoding.UTF8.GetBytes(site));
@@ -27,7 +25,7 @@ public sealed class SiteNames
     public static SiteNames Read(IRowReader rows, string table)
     {
         var found = new SiteNames();
-var revision = rows.Position.Revision;
+        var revision = rows.Position.Revision;
         foreach (var row in rows.Range(SystemTables.Sites, KeyRange.All, revision))
         {
             using var own = row.Key.Span.SequenceEqual(SharedRows.LocalSiteKey) ? JsonDocument.Parse(row.Value) : null;

@@ -7,7 +7,8 @@ namespace RaftCluster.StateMachine.Sites;
 /// <param name="rows">The view.</param>
 internal sealed class WritingSites(IRowReader rows)
 {
-    private readonly bool _isSite = rows.Get(SystemTables.Sites, SharedRows.LocalSiteKey, rows.Position.Revision) is not null;
+    private readonly bool _isSite =
+        rows.Get(SystemTables.Sites, SharedRows.LocalSiteKey, rows.Position.Revision) is not null;
     private readonly Dictionary<string, SiteNames> _names = new(StringComparer.Ordinal);
 
     /// <summary>The site whose write changed a row in a revision; null when its table was not shared then.</summary>
@@ -32,9 +33,9 @@ internal sealed class WritingSites(IRowReader rows)
 
         var after = SharedRecord.Read(stored.Value);
         var earlier = revision > rows.OldestRevision ? rows.Get(SystemTables.Versions, recordKey, revision - 1) : null;
-        return names.Of(earlier is null
-            ? OriginOfFirstRecord(after, names)
-            : OriginOf(SharedRecord.Read(earlier.Value), after));
+        return names.Of(
+            earlier is null ? OriginOfFirstRecord(after, names) : OriginOf(SharedRecord.Read(earlier.Value), after)
+        );
     }
 
     /// <summary>
@@ -55,7 +56,8 @@ internal sealed class WritingSites(IRowReader rows)
             // An expiry counts as a change by the site that wrote the version. A version that can't expire was
             // replaced by a write, which the row may know only from its version vector.
             var expired = before.Versions.FirstOrDefault(old =>
-                !earlier.Expiries.Of(old.Stamp).IsNever && after.Versions.All(one => one.Stamp != old.Stamp));
+                !earlier.Expiries.Of(old.Stamp).IsNever && after.Versions.All(one => one.Stamp != old.Stamp)
+            );
             if (expired is not null)
             {
                 return expired.Stamp.Origin;
@@ -80,8 +82,9 @@ internal sealed class WritingSites(IRowReader rows)
             return StampsIn(after.Seen).FirstOrDefault(SharedRows.IsBeforeSharing, after.Newest!.Stamp).Origin;
         }
 
-        var arrived = after.Versions.FirstOrDefault(
-            version => !SharedRows.IsBeforeSharing(version.Stamp) || !names.IsLocal(version.Stamp.Origin));
+        var arrived = after.Versions.FirstOrDefault(version =>
+            !SharedRows.IsBeforeSharing(version.Stamp) || !names.IsLocal(version.Stamp.Origin)
+        );
         return (arrived ?? after.Newest!).Stamp.Origin;
     }
 

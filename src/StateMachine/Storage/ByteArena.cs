@@ -17,8 +17,9 @@ internal sealed class ByteArena
         if (length > _chunk.Length - _used)
         {
             // Earlier allocations keep the old chunk alive for as long as they are referenced.
-            _chunk = GC.AllocateUninitializedArray<byte>((int)Math.Min(
-                Array.MaxLength, Math.Max((long)length, 2L * _chunk.Length)));
+            _chunk = GC.AllocateUninitializedArray<byte>(
+                (int)Math.Min(Array.MaxLength, Math.Max((long)length, 2L * _chunk.Length))
+            );
             _used = 0;
         }
 

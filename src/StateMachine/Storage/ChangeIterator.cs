@@ -38,7 +38,7 @@ internal sealed class ChangeIterator : IChangeIterator
         // There is no revision 0.
         _expected = Math.Max(1, from.Revision);
         _nextOffset = from.Offset;
-_after = from.After;
+        _after = from.After;
         _records = new ChangeRecords(view);
         _history = new HistoryLookup(view);
     }
@@ -74,11 +74,11 @@ _after = from.After;
 
     private ReadOnlySpan<byte> StoredKey => _rowKey.AsSpan(0, _rowKeyLength);
 
-    public void Narrow(byte[]? table, KeyRange keys) 
-{
-_wantedTable = table;
-_wantedKeys = keys;
-}
+    public void Narrow(byte[]? table, KeyRange keys)
+    {
+        _wantedTable = table;
+        _wantedKeys = keys;
+    }
 
     public bool NextTransaction()
     {
@@ -92,10 +92,10 @@ _wantedKeys = keys;
         Revision = _expected;
         var record = new ChangeReader(_records.Current);
         Term = record.Term;
-Index = record.Index;
-Time = record.Time;
-Count = record.Count;
-Length = _records.Current.Length;
+        Index = record.Index;
+        Time = record.Time;
+        Count = record.Count;
+        Length = _records.Current.Length;
         if (record.HasClearing && !ShowsRanges)
         {
             CountClearedRows(record);
@@ -136,7 +136,7 @@ Length = _records.Current.Length;
         }
 
         _end = record.End.ToArray();
-Size = record.Size;
+        Size = record.Size;
         _nextOffset = record.Offset;
         _previous = record.Previous;
         Kind = record.Kind;
@@ -161,9 +161,13 @@ Size = record.Size;
 
         // Try the history first, because the version has usually moved there. A row of a cleared range may still be in
         // its original place.
-        var row = _history.FindReplaced(StoredKey, _previous, Revision) ? ReadFromHistory() : ReadCurrent(_previous, out _);
+        var row = _history.FindReplaced(StoredKey, _previous, Revision)
+            ? ReadFromHistory()
+            : ReadCurrent(_previous, out _);
         Invariant.Holds(
-            row is not null || Revision <= _view.Floor, "a version that a change superseded is kept as long as the change");
+            row is not null || Revision <= _view.Floor,
+            "a version that a change superseded is kept as long as the change"
+        );
         return row;
     }
 
@@ -176,9 +180,13 @@ Size = record.Size;
             return null;
         }
 
-        var row = ReadCurrent(Revision, out var present) ?? (_history.FindWritten(StoredKey, present, Revision) ? ReadFromHistory() : null);
+        var row =
+            ReadCurrent(Revision, out var present)
+            ?? (_history.FindWritten(StoredKey, present, Revision) ? ReadFromHistory() : null);
         Invariant.Holds(
-            row is not null || Revision <= _view.Floor, "a version that a change wrote is kept as long as the change");
+            row is not null || Revision <= _view.Floor,
+            "a version that a change wrote is kept as long as the change"
+        );
         return row;
     }
 
@@ -236,7 +244,7 @@ Size = record.Size;
     private void CountClearedRows(ChangeReader record)
     {
         Count = 0;
-var length = (long)Length;
+        var length = (long)Length;
         while (record.Next())
         {
             var size = record.Kind == ChangeOperation.Clear ? record.Size : new TableSize(1, 0);

@@ -18,13 +18,13 @@ internal sealed class ChangedRows : IPastRows
     private readonly bool _descending;
     private int _at = -1;
 
-    private ChangedRows(HistoryLookup history, List<ReadOnlyMemory<byte>> rowKeys, long revision, bool descending) 
-{
-_history = history;
-_rowKeys = rowKeys;
-_revision = revision;
-_descending = descending;
-}
+    private ChangedRows(HistoryLookup history, List<ReadOnlyMemory<byte>> rowKeys, long revision, bool descending)
+    {
+        _history = history;
+        _rowKeys = rowKeys;
+        _revision = revision;
+        _descending = descending;
+    }
 
     /// <inheritdoc/>
     public ReadOnlySpan<byte> Key => RowKey.KeyOf(_rowKeys[_at].Span);
@@ -34,7 +34,13 @@ _descending = descending;
 
     /// <summary>Returns null if too much has changed since the revision, or if part of the range was cleared.</summary>
     /// <inheritdoc cref="HistoryIterator(ReadView, ReadOnlySpan{byte}, ReadOnlySpan{byte}, long, bool)"/>
-    public static ChangedRows? TryOpen(ReadView view, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to, long revision, bool descending)
+    public static ChangedRows? TryOpen(
+        ReadView view,
+        ReadOnlySpan<byte> from,
+        ReadOnlySpan<byte> to,
+        long revision,
+        bool descending
+    )
     {
         if (view.Position.Revision - revision > MaxChanges)
         {
@@ -82,7 +88,13 @@ _descending = descending;
     /// <inheritdoc/>
     public void Dispose() => _history.Dispose();
 
-    private static bool TryCollect(ReadView view, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to, long revision, HashSet<ReadOnlyMemory<byte>> found)
+    private static bool TryCollect(
+        ReadView view,
+        ReadOnlySpan<byte> from,
+        ReadOnlySpan<byte> to,
+        long revision,
+        HashSet<ReadOnlyMemory<byte>> found
+    )
     {
         Span<byte> first = stackalloc byte[sizeof(long)];
         BinaryPrimitives.WriteInt64BigEndian(first, revision + 1);
@@ -103,7 +115,10 @@ _descending = descending;
             {
                 if (changes.Kind == ChangeOperation.Clear)
                 {
-                    var (lower, upper) = RowKey.Range(changes.Table, new KeyRange(changes.Key.ToArray(), changes.End.ToArray()));
+                    var (lower, upper) = RowKey.Range(
+                        changes.Table,
+                        new KeyRange(changes.Key.ToArray(), changes.End.ToArray())
+                    );
                     if (to.SequenceCompareTo(lower) > 0 && from.SequenceCompareTo(upper) < 0)
                     {
                         return false;
@@ -115,7 +130,12 @@ _descending = descending;
                 var length = RowKey.Write(ref rowKey, changes.Table, changes.Key);
                 var changed = rowKey.AsSpan(0, length);
                 // Only the first change of a row that existed at the revision replaces a version that old.
-                if (changes.Previous > 0 && changes.Previous <= revision && changed.SequenceCompareTo(from) >= 0 && changed.SequenceCompareTo(to) < 0)
+                if (
+                    changes.Previous > 0
+                    && changes.Previous <= revision
+                    && changed.SequenceCompareTo(from) >= 0
+                    && changed.SequenceCompareTo(to) < 0
+                )
                 {
                     known.Add(changed);
                 }

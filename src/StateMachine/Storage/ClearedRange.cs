@@ -69,7 +69,13 @@ internal sealed class ClearedRanges
     {
         var ranges = new List<ClearedRange>();
         var prefix = MetaRecords.ClearedPrefix;
-        using var cursor = new Cursor(database, Family.Meta, snapshot: 0, prefix, [.. prefix[..^1], (byte)(prefix[^1] + 1)]);
+        using var cursor = new Cursor(
+            database,
+            Family.Meta,
+            snapshot: 0,
+            prefix,
+            [.. prefix[..^1], (byte)(prefix[^1] + 1)]
+        );
         for (var isValid = cursor.First(); isValid; isValid = cursor.Next())
         {
             ranges.Add(ClearedRange.Read(cursor.Key, cursor.Value));
@@ -108,18 +114,18 @@ internal sealed class ClearedRanges
     public ClearedRanges With(ClearedRange range) => new([.. _ranges, range]);
 
     /// <summary>Replaces the oldest range after progress, or removes it if <paramref name="range"/> is null.</summary>
-    public ClearedRanges WithOldest(ClearedRange? range) 
-{
-if (range is not null)
-{
-return new([range, .. _ranges[1..]]);
-}
+    public ClearedRanges WithOldest(ClearedRange? range)
+    {
+        if (range is not null)
+        {
+            return new([range, .. _ranges[1..]]);
+        }
 
-if (_ranges.Length == 1)
-{
-return None;
-}
+        if (_ranges.Length == 1)
+        {
+            return None;
+        }
 
-return new(_ranges[1..]);
-}
+        return new(_ranges[1..]);
+    }
 }

@@ -25,7 +25,7 @@ internal sealed class ClearedRows : IDisposable
     public ClearedRows(ReadView view, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to, long revision)
     {
         _view = view;
-_revision = revision;
+        _revision = revision;
         _rows = view.Cleared.Contains(revision) ? view.OpenCursor(Family.Rows, from, to) : null;
         var (lower, upper) = HistoryKey.Bounds(from, to);
         _past = new ClearedVersions(view.OpenCursor(Family.History, lower, upper), revision);
@@ -55,7 +55,9 @@ _revision = revision;
             _hasPast = FindPast();
         }
 
-        _onRow = _hasRow && (!_hasPast || RowKey.KeyOf(_rows!.Key).SequenceCompareTo(_pastKey.AsSpan(0, _pastKeyLength)) < 0);
+        _onRow =
+            _hasRow
+            && (!_hasPast || RowKey.KeyOf(_rows!.Key).SequenceCompareTo(_pastKey.AsSpan(0, _pastKeyLength)) < 0);
         return _hasRow || _hasPast;
     }
 

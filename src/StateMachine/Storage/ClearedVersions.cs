@@ -38,8 +38,11 @@ internal sealed class ClearedVersions(Cursor history, long revision) : IDisposab
                 _isValid = history.AtOrAfter(KeyOf(revision));
             }
 
-            if (IsInGroup && HistoryKey.RevisionOf(history.Key) == revision
-                && RowRecord.Read(history.Value).IsTombstone)
+            if (
+                IsInGroup
+                && HistoryKey.RevisionOf(history.Key) == revision
+                && RowRecord.Read(history.Value).IsTombstone
+            )
             {
                 _isValid = history.Next();
                 Previous = IsInGroup ? HistoryKey.RevisionOf(history.Key) : 0;

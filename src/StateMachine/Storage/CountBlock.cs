@@ -30,7 +30,7 @@ internal sealed class CountBlock
         RowKey.EnsureCapacity(ref _bytes, block.Length);
         block.CopyTo(_bytes);
         _length = block.Length;
-_offset = sizeof(long);
+        _offset = sizeof(long);
         return BinaryPrimitives.ReadInt64LittleEndian(block);
     }
 
@@ -44,7 +44,7 @@ _offset = sizeof(long);
 
         var head = ReadLength();
         var shared = head >> 1;
-var rest = ReadLength();
+        var rest = ReadLength();
         Delta = (head & 1) == 0 ? 1 : -1;
         _keyLength = shared + rest;
         RowKey.EnsureCapacity(ref _key, _keyLength);

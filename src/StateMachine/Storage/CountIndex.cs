@@ -25,6 +25,7 @@ internal sealed class CountIndex
     private const int MaxRemovedAtOnce = 512;
 
     private readonly Database _database;
+
     // The longest runs that together span all indexed revisions, oldest first.
     private readonly List<CountRun> _cover;
     private long _trimmed;
@@ -71,10 +72,11 @@ internal sealed class CountIndex
 
         while (!shouldStop() && TryAddRun(view, minRevision))
         {
-            while (_cover.Count >= MergedAtOnce && _cover[^MergedAtOnce].Level == _cover[^1].Level
-                && TryMerge(_cover.Count - MergedAtOnce, MergedAtOnce, _cover[^1].Level + 1, shouldStop))
-            {
-            }
+            while (
+                _cover.Count >= MergedAtOnce
+                && _cover[^MergedAtOnce].Level == _cover[^1].Level
+                && TryMerge(_cover.Count - MergedAtOnce, MergedAtOnce, _cover[^1].Level + 1, shouldStop)
+            ) { }
         }
 
         DropBelow(view.Floor, shouldStop);
@@ -116,8 +118,10 @@ internal sealed class CountIndex
                 return false;
             }
 
-            if (IsIndexed(RowKey.TableOf(rows.Key))
-                && view.Cleared.RevisionOf(rows.Key, RowRecord.RevisionOf(rows.Value)) == 0)
+            if (
+                IsIndexed(RowKey.TableOf(rows.Key))
+                && view.Cleared.RevisionOf(rows.Key, RowRecord.RevisionOf(rows.Value)) == 0
+            )
             {
                 writer.Add(rows.Key, 1);
             }
@@ -130,11 +134,11 @@ internal sealed class CountIndex
     private bool TryAddRun(ReadView view, long minRevision)
     {
         var start = End;
-var isForced = End < minRevision;
+        var isForced = End < minRevision;
         var last = isForced ? minRevision : view.Position.Revision;
         var changes = new CountedChanges();
         var end = start;
-var isFull = false;
+        var isFull = false;
         using (var log = view.OpenCursor(Family.Changes, KeyOfChange(start + 1), KeyOfChange(last + 1)))
         {
             for (var isValid = log.First(); isValid && !isFull; isValid = log.Next())
@@ -159,7 +163,8 @@ var isFull = false;
         }
 
         using var writer = StartRun(
-            new CountRun(start, end) { Clears = changes.Clears, ClearedRows = changes.ClearedRows });
+            new CountRun(start, end) { Clears = changes.Clears, ClearedRows = changes.ClearedRows }
+        );
         changes.WriteTo(writer);
         _cover.Add(writer.Finish());
         return true;
@@ -175,12 +180,14 @@ var isFull = false;
             return false;
         }
 
-        using var writer = StartRun(new CountRun(runsToMerge[0].Start, runsToMerge[^1].End)
-        {
-            Level = (byte)level,
-            Clears = [.. runsToMerge.SelectMany(static part => part.Clears)],
-            ClearedRows = runsToMerge.Sum(static part => part.ClearedRows),
-        });
+        using var writer = StartRun(
+            new CountRun(runsToMerge[0].Start, runsToMerge[^1].End)
+            {
+                Level = (byte)level,
+                Clears = [.. runsToMerge.SelectMany(static part => part.Clears)],
+                ClearedRows = runsToMerge.Sum(static part => part.ClearedRows),
+            }
+        );
         if (!CountMerge.Write(_database, runsToMerge, writer, shouldStop))
         {
             return false;
@@ -232,7 +239,7 @@ var isFull = false;
     {
         using var batch = new WriteBatch();
         using var keys = new Cursor(_database, Family.Meta, snapshot: 0, from, to);
-        for (var isValid = keys.First(); isValid;)
+        for (var isValid = keys.First(); isValid; )
         {
             var span = CountRun.SpanOf(keys.Key);
             if (_cover.Exists(run => (run.Start, run.End) == span))

@@ -5,7 +5,12 @@ internal static class CountMerge
 {
     /// <summary>Writes the keys of the runs that a later one neither cancels nor clears.</summary>
     /// <returns>False when it was stopped.</returns>
-    public static bool Write(Database database, IReadOnlyList<CountRun> runs, CountRunWriter writer, Func<bool> shouldStop)
+    public static bool Write(
+        Database database,
+        IReadOnlyList<CountRun> runs,
+        CountRunWriter writer,
+        Func<bool> shouldStop
+    )
     {
         var all = new List<Source>();
         try
@@ -27,14 +32,13 @@ internal static class CountMerge
                 }
 
                 var first = pending[^1].Block;
-var delta = 0;
+                var delta = 0;
                 do
                 {
                     delta += pending[^1].Block.Delta;
                     equal.Add(pending[^1]);
                     pending.RemoveAt(pending.Count - 1);
-                }
-                while (pending.Count > 0 && pending[^1].Block.Key.SequenceEqual(first.Key));
+                } while (pending.Count > 0 && pending[^1].Block.Key.SequenceEqual(first.Key));
 
                 writer.Add(first.Key, delta);
                 foreach (var source in equal)

@@ -25,13 +25,13 @@ internal sealed class CountQuery
     // The parts of the range that no later run or change has cleared.
     private List<(byte[] From, byte[] To)> _subranges;
 
-    private CountQuery(ReadView view, byte[] from, byte[] to) 
-{
-_view = view;
-_from = from;
-_to = to;
-_subranges = [(from, to)];
-}
+    private CountQuery(ReadView view, byte[] from, byte[] to)
+    {
+        _view = view;
+        _from = from;
+        _to = to;
+        _subranges = [(from, to)];
+    }
 
     /// <summary>Returns the count; null if the index can't provide it.</summary>
     /// <param name="view">The view.</param>
@@ -88,10 +88,14 @@ _subranges = [(from, to)];
         }
 
         var sum = 0L;
-var remaining = MaxChanges;
-var known = _clears.Count;
+        var remaining = MaxChanges;
+        var known = _clears.Count;
         var rowKey = new byte[RowKey.UsualLength];
-        using var log = _view.OpenCursor(Family.Changes, CountIndex.KeyOfChange(after + 1), CountIndex.KeyOfChange(last + 1));
+        using var log = _view.OpenCursor(
+            Family.Changes,
+            CountIndex.KeyOfChange(after + 1),
+            CountIndex.KeyOfChange(last + 1)
+        );
         for (var isValid = last > after && log.First(); isValid; isValid = log.Next())
         {
             var record = new ChangeReader(log.Value);
@@ -147,7 +151,11 @@ var known = _clears.Count;
     private long SumRuns(List<CountRun> cover)
     {
         var sum = 0L;
-        using var blocks = _view.OpenCursor(Family.Meta, CountRun.BlockPrefix, CountRun.EndOfPrefix(CountRun.BlockPrefix));
+        using var blocks = _view.OpenCursor(
+            Family.Meta,
+            CountRun.BlockPrefix,
+            CountRun.EndOfPrefix(CountRun.BlockPrefix)
+        );
         for (var at = cover.Count - 1; at >= 0; at--)
         {
             var run = cover[at];

@@ -56,9 +56,11 @@ internal sealed record CountRun(long Start, long End)
     }
 
     /// <summary>The revisions of the run that a key belongs to.</summary>
-    public static (long Start, long End) SpanOf(ReadOnlySpan<byte> key) => (
-        BinaryPrimitives.ReadInt64BigEndian(key[(NameLength - sizeof(long))..]),
-        BinaryPrimitives.ReadInt64BigEndian(key[RunPrefix.Length..]));
+    public static (long Start, long End) SpanOf(ReadOnlySpan<byte> key) =>
+        (
+            BinaryPrimitives.ReadInt64BigEndian(key[(NameLength - sizeof(long))..]),
+            BinaryPrimitives.ReadInt64BigEndian(key[RunPrefix.Length..])
+        );
 
     /// <summary>The longest runs that lead from revision 0 to a run's end, the oldest first.</summary>
     /// <param name="runs">A cursor over the keys with <see cref="RunPrefix"/>.</param>

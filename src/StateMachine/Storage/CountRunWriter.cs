@@ -43,8 +43,8 @@ internal sealed class CountRunWriter(Database database, CountRun run) : IDisposa
         RowKey.EnsureCapacity(ref _last, rowKey.Length);
         rowKey.CopyTo(_last);
         _lastLength = rowKey.Length;
-_keys = _keys + 1;
-_sum = _sum + delta;
+        _keys = _keys + 1;
+        _sum = _sum + delta;
         if (_block.WrittenCount >= database.Options.CountBlockBytes)
         {
             EndBlock();
@@ -59,7 +59,11 @@ _sum = _sum + delta;
         if (complete.Start == 0)
         {
             // There is no earlier run.
-            complete = complete with { Clears = [], ClearedRows = 0 };
+            complete = complete with
+            {
+                Clears = [],
+                ClearedRows = 0,
+            };
         }
 
         database.Put(_batch, Family.Meta, complete.Name(CountRun.RunPrefix), complete.Write());
@@ -78,7 +82,7 @@ _sum = _sum + delta;
 
         database.Put(_batch, Family.Meta, [.. _name, .. _last.AsSpan(0, _lastLength)], _block.WrittenSpan);
         _bytes = _bytes + _block.WrittenCount;
-_lastLength = 0;
+        _lastLength = 0;
         _block.ResetWrittenCount();
         if (_batch.Bytes.Length >= MaxBytesInBatch)
         {

@@ -19,12 +19,13 @@ internal sealed class CountedChanges
     public static long WeightOf(long changes, int length) => 1 + Math.Max(changes - 1, length / 1024);
 
     /// <summary>What a change does to the number of rows, unless it is a clear.</summary>
-    public static int DeltaOf(ChangeOperation kind) => kind switch
-    {
-        ChangeOperation.Insert => 1,
-        ChangeOperation.Delete => -1,
-        _ => 0,
-    };
+    public static int DeltaOf(ChangeOperation kind) =>
+        kind switch
+        {
+            ChangeOperation.Insert => 1,
+            ChangeOperation.Delete => -1,
+            _ => 0,
+        };
 
     /// <summary>The row keys of the clear at the reader's position.</summary>
     public static (byte[] From, byte[] To) RangeOf(in ChangeReader clear) =>
@@ -48,7 +49,10 @@ internal sealed class CountedChanges
             }
 
             var length = RowKey.Write(
-                _bytes.GetSpan(1 + record.Table.Length + record.Key.Length), record.Table, record.Key);
+                _bytes.GetSpan(1 + record.Table.Length + record.Key.Length),
+                record.Table,
+                record.Key
+            );
             _keys.Add((_bytes.WrittenCount, length, DeltaOf(record.Kind)));
             _bytes.Advance(length);
         }
@@ -59,7 +63,7 @@ internal sealed class CountedChanges
     public void WriteTo(CountRunWriter writer)
     {
         _keys.Sort((one, other) => KeyOf(one).SequenceCompareTo(KeyOf(other)));
-        for (var at = 0; at < _keys.Count;)
+        for (var at = 0; at < _keys.Count; )
         {
             var key = KeyOf(_keys[at]);
             var delta = 0;

@@ -28,8 +28,7 @@ internal sealed unsafe class Cursor : IDisposable
         RocksApi.rocksdb_readoptions_set_iterate_lower_bound(_options, _bounds, (nuint)from.Length);
         if (!to.IsEmpty)
         {
-            RocksApi.rocksdb_readoptions_set_iterate_upper_bound(
-                _options, _bounds + from.Length, (nuint)to.Length);
+            RocksApi.rocksdb_readoptions_set_iterate_upper_bound(_options, _bounds + from.Length, (nuint)to.Length);
         }
 
         if (snapshot != 0)

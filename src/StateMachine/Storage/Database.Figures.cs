@@ -18,7 +18,9 @@ internal sealed partial class Database
             IsWriteStopped = Number("rocksdb.is-write-stopped") > 0,
             DelayedWriteRate = Number("rocksdb.actual-delayed-write-rate"),
             WriteDelays = families.Sum(family => Count(StallsOf(family), "total-delays")),
-            WriteStops = Count(stalls, "write-buffer-manager-limit-stops") + families.Sum(family => Count(StallsOf(family), "total-stops")),
+            WriteStops =
+                Count(stalls, "write-buffer-manager-limit-stops")
+                + families.Sum(family => Count(StallsOf(family), "total-stops")),
             // The families share one cache.
             BlockCacheBytes = Number("rocksdb.block-cache-usage", Family.Rows),
             BlockCacheCapacity = Number("rocksdb.block-cache-capacity", Family.Rows),
@@ -44,8 +46,14 @@ internal sealed partial class Database
             parts.Sum(part => Number("rocksdb.live-sst-files-size", part)),
             parts.Sum(part => Number("rocksdb.cur-size-all-mem-tables", part)),
             parts.Sum(KeysOf),
-            parts.Max(part => long.Parse(_rocks.Property("rocksdb.num-files-at-level0", _families[(int)part]), CultureInfo.InvariantCulture)),
-            parts.Sum(part => Number("rocksdb.estimate-pending-compaction-bytes", part)));
+            parts.Max(part =>
+                long.Parse(
+                    _rocks.Property("rocksdb.num-files-at-level0", _families[(int)part]),
+                    CultureInfo.InvariantCulture
+                )
+            ),
+            parts.Sum(part => Number("rocksdb.estimate-pending-compaction-bytes", part))
+        );
     }
 
     private string StallsOf(Family family) => _rocks.Property("rocksdb.cf-write-stall-stats", _families[(int)family]);

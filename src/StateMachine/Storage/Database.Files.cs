@@ -15,8 +15,14 @@ internal sealed unsafe partial class Database
         var files = FilesOf(family);
         return files with
         {
-            Entries = files.Entries + Number("rocksdb.num-entries-active-mem-table", family) + Number("rocksdb.num-entries-imm-mem-tables", family),
-            Removals = files.Removals + Number("rocksdb.num-deletes-active-mem-table", family) + Number("rocksdb.num-deletes-imm-mem-tables", family),
+            Entries =
+                files.Entries
+                + Number("rocksdb.num-entries-active-mem-table", family)
+                + Number("rocksdb.num-entries-imm-mem-tables", family),
+            Removals =
+                files.Removals
+                + Number("rocksdb.num-deletes-active-mem-table", family)
+                + Number("rocksdb.num-deletes-imm-mem-tables", family),
         };
     }
 
@@ -32,7 +38,8 @@ internal sealed unsafe partial class Database
     }
 
     /// <summary>About how many keys a family has.</summary>
-    public long KeysOf(Family family) => FilesAndMemoryOf(family) is var all ? Math.Max(0, all.Entries - (2 * all.Removals)) : 0;
+    public long KeysOf(Family family) =>
+        FilesAndMemoryOf(family) is var all ? Math.Max(0, all.Entries - (2 * all.Removals)) : 0;
 
     /// <summary>The size of the memtables, which is about what <see cref="Flush"/> writes.</summary>
     public long MemtableBytes()
@@ -99,15 +106,27 @@ internal sealed unsafe partial class Database
     public long BytesBetween(Family family, ReadOnlySpan<byte> first, ReadOnlySpan<byte> last)
     {
         var fromLength = (nuint)first.Length;
-var toLength = (nuint)last.Length;
-var bytes = 0UL;
+        var toLength = (nuint)last.Length;
+        var bytes = 0UL;
         nint error = 0;
-        fixed (byte* firstStart = first, lastStart = last)
+        fixed (
+            byte* firstStart = first,
+                lastStart = last
+        )
         {
             var from = firstStart;
             var to = lastStart;
             RocksApi.rocksdb_approximate_sizes_cf(
-                _handle, _families[(int)family], 1, &from, &fromLength, &to, &toLength, &bytes, &error);
+                _handle,
+                _families[(int)family],
+                1,
+                &from,
+                &fromLength,
+                &to,
+                &toLength,
+                &bytes,
+                &error
+            );
         }
 
         ThrowOn(error);

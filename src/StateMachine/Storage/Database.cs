@@ -21,8 +21,13 @@ internal sealed unsafe partial class Database
     private UserCount _users = new();
 
     private Database(
-        string folder, RowStoreOptions options, RocksFolder rocks, IReadOnlyList<Family> present, SpaceLimit space,
-        IReadOnlySet<Family> missing)
+        string folder,
+        RowStoreOptions options,
+        RocksFolder rocks,
+        IReadOnlyList<Family> present,
+        SpaceLimit space,
+        IReadOnlySet<Family> missing
+    )
     {
         Folder = folder;
         Options = options;
@@ -53,7 +58,9 @@ internal sealed unsafe partial class Database
     /// <summary>Held while RocksDB has only part of an entry, so that no checkpoint is created meanwhile.</summary>
     public Lock WritingInSteps { get; } = new();
 
-    /// <summary>Whether its format uses <see cref="Family.Former"/>. It is set before any view has a record there.</summary>
+    /// <summary>
+    /// Whether its format uses <see cref="Family.Former"/>. It is set before any view has a record there.
+    /// </summary>
     public bool UsesFormer { get; set; }
 
     /// <summary>The limit on the disk space that it may use.</summary>
@@ -100,13 +107,17 @@ internal sealed unsafe partial class Database
         {
             space.AttachTo(tuning.Store);
             var missing = CheckFamilies(folder, tuning.Store, mode);
-            Family[] present = [.. Enum.GetValues<Family>().Where(family => mode != OpenMode.ReadOnly || !missing.Contains(family))];
+            Family[] present =
+            [
+                .. Enum.GetValues<Family>().Where(family => mode != OpenMode.ReadOnly || !missing.Contains(family)),
+            ];
             var rocks = RocksFolder.Open(
                 folder,
                 tuning.Store,
                 [.. present.Select(StoredNameOf)],
                 [.. present.Select(tuning.For)],
-                readOnly: mode == OpenMode.ReadOnly);
+                readOnly: mode == OpenMode.ReadOnly
+            );
             var opened = new Database(folder, options, rocks, present, space, missing);
             if (mode != OpenMode.ReadOnly)
             {
@@ -159,7 +170,13 @@ internal sealed unsafe partial class Database
         fixed (byte* start = key)
         {
             slice = RocksApi.rocksdb_get_pinned_cf(
-                _handle, readOptions, _families[(int)family], start, (nuint)key.Length, &error);
+                _handle,
+                readOptions,
+                _families[(int)family],
+                start,
+                (nuint)key.Length,
+                &error
+            );
         }
 
         ThrowOn(error);
@@ -186,7 +203,17 @@ internal sealed unsafe partial class Database
                 lengths[at] = (nuint)length;
             }
 
-            RocksApi.rocksdb_batched_multi_get_cf(_handle, _latest, _families[(int)family], (nuint)keys.Length, starts, lengths, slices, errors, isSorted: 0);
+            RocksApi.rocksdb_batched_multi_get_cf(
+                _handle,
+                _latest,
+                _families[(int)family],
+                (nuint)keys.Length,
+                starts,
+                lengths,
+                slices,
+                errors,
+                isSorted: 0
+            );
         }
 
         RocksException? failure = null;
@@ -214,7 +241,8 @@ internal sealed unsafe partial class Database
     public void Put(WriteBatch batch, Family family, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value) =>
         batch.Put(_families[(int)family], key, value);
 
-    public void Delete(WriteBatch batch, Family family, ReadOnlySpan<byte> key) => batch.Delete(_families[(int)family], key);
+    public void Delete(WriteBatch batch, Family family, ReadOnlySpan<byte> key) =>
+        batch.Delete(_families[(int)family], key);
 
     /// <summary>Flushes all column families to the same position, and waits for that.</summary>
     public void Flush()
@@ -307,7 +335,8 @@ internal sealed unsafe partial class Database
 
     // Former is stored in the default family. Every store has that one, and older versions can open the store while it
     // is empty.
-    private static string StoredNameOf(Family family) => family == Family.Former ? RocksFolder.DefaultFamily : NameOf(family);
+    private static string StoredNameOf(Family family) =>
+        family == Family.Former ? RocksFolder.DefaultFamily : NameOf(family);
 
     /// <returns>
     /// The families that are legitimately missing: all for a new store, and some for an older format.
@@ -333,7 +362,10 @@ internal sealed unsafe partial class Database
             if (!known.TryGetValue(name, out var family))
             {
                 throw new StorageException(
-                    folder, StorageFault.NewerFormat, $"it has a column family '{name}' that a newer version made");
+                    folder,
+                    StorageFault.NewerFormat,
+                    $"it has a column family '{name}' that a newer version made"
+                );
             }
 
             missing.Remove(family);

@@ -109,7 +109,13 @@ internal sealed class DatabaseTuning : IDisposable
         RocksApi.rocksdb_options_set_compression_options(columns, windowBits, level: -8, strategy: 0, dictionary: 0);
         RocksApi.rocksdb_options_set_bottommost_compression(columns, Lz4);
         RocksApi.rocksdb_options_set_bottommost_compression_options(
-            columns, windowBits, level: -1, strategy: 0, dictionary: 0, isEnabled: 1);
+            columns,
+            windowBits,
+            level: -1,
+            strategy: 0,
+            dictionary: 0,
+            isEnabled: 1
+        );
     }
 
     /// <summary>How its files are laid out.</summary>
@@ -121,7 +127,10 @@ internal sealed class DatabaseTuning : IDisposable
         // Indexes stay in memory. With longer intervals they keep a prefix that keys share only once in each.
         RocksApi.rocksdb_block_based_options_set_index_block_restart_interval(table, NativeHeap.IsMemoryShort ? 16 : 1);
         // The table options take ownership of the filter policy.
-        RocksApi.rocksdb_block_based_options_set_filter_policy(table, RocksApi.rocksdb_filterpolicy_create_bloom_full(10));
+        RocksApi.rocksdb_block_based_options_set_filter_policy(
+            table,
+            RocksApi.rocksdb_filterpolicy_create_bloom_full(10)
+        );
         RocksApi.rocksdb_block_based_options_set_whole_key_filtering(table, 1);
         if (family == Family.Rows)
         {

@@ -107,7 +107,10 @@ internal sealed class EntryJournal : IDisposable
         if (!holds)
         {
             throw new StorageException(
-                database.Folder, StorageFault.Corrupt, $"an entry is partly written, and the file {FileName} {problem}");
+                database.Folder,
+                StorageFault.Corrupt,
+                $"an entry is partly written, and the file {FileName} {problem}"
+            );
         }
     }
 
@@ -151,8 +154,7 @@ internal sealed class EntryJournal : IDisposable
 
             _database.Write(batch);
             _database.Options.AfterJournalStep?.Invoke(_database);
-        }
-        while (offset < _file.Length);
+        } while (offset < _file.Length);
 
         _database.Flush();
         _isNeeded = false;
@@ -168,8 +170,11 @@ internal sealed class EntryJournal : IDisposable
         RowKey.EnsureCapacity(ref buffer, length);
         var step = buffer.AsSpan(0, length);
         var hash = BinaryPrimitives.ReadUInt64LittleEndian(header[sizeof(uint)..]);
-        Require(_database, _file.TryRead(step, offset + HeaderLength)
-            && XxHash3.HashToUInt64(step) == hash, "is damaged");
+        Require(
+            _database,
+            _file.TryRead(step, offset + HeaderLength) && XxHash3.HashToUInt64(step) == hash,
+            "is damaged"
+        );
         return step;
     }
 

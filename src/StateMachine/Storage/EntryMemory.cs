@@ -53,7 +53,8 @@ internal sealed class EntryMemory(string folder, long budget) : IDisposable
     public ReadOnlyMemory<byte> Spill(ReadOnlySpan<byte> bytes) => Spill(_values ??= Create(), bytes);
 
     /// <summary>Retains bytes until <see cref="Clear"/>.</summary>
-    public ReadOnlyMemory<byte> Retain(ReadOnlyMemory<byte> bytes) => TryReserve(bytes.Length) ? bytes : Spill(bytes.Span);
+    public ReadOnlyMemory<byte> Retain(ReadOnlyMemory<byte> bytes) =>
+        TryReserve(bytes.Length) ? bytes : Spill(bytes.Span);
 
     /// <summary>Retains bytes for as long as they are referenced.</summary>
     public ReadOnlyMemory<byte> RetainForResponse(ReadOnlyMemory<byte> bytes) =>
@@ -83,7 +84,7 @@ internal sealed class EntryMemory(string folder, long budget) : IDisposable
     {
         _values?.Dispose();
         _values = null;
-_reservedBytes = 0;
+        _reservedBytes = 0;
     }
 
     public void Dispose() => _values?.Dispose();
@@ -91,8 +92,10 @@ _reservedBytes = 0;
     private bool TryRetainLongResponse(ReadOnlyMemory<byte> bytes)
     {
         _longResponses.RemoveAll(static response => !response.Value.TryGetTarget(out _));
-        if (_longResponses.Sum(static response => (long)response.Length) + bytes.Length > budget
-            || !MemoryMarshal.TryGetArray(bytes, out var segment))
+        if (
+            _longResponses.Sum(static response => (long)response.Length) + bytes.Length > budget
+            || !MemoryMarshal.TryGetArray(bytes, out var segment)
+        )
         {
             return false;
         }

@@ -34,7 +34,8 @@ internal sealed class EntryRowIterator : IRowIterator
         ReadOnlySpan<byte> table,
         ReadOnlySpan<byte> start,
         ReadOnlySpan<byte> end,
-        bool descending)
+        bool descending
+    )
     {
         _pending = pending;
         _cleared = cleared;
@@ -44,9 +45,15 @@ internal sealed class EntryRowIterator : IRowIterator
             return;
         }
 
-        var from = start.Length <= FieldLimits.MaximumKeyLength ? stackalloc byte[RowKey.UsualLength] : new byte[RowKey.UsualLength + start.Length];
+        var from =
+            start.Length <= FieldLimits.MaximumKeyLength
+                ? stackalloc byte[RowKey.UsualLength]
+                : new byte[RowKey.UsualLength + start.Length];
         from = from[..RowKey.Write(from, table, start)];
-        var to = end.Length <= FieldLimits.MaximumKeyLength ? stackalloc byte[RowKey.UsualLength] : new byte[RowKey.UsualLength + end.Length];
+        var to =
+            end.Length <= FieldLimits.MaximumKeyLength
+                ? stackalloc byte[RowKey.UsualLength]
+                : new byte[RowKey.UsualLength + end.Length];
         to = to[..RowKey.Write(to, table, end)];
         if (end.IsEmpty)
         {

@@ -21,7 +21,8 @@ internal readonly record struct FamilyFiles(long Bytes, long Entries, long Remov
             Sum(properties, "# entries"),
             Sum(properties, "# deletions"),
             Sum(properties, "raw key size"),
-            Sum(properties, "raw value size"));
+            Sum(properties, "raw value size")
+        );
     }
 
     /// <summary>Extracts one number from a property's text: <c>name=number; …</c>.</summary>
@@ -33,7 +34,10 @@ internal readonly record struct FamilyFiles(long Bytes, long Entries, long Remov
             if (text.StartsWith(name, StringComparison.Ordinal) && text[name.Length..] is ['=', .. var number])
             {
                 return long.Parse(
-                    number, System.Globalization.NumberStyles.None, System.Globalization.CultureInfo.InvariantCulture);
+                    number,
+                    System.Globalization.NumberStyles.None,
+                    System.Globalization.CultureInfo.InvariantCulture
+                );
             }
         }
 

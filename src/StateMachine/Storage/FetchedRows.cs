@@ -59,7 +59,7 @@ internal sealed class FetchedRows(Database database)
     {
         _rows.Clear();
         _count = 0;
-_used = 0;
+        _used = 0;
     }
 
     private void Fetch()
@@ -78,7 +78,10 @@ _used = 0;
                 }
                 else if (CopyToBuffer(found[at].Bytes) is { } record)
                 {
-                    _rows.Set(Bytes.AsMemory(keys[at]), new PendingRow(RowRecord.Read(Bytes.AsSpan(record)).Metadata, Bytes.AsMemory(record)));
+                    _rows.Set(
+                        Bytes.AsMemory(keys[at]),
+                        new PendingRow(RowRecord.Read(Bytes.AsSpan(record)).Metadata, Bytes.AsMemory(record))
+                    );
                 }
             }
         }

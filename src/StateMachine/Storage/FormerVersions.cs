@@ -24,8 +24,11 @@ internal static class FormerVersions
     /// <param name="after">The version that replaces it.</param>
     /// <param name="length">The length of the first one's key and value.</param>
     public static bool Accepts(in RowMetadata before, in RowMetadata after, int length) =>
-        before.Exists && after.Created == before.Created && after.Version == before.Version + 1
-        && before.Version % Stride != 0 && length <= MaxRowLength;
+        before.Exists
+        && after.Created == before.Created
+        && after.Version == before.Version + 1
+        && before.Version % Stride != 0
+        && length <= MaxRowLength;
 
     /// <summary>Writes a key: the replacing revision:u64 (big-endian), then the row's key.</summary>
     public static ReadOnlySpan<byte> KeyOf(scoped ref byte[] memory, long replacedAt, scoped ReadOnlySpan<byte> rowKey)

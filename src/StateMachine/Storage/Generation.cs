@@ -57,7 +57,9 @@ internal sealed class Generation : IDisposable
     private long AccessChanges => Application.TokenChanges + Application.LeaderlessChanges;
 
     /// <summary>Opens a folder.</summary>
-    /// <exception cref="StorageException">It can't be used, a newer version of this code wrote it, or it is damaged.</exception>
+    /// <exception cref="StorageException">
+    /// It can't be used, a newer version of this code wrote it, or it is damaged.
+    /// </exception>
     public static Generation Open(string folder, RowStoreOptions options, OpenMode mode)
     {
         var database = Database.Open(folder, options, mode);
@@ -114,7 +116,8 @@ internal sealed class Generation : IDisposable
     /// <inheritdoc cref="Settlement.Step"/>
     public void Settle(bool withVersions, long max, out int rows) =>
         _changes.OnSettled(
-            new Settlement(Database, _changes.Removed).Step(_changes.Cleared, withVersions, max, out rows));
+            new Settlement(Database, _changes.Removed).Step(_changes.Cleared, withVersions, max, out rows)
+        );
 
     /// <summary>Resets the state of the current entry, whether or not it was written.</summary>
     public void Clear()

@@ -31,7 +31,13 @@ internal sealed class HistoryIterator : IPastRows
     /// <param name="to">The exclusive end, as a row key.</param>
     /// <param name="revision">The revision.</param>
     /// <param name="descending">From the last key to the first.</param>
-    public HistoryIterator(ReadView view, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to, long revision, bool descending)
+    public HistoryIterator(
+        ReadView view,
+        ReadOnlySpan<byte> from,
+        ReadOnlySpan<byte> to,
+        long revision,
+        bool descending
+    )
     {
         _revision = revision;
         _descending = descending;
@@ -66,7 +72,9 @@ internal sealed class HistoryIterator : IPastRows
         _isFound = false;
         while (_isValid)
         {
-            var order = limit.IsEmpty ? -1 : HistoryKey.GroupOf(_cursor.Key).SequenceCompareTo(limit) * (_descending ? -1 : 1);
+            var order = limit.IsEmpty
+                ? -1
+                : HistoryKey.GroupOf(_cursor.Key).SequenceCompareTo(limit) * (_descending ? -1 : 1);
             if (order > 0)
             {
                 return false;

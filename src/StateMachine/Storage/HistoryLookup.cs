@@ -26,7 +26,9 @@ internal sealed class HistoryLookup(ReadView view, byte[]? end = null) : IDispos
         }
     }
 
-    /// <summary>Finds the version of a row that was the newest at a revision; false when the row did not exist then.</summary>
+    /// <summary>
+    /// Finds the version of a row that was the newest at a revision; false when the row did not exist then.
+    /// </summary>
     /// <param name="rowKey">The row's key.</param>
     /// <param name="current">The row's current version, which is newer; none if the row has been removed.</param>
     /// <param name="revision">The revision.</param>
@@ -49,7 +51,8 @@ internal sealed class HistoryLookup(ReadView view, byte[]? end = null) : IDispos
 
     /// <summary>Finds the version that was written at one revision, and replaced or removed at another.</summary>
     public bool FindReplaced(ReadOnlySpan<byte> rowKey, long written, long replacedAt) =>
-        (view.Database.UsesFormer && PinFormer(rowKey, replacedAt)) || Pin(Family.History, HistoryKeyOf(rowKey, written));
+        (view.Database.UsesFormer && PinFormer(rowKey, replacedAt))
+        || Pin(Family.History, HistoryKeyOf(rowKey, written));
 
     public void Dispose()
     {
@@ -85,7 +88,11 @@ internal sealed class HistoryLookup(ReadView view, byte[]? end = null) : IDispos
     /// </summary>
     private bool StepBack(ReadOnlySpan<byte> rowKey, ref RowMetadata from, long revision, int maxSteps)
     {
-        for (; maxSteps > 0 && from.Version > 1 && from.Created <= revision && PinFormer(rowKey, from.Revision); maxSteps--)
+        for (
+            ;
+            maxSteps > 0 && from.Version > 1 && from.Created <= revision && PinFormer(rowKey, from.Revision);
+            maxSteps--
+        )
         {
             from = RowRecord.Read(_pinned.Bytes).Metadata;
             if (from.Revision <= revision)
@@ -103,9 +110,11 @@ internal sealed class HistoryLookup(ReadView view, byte[]? end = null) : IDispos
         return _seekKey.AsSpan(0, HistoryKey.WriteRevision(_seekKey, group, revision));
     }
 
-    private bool IsOfRow(ReadOnlySpan<byte> seekKey) => HistoryKey.GroupOf(History.Key).SequenceEqual(HistoryKey.GroupOf(seekKey));
+    private bool IsOfRow(ReadOnlySpan<byte> seekKey) =>
+        HistoryKey.GroupOf(History.Key).SequenceEqual(HistoryKey.GroupOf(seekKey));
 
-    private bool PinFormer(ReadOnlySpan<byte> rowKey, long replacedAt) => Pin(Family.Former, FormerVersions.KeyOf(ref _seekKey, replacedAt, rowKey));
+    private bool PinFormer(ReadOnlySpan<byte> rowKey, long replacedAt) =>
+        Pin(Family.Former, FormerVersions.KeyOf(ref _seekKey, replacedAt, rowKey));
 
     private bool Pin(Family family, ReadOnlySpan<byte> key)
     {

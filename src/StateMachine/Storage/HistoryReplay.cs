@@ -50,7 +50,8 @@ public sealed class HistoryReplay : IDisposable
         byte[] key,
         in RecordedVersion version,
         ReadOnlySpan<byte> contentType,
-        ReadOnlySpan<byte> value)
+        ReadOnlySpan<byte> value
+    )
     {
         _application.Write(operation, new RowId(table, key), version, contentType, value);
         _progress.OnWrite(table, key, value, Position.Revision + 1);
@@ -96,7 +97,7 @@ public sealed class HistoryReplay : IDisposable
         }
 
         var records = _generation.Outcomes;
-var key = outcome.Key.ToArray();
+        var key = outcome.Key.ToArray();
         if (records.Find(key) is { } existing)
         {
             if (existing.AsSpan().SequenceEqual(outcome.Record.Span))
@@ -112,13 +113,19 @@ var key = outcome.Key.ToArray();
     }
 
     /// <summary>
-    /// Removes the outcomes that sort before <paramref name="firstRetained"/> by time and key; all of them if it is null.
+    /// Removes the outcomes that sort before <paramref name="firstRetained"/> by time and key; all of them if it is
+    /// null.
     /// </summary>
     /// <exception cref="StorageException">The disk failed.</exception>
     public void ForgetBefore(KeptOutcomeRecord? firstRetained)
     {
-        while (_generation.Outcomes.Oldest() is { } oldest
-            && (firstRetained is not { } first || (oldest.Time, 0).CompareTo((first.Time, first.Key.Span.SequenceCompareTo(oldest.Key))) < 0))
+        while (
+            _generation.Outcomes.Oldest() is { } oldest
+            && (
+                firstRetained is not { } first
+                || (oldest.Time, 0).CompareTo((first.Time, first.Key.Span.SequenceCompareTo(oldest.Key))) < 0
+            )
+        )
         {
             _generation.Outcomes.Forget(oldest);
             Commit(Position);
@@ -134,15 +141,20 @@ var key = outcome.Key.ToArray();
     {
         if (Position.Revision != position.Revision || Position.StateHash != position.StateHash)
         {
-            throw new HistoryMismatchException(string.Create(
-                CultureInfo.InvariantCulture,
-                $"it ends at revision {Position.Revision} with state hash {Position.StateHash}, and should at revision "
-                + $"{position.Revision} with {position.StateHash}"));
+            throw new HistoryMismatchException(
+                string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"it ends at revision {Position.Revision} with state hash {Position.StateHash}, and should at revision "
+                        + $"{position.Revision} with {position.StateHash}"
+                )
+            );
         }
 
         if (Position.Index > position.Index || Position.Term > position.Term || Position.Time > position.Time)
         {
-            throw new HistoryMismatchException($"it ends at entry {Position.Index}, and should at entry {position.Index}");
+            throw new HistoryMismatchException(
+                $"it ends at entry {Position.Index}, and should at entry {position.Index}"
+            );
         }
 
         _generation.Changes.RaiseFloor(floor);
@@ -159,7 +171,9 @@ var key = outcome.Key.ToArray();
         _generation.Database.Flush();
     }
 
-    /// <summary>Closes the store; without <see cref="End"/> or <see cref="Stop"/> it may be behind <see cref="Position"/>.</summary>
+    /// <summary>
+    /// Closes the store; without <see cref="End"/> or <see cref="Stop"/> it may be behind <see cref="Position"/>.
+    /// </summary>
     public void Dispose() => _generation.Dispose();
 
     private void Commit(in AppliedPosition position)

@@ -47,7 +47,11 @@ internal sealed class HistorySweep(Database database)
         BinaryPrimitives.WriteInt64BigEndian(to, Math.Max(_next, floor));
         using var batch = new WriteBatch();
         using var cursor = new Cursor(database, Family.Changes, snapshot: 0, from, to);
-        for (var isValid = cursor.First(); isValid && removed < max && !stop.IsCancellationRequested; isValid = cursor.Next())
+        for (
+            var isValid = cursor.First();
+            isValid && removed < max && !stop.IsCancellationRequested;
+            isValid = cursor.Next()
+        )
         {
             var revision = BinaryPrimitives.ReadInt64BigEndian(cursor.Key);
             if (cleared.Contains(revision))
@@ -166,8 +170,12 @@ internal sealed class HistorySweep(Database database)
         return former.Found;
     }
 
-    private void Remove(WriteBatch batch, int group, long revision) => database.Delete(
-        batch, Family.History, _historyKey.AsSpan(0, HistoryKey.WriteRevision(_historyKey, group, revision)));
+    private void Remove(WriteBatch batch, int group, long revision) =>
+        database.Delete(
+            batch,
+            Family.History,
+            _historyKey.AsSpan(0, HistoryKey.WriteRevision(_historyKey, group, revision))
+        );
 
     private void WriteIfFull(WriteBatch batch)
     {

@@ -47,7 +47,7 @@ internal sealed class HotRows
         }
 
         metadata = RowMetadata.None;
-record = default;
+        record = default;
         return false;
     }
 
@@ -87,8 +87,8 @@ record = default;
         rowKey.CopyTo(slot.Bytes);
         record.CopyTo(slot.Bytes.AsSpan(rowKey.Length));
         slot.KeyLength = rowKey.Length;
-slot.Length = length;
-slot.Metadata = metadata;
+        slot.Length = length;
+        slot.Metadata = metadata;
     }
 
     /// <summary>Forgets all rows.</summary>

@@ -50,9 +50,7 @@ internal sealed class KeySkip : IDisposable
             return null;
         }
 
-        while (_block.Next() && _block.Key.SequenceCompareTo(rowKey) < 0)
-        {
-        }
+        while (_block.Next() && _block.Key.SequenceCompareTo(rowKey) < 0) { }
 
         return _block.Key.ToArray();
     }

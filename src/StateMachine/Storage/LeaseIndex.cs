@@ -14,8 +14,9 @@ internal sealed class LeaseIndex
 {
     public const int LeaseLength = 8;
 
-    private static readonly Comparer<byte[]> ByBytes =
-        Comparer<byte[]>.Create(static (left, right) => left.AsSpan().SequenceCompareTo(right));
+    private static readonly Comparer<byte[]> ByBytes = Comparer<byte[]>.Create(
+        static (left, right) => left.AsSpan().SequenceCompareTo(right)
+    );
 
     private readonly Database _database;
     private readonly EntryBatch _batch;
@@ -36,7 +37,8 @@ internal sealed class LeaseIndex
     public bool IsInUse { get; private set; }
 
     /// <summary>Writes the prefix that all keys of a lease share.</summary>
-    public static void WritePrefix(Span<byte> target, long lease) => BinaryPrimitives.WriteInt64BigEndian(target, lease);
+    public static void WritePrefix(Span<byte> target, long lease) =>
+        BinaryPrimitives.WriteInt64BigEndian(target, lease);
 
     /// <summary>The key of the row that is listed.</summary>
     public static ReadOnlySpan<byte> RowKeyOf(ReadOnlySpan<byte> key) => key[LeaseLength..];
@@ -93,7 +95,7 @@ internal sealed class LeaseIndex
         }
 
         var from = new byte[LeaseLength];
-var to = new byte[LeaseLength];
+        var to = new byte[LeaseLength];
         WritePrefix(from, lease);
         WritePrefix(to, lease + 1);
         var keys = new SortedSet<byte[]>(ByBytes);
@@ -151,7 +153,9 @@ var to = new byte[LeaseLength];
     public void Clear() => _pending.Clear();
 
     private static bool IsIn(ReadOnlySpan<byte> table, KeyRange range, ReadOnlySpan<byte> key) =>
-        RowKeyOf(key) is var rowKey && RowKey.TableOf(rowKey).SequenceEqual(table) && range.Contains(RowKey.KeyOf(rowKey));
+        RowKeyOf(key) is var rowKey
+        && RowKey.TableOf(rowKey).SequenceEqual(table)
+        && range.Contains(RowKey.KeyOf(rowKey));
 
     private bool IsListed(byte[] key)
     {

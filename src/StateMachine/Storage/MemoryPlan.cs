@@ -43,10 +43,12 @@ public sealed record MemoryPlan(long Heap)
     /// The rest, for all memory that grows with clients' requests. It is at most half of the heap, because the garbage
     /// collector needs free space in proportion to the live objects.
     /// </summary>
-    public long Requests => Math.Clamp(
-        Heap - RowCache - ReplicaCache - FileIndexes - Definitions - Program - FeedBuffer - Consensus,
-        Heap / 8,
-        Heap / 2);
+    public long Requests =>
+        Math.Clamp(
+            Heap - RowCache - ReplicaCache - FileIndexes - Definitions - Program - FeedBuffer - Consensus,
+            Heap / 8,
+            Heap / 2
+        );
 
     /// <summary>
     /// The maximum number of values, names and brackets in one JSON body. Each takes 12 bytes when parsed.

@@ -60,9 +60,13 @@ public static class MemoryReturn
     /// <param name="allocated">The bytes that applying it has allocated.</param>
     internal static void AfterEntry(int length, long allocated)
     {
-        var isDue = (allocated > _garbageThreshold / 8 && Interlocked.Add(ref _garbage, allocated) > _garbageThreshold)
-            || (length + allocated > LongEntry && NativeHeap.IsMemoryShort
-                && LargeObjects > Volatile.Read(ref _largeObjectsAfterCollection) + (_garbageThreshold / 2));
+        var isDue =
+            (allocated > _garbageThreshold / 8 && Interlocked.Add(ref _garbage, allocated) > _garbageThreshold)
+            || (
+                length + allocated > LongEntry
+                && NativeHeap.IsMemoryShort
+                && LargeObjects > Volatile.Read(ref _largeObjectsAfterCollection) + (_garbageThreshold / 2)
+            );
         if (isDue && IsCollectionQuick)
         {
             Collect();
@@ -148,12 +152,14 @@ public static class MemoryReturn
     /// <summary>The resident size that triggers the next collection: about 60 % of a container.</summary>
     /// <param name="afterCollection">The resident size after the last collection.</param>
     /// <param name="limit">The heap's limit.</param>
-    internal static long MaxResident(long afterCollection, long limit) => Math.Max(limit / 5 * 4, afterCollection + (limit / 12));
+    internal static long MaxResident(long afterCollection, long limit) =>
+        Math.Max(limit / 5 * 4, afterCollection + (limit / 12));
 
     /// <summary>The resident size above which even a long pause is acceptable: about 80 % of a container.</summary>
     /// <param name="afterCollection">The resident size after the last collection.</param>
     /// <param name="limit">The heap's limit.</param>
-    internal static long CriticalResident(long afterCollection, long limit) => Math.Max(limit / 15 * 16, afterCollection + (limit / 12));
+    internal static long CriticalResident(long afterCollection, long limit) =>
+        Math.Max(limit / 15 * 16, afterCollection + (limit / 12));
 
     /// <summary>
     /// Starts a background collection, which frees garbage for reuse without pausing threads, so that the heap need not

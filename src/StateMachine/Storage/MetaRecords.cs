@@ -58,7 +58,8 @@ internal static class MetaRecords
         return key;
     }
 
-    public static long RevisionOfCleared(ReadOnlySpan<byte> key) => BinaryPrimitives.ReadInt64BigEndian(key[ClearedPrefix.Length..]);
+    public static long RevisionOfCleared(ReadOnlySpan<byte> key) =>
+        BinaryPrimitives.ReadInt64BigEndian(key[ClearedPrefix.Length..]);
 
     public static void WriteSize(Span<byte> target, TableSize size)
     {
@@ -139,7 +140,7 @@ internal static class MetaRecords
         var reader = new SpanReader(record, "kept outcomes");
         reader.Require(reader.U8("format") == Format, "format is unknown");
         var count = reader.I64("count");
-var bytes = reader.I64("bytes");
+        var bytes = reader.I64("bytes");
         reader.Require(reader.AtEnd && count >= 0 && bytes >= 0, "it is damaged");
         return (count, bytes);
     }

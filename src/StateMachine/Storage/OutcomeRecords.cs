@@ -80,7 +80,11 @@ internal sealed class OutcomeRecords : IOutcomeRecords
     public void Forget(in KeptRecord record)
     {
         var timeKey = TimeIndexKeyOf(record.Time, record.Key);
-        if (_oldest.TryPeek(out var oldest) && oldest.Time == record.Time && oldest.Key.AsSpan().SequenceEqual(record.Key))
+        if (
+            _oldest.TryPeek(out var oldest)
+            && oldest.Time == record.Time
+            && oldest.Key.AsSpan().SequenceEqual(record.Key)
+        )
         {
             _oldest.Dequeue();
         }
@@ -106,13 +110,15 @@ internal sealed class OutcomeRecords : IOutcomeRecords
         }
 
         // Rare: nothing is stored yet, or all stored records have the same time as the new ones.
-        var (least, length) = stored is { } first ? (TimeIndexKeyOf(first.Time, first.Key), first.Length) : (EndOfTimeIndex, 0);
+        var (least, length) = stored is { } first
+            ? (TimeIndexKeyOf(first.Time, first.Key), first.Length)
+            : (EndOfTimeIndex, 0);
         foreach (var (timeKey, added) in _added)
         {
             if (timeKey.Span.SequenceCompareTo(least) < 0)
             {
                 least = timeKey.ToArray();
-length = added;
+                length = added;
             }
         }
 

@@ -8,8 +8,9 @@ internal sealed class PendingRows
 {
     private const int MaxRetainedCapacity = 4096;
 
-    private static readonly Comparer<ReadOnlyMemory<byte>> Order =
-        Comparer<ReadOnlyMemory<byte>>.Create(static (left, right) => left.Span.SequenceCompareTo(right.Span));
+    private static readonly Comparer<ReadOnlyMemory<byte>> Order = Comparer<ReadOnlyMemory<byte>>.Create(
+        static (left, right) => left.Span.SequenceCompareTo(right.Span)
+    );
 
     private readonly Dictionary<ReadOnlyMemory<byte>, PendingRow> _rows = new(KeysByBytes.Instance);
     private readonly Dictionary<ReadOnlyMemory<byte>, PendingRow>.AlternateLookup<ReadOnlySpan<byte>> _bySpan;

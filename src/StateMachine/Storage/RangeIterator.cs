@@ -29,15 +29,17 @@ internal sealed class RangeIterator : IDisposable
     public RangeIterator(ReadView view, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to, long revision, bool descending)
     {
         _view = view;
-_cleared = view.Cleared;
-_maySkip = CountIndex.IsIndexed(RowKey.TableOf(from));
+        _cleared = view.Cleared;
+        _maySkip = CountIndex.IsIndexed(RowKey.TableOf(from));
         _revision = revision;
         _descending = descending;
         _present = view.OpenCursor(Family.Rows, from, to);
         // At the view's own revision the history is not needed.
-        _past = revision < view.Position.Revision
-            ? ChangedRows.TryOpen(view, from, to, revision, descending) ?? (IPastRows)new HistoryIterator(view, from, to, revision, descending)
-            : null;
+        _past =
+            revision < view.Position.Revision
+                ? ChangedRows.TryOpen(view, from, to, revision, descending)
+                    ?? (IPastRows)new HistoryIterator(view, from, to, revision, descending)
+                : null;
         _earlier = _past is null ? null : new HistoryLookup(view);
     }
 
@@ -45,7 +47,12 @@ _maySkip = CountIndex.IsIndexed(RowKey.TableOf(from));
     public ReadOnlySpan<byte> Key => _onPresent ? RowKey.KeyOf(_present.Key) : _past!.Key;
 
     /// <summary>The row; valid until the next move.</summary>
-    public RowRecord Record => RowRecord.Read(!_onPresent ? _past!.Value : _isEarlier ? _earlier!.Value : _present.Value);
+    public RowRecord Record =>
+        RowRecord.Read(
+            !_onPresent ? _past!.Value
+            : _isEarlier ? _earlier!.Value
+            : _present.Value
+        );
 
     /// <summary>Moves to the next row; false after the last.</summary>
     public bool Next()

@@ -24,8 +24,9 @@ internal sealed class RemovedKeys
     private const int MaxSamples = 8192;
     private const int MaxSampleLength = 256;
 
-    private static readonly Comparer<byte[]> ByBytes =
-        Comparer<byte[]>.Create(static (left, right) => left.AsSpan().SequenceCompareTo(right));
+    private static readonly Comparer<byte[]> ByBytes = Comparer<byte[]>.Create(
+        static (left, right) => left.AsSpan().SequenceCompareTo(right)
+    );
 
     private readonly Lock _gate = new();
     private readonly Queue<byte[]> _samples = new();
@@ -66,11 +67,11 @@ internal sealed class RemovedKeys
         lock (_gate)
         {
             keys = [.. _samples];
-_hasNew = false;
+            _hasNew = false;
         }
 
         Array.Sort(keys, ByBytes);
-        for (var first = 0; first < keys.Length;)
+        for (var first = 0; first < keys.Length; )
         {
             var end = EndOfRun(keys, first, bytesBetween, maxBytes);
             if (end - first >= MinSamples)

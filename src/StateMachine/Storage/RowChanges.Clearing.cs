@@ -14,7 +14,9 @@ internal sealed partial class RowChanges
     {
         if (revision == _revision)
         {
-            using var rows = new RowReader(new ReadView(database, new AppliedPosition { Revision = revision }, Floor, Cleared));
+            using var rows = new RowReader(
+                new ReadView(database, new AppliedPosition { Revision = revision }, Floor, Cleared)
+            );
             return rows.SizeOf(table, range, long.MaxValue, known);
         }
 
@@ -52,7 +54,8 @@ internal sealed partial class RowChanges
         return count;
     }
 
-    public List<(long Lease, RowId Row)> LeasedRows(ReadOnlySpan<byte> table, KeyRange range) => _leases.InRange(table, range);
+    public List<(long Lease, RowId Row)> LeasedRows(ReadOnlySpan<byte> table, KeyRange range) =>
+        _leases.InRange(table, range);
 
     public void RemoveAll(ReadOnlySpan<byte> table, KeyRange range, TableSize size, long revision)
     {

@@ -19,7 +19,6 @@ internal sealed partial class RowChanges
 
             return _idOffset.Value;
         }
-
         set
         {
             Span<byte> note = stackalloc byte[sizeof(long)];

@@ -7,9 +7,14 @@ namespace RaftCluster.StateMachine.Storage;
 /// written rows, the prefetched rows, and then RocksDB. Not thread-safe.
 /// </summary>
 internal sealed partial class RowChanges(
-    Database database, EntryBatch batch, EntryMemory memory, TableSizes sizes, long floor, ClearedRanges cleared,
-    long revision)
-    : IRowChanges, IDisposable
+    Database database,
+    EntryBatch batch,
+    EntryMemory memory,
+    TableSizes sizes,
+    long floor,
+    ClearedRanges cleared,
+    long revision
+) : IRowChanges, IDisposable
 {
     private readonly ByteArena _arena = new();
     private readonly PendingRows _pending = new();
@@ -68,11 +73,11 @@ internal sealed partial class RowChanges(
         }
     }
 
-    public void Begin(bool isLast) 
-{
-_isLast = isLast;
-_hasExpected = false;
-}
+    public void Begin(bool isLast)
+    {
+        _isLast = isLast;
+        _hasExpected = false;
+    }
 
     public void Expect(ReadOnlySpan<byte> table, ReadOnlySpan<byte> key)
     {
@@ -129,7 +134,10 @@ _hasExpected = false;
         var before = _found.Exists ? RowRecord.Read(FoundRecord).Value.Length : -1;
         sizes.Change(
             RowKey.TableOf(rowKey),
-            before < 0 ? new TableSize(1, RowKey.KeyOf(rowKey).Length + value.Length) : new TableSize(0, value.Length - before));
+            before < 0
+                ? new TableSize(1, RowKey.KeyOf(rowKey).Length + value.Length)
+                : new TableSize(0, value.Length - before)
+        );
         if (_usesFormer && FormerVersions.Accepts(_found, after, rowKey.Length + before))
         {
             batch.Put(Family.Former, FormerVersions.KeyOf(ref _historyKey, after.Revision, rowKey), FoundRecord);
@@ -155,8 +163,11 @@ _hasExpected = false;
     public void Remove(long revision) => Remove(_key.AsSpan(0, _keyLength), _found, FoundRecord, revision);
 
     public IRowIterator Scan(
-        ReadOnlySpan<byte> table, ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, bool descending) =>
-        new EntryRowIterator(database, _pending, Cleared, table, start, end, descending);
+        ReadOnlySpan<byte> table,
+        ReadOnlySpan<byte> start,
+        ReadOnlySpan<byte> end,
+        bool descending
+    ) => new EntryRowIterator(database, _pending, Cleared, table, start, end, descending);
 
     public List<RowId> RowsOfLease(long lease) => _leases.RowsOf(lease);
 
@@ -165,7 +176,12 @@ _hasExpected = false;
     public void SetListed(long lease, in RowId row, bool listed) => _leases.Set(lease, row, listed);
 
     public long RemoveRange(
-        ReadOnlySpan<byte> table, ReadOnlySpan<byte> start, ReadOnlySpan<byte> end, long revision, ChangeList changes)
+        ReadOnlySpan<byte> table,
+        ReadOnlySpan<byte> start,
+        ReadOnlySpan<byte> end,
+        long revision,
+        ChangeList changes
+    )
     {
         var count = 0L;
         using var iterator = new EntryRowIterator(database, _pending, Cleared, table, start, end, descending: false);
@@ -206,13 +222,13 @@ _hasExpected = false;
 
     /// <summary>Confirms the entry's changes, after it was written.</summary>
     /// <param name="revision">The revision after the entry.</param>
-    public void Accept(long revision) 
-{
-_isHotAhead = false;
-_storedCleared = Cleared;
-_revision = revision;
-database.UsesFormer = _usesFormer;
-}
+    public void Accept(long revision)
+    {
+        _isHotAhead = false;
+        _storedCleared = Cleared;
+        _revision = revision;
+        database.UsesFormer = _usesFormer;
+    }
 
     /// <summary>Resets the state of the current entry, whether or not it was written.</summary>
     public void Clear()
@@ -225,7 +241,7 @@ database.UsesFormer = _usesFormer;
         }
 
         Cleared = _storedCleared;
-_usesFormer = database.UsesFormer;
+        _usesFormer = database.UsesFormer;
         _pending.Clear();
         _fetched.Clear();
         _leases.Clear();
@@ -251,7 +267,11 @@ _usesFormer = database.UsesFormer;
     {
         Span<byte> tombstone = stackalloc byte[RowRecord.TombstoneLength];
         RowRecord.WriteTombstone(tombstone, revision);
-        batch.Put(Family.History, _historyKey.AsSpan(0, HistoryKey.WriteRevision(_historyKey, group, revision)), tombstone);
+        batch.Put(
+            Family.History,
+            _historyKey.AsSpan(0, HistoryKey.WriteRevision(_historyKey, group, revision)),
+            tombstone
+        );
     }
 
     /// <summary>Moves the current version, if any, unchanged into the history.</summary>

@@ -17,7 +17,9 @@ internal sealed partial class RowReader
     public IReadOnlyList<string> Tables()
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
-        var tables = new SortedSet<byte[]>(Comparer<byte[]>.Create((left, right) => left.AsSpan().SequenceCompareTo(right)));
+        var tables = new SortedSet<byte[]>(
+            Comparer<byte[]>.Create((left, right) => left.AsSpan().SequenceCompareTo(right))
+        );
         // A table whose rows were all removed appears only in the history.
         Collect(Family.Rows, tables);
         Collect(Family.History, tables);
@@ -29,7 +31,7 @@ internal sealed partial class RowReader
     {
         Span<byte> seekKey = stackalloc byte[RowKey.MaximumPrefixLength];
         using var cursor = view.OpenCursor(family, [], []);
-        for (var isValid = cursor.First(); isValid;)
+        for (var isValid = cursor.First(); isValid; )
         {
             var prefix = cursor.Key[..(1 + cursor.Key[0])];
             tables.Add(prefix.ToArray());

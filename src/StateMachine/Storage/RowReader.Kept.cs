@@ -15,14 +15,21 @@ internal sealed partial class RowReader
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
         using var stored = view.Database.Get(
-            Family.Keys, OutcomeRecords.KeyOf(System.Text.Encoding.UTF8.GetBytes(key)), view.ReadOptions);
+            Family.Keys,
+            OutcomeRecords.KeyOf(System.Text.Encoding.UTF8.GetBytes(key)),
+            view.ReadOptions
+        );
         return stored.Found ? stored.Bytes.ToArray() : null;
     }
 
     private IEnumerable<KeptOutcomeRecord> ScanOutcomes(long time)
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
-        var cursor = view.OpenCursor(Family.Keys, OutcomeRecords.TimeIndexKeyOf(time, []), OutcomeRecords.EndOfTimeIndex);
+        var cursor = view.OpenCursor(
+            Family.Keys,
+            OutcomeRecords.TimeIndexKeyOf(time, []),
+            OutcomeRecords.EndOfTimeIndex
+        );
         (_iterators ??= []).Add(cursor);
         try
         {
@@ -41,7 +48,7 @@ internal sealed partial class RowReader
     private KeptOutcomeRecord Read(Cursor cursor)
     {
         var time = BinaryPrimitives.ReadInt64BigEndian(cursor.Key[1..]);
-var key = cursor.Key[(1 + sizeof(long))..].ToArray();
+        var key = cursor.Key[(1 + sizeof(long))..].ToArray();
         using var stored = view.Database.Get(Family.Keys, OutcomeRecords.KeyOf(key), view.ReadOptions);
         Invariant.Holds(stored.Found, "what the order of the kept outcomes names is kept");
         return new KeptOutcomeRecord(time, key, stored.Bytes.ToArray());

@@ -40,7 +40,10 @@ internal sealed partial class RowReader
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
         using var record = view.Database.Get(
-            Family.Meta, [.. MetaRecords.SizePrefix, .. Encoding.UTF8.GetBytes(table)], view.ReadOptions);
+            Family.Meta,
+            [.. MetaRecords.SizePrefix, .. Encoding.UTF8.GetBytes(table)],
+            view.ReadOptions
+        );
         return record.Found ? MetaRecords.ReadSize(record.Bytes) : default;
     }
 
@@ -48,16 +51,16 @@ internal sealed partial class RowReader
     {
         ObjectDisposedException.ThrowIf(_disposed, this);
         if (IsEmpty(range))
-{
-return default;
-}
+        {
+            return default;
+        }
 
-if (range is { Start.IsEmpty: true, End.IsEmpty: true })
-{
-return SizeOf(table);
-}
+        if (range is { Start.IsEmpty: true, End.IsEmpty: true })
+        {
+            return SizeOf(table);
+        }
 
-return (known.Revision > 0 ? UpdateKnownSize(table, range, known) : null) ?? SumByScan(table, range, maxRows);
+        return (known.Revision > 0 ? UpdateKnownSize(table, range, known) : null) ?? SumByScan(table, range, maxRows);
     }
 
     public long MemoryToRemove(string table, KeyRange range, bool isClearing, long max)
@@ -95,9 +98,10 @@ return (known.Revision > 0 ? UpdateKnownSize(table, range, known) : null) ?? Sum
         using var iterator = Open(table, range, view.Position.Revision, descending: false);
         while (sum <= max && iterator.Next())
         {
-            sum += iterator.Record.Metadata.Lease > 0
-                ? RemovalMemory.OfLeasedRow(iterator.Key.Length)
-                : RemovalMemory.OfRow(iterator.Key.Length);
+            sum +=
+                iterator.Record.Metadata.Lease > 0
+                    ? RemovalMemory.OfLeasedRow(iterator.Key.Length)
+                    : RemovalMemory.OfRow(iterator.Key.Length);
         }
 
         return sum;
@@ -106,7 +110,7 @@ return (known.Revision > 0 ? UpdateKnownSize(table, range, known) : null) ?? Sum
     private long MemoryOfLeasedRows(string table, KeyRange range, long max)
     {
         var sum = 0L;
-var name = Encoding.UTF8.GetBytes(table);
+        var name = Encoding.UTF8.GetBytes(table);
         using var cursor = view.OpenCursor(Family.LeaseRows, [], []);
         for (var isValid = cursor.First(); isValid && sum <= max; isValid = cursor.Next())
         {
@@ -120,7 +124,8 @@ var name = Encoding.UTF8.GetBytes(table);
         return sum;
     }
 
-    private static TableSize SizeOf(Row? row) => row is null ? default : new TableSize(1, row.Key.Length + row.Value.Length);
+    private static TableSize SizeOf(Row? row) =>
+        row is null ? default : new TableSize(1, row.Key.Length + row.Value.Length);
 
     private TableSize SumByScan(string table, KeyRange range, long maxRows)
     {
@@ -144,7 +149,7 @@ var name = Encoding.UTF8.GetBytes(table);
         }
 
         var size = known.Size;
-var name = Encoding.UTF8.GetBytes(table);
+        var name = Encoding.UTF8.GetBytes(table);
         var seen = new HashSet<ReadOnlyMemory<byte>>(KeysByBytes.Instance);
         using var iterator = new ChangeIterator(view, new ChangePlace(known.Revision + 1)) { ShowsRanges = true };
         while (iterator.NextTransaction())
@@ -164,7 +169,7 @@ var name = Encoding.UTF8.GetBytes(table);
                 if (range.Contains(iterator.Key) && iterator.Key.ToArray() is var key && seen.Add(key))
                 {
                     var before = SizeOf(Get(table, key, known.Revision));
-var after = SizeOf(Get(table, key, now));
+                    var after = SizeOf(Get(table, key, now));
                     size += new TableSize(after.Rows - before.Rows, after.Bytes - before.Bytes);
                 }
             }

@@ -21,7 +21,10 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
     public Row? Get(string table, ReadOnlySpan<byte> key, long revision)
     {
         Check(revision);
-        var rowKey = key.Length <= FieldLimits.MaximumKeyLength ? stackalloc byte[RowKey.UsualLength] : new byte[RowKey.UsualLength + key.Length];
+        var rowKey =
+            key.Length <= FieldLimits.MaximumKeyLength
+                ? stackalloc byte[RowKey.UsualLength]
+                : new byte[RowKey.UsualLength + key.Length];
         var prefix = RowKey.WritePrefix(rowKey, table);
         key.CopyTo(rowKey[prefix..]);
         rowKey = rowKey[..(prefix + key.Length)];
@@ -34,7 +37,9 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
                 current = record.Metadata;
                 if (record.Metadata.Revision <= revision)
                 {
-                    return view.Cleared.RevisionOf(rowKey, record.Metadata.Revision, revision) > 0 ? null : record.ToRow(key);
+                    return view.Cleared.RevisionOf(rowKey, record.Metadata.Revision, revision) > 0
+                        ? null
+                        : record.ToRow(key);
                 }
             }
         }
@@ -90,7 +95,10 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
         if (count == max)
         {
             // The first key after the last one that was counted.
-            rest = rest with { Start = (byte[])[.. iterator.Key, 0] };
+            rest = rest with
+            {
+                Start = (byte[])[.. iterator.Key, 0],
+            };
         }
 
         return count;
@@ -153,7 +161,10 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
             for (var isValid = cursor.First(); isValid; isValid = cursor.Next())
             {
                 var rowKey = LeaseIndex.RowKeyOf(cursor.Key);
-                yield return new RowName(Encoding.UTF8.GetString(RowKey.TableOf(rowKey)), RowKey.KeyOf(rowKey).ToArray());
+                yield return new RowName(
+                    Encoding.UTF8.GetString(RowKey.TableOf(rowKey)),
+                    RowKey.KeyOf(rowKey).ToArray()
+                );
             }
         }
         finally

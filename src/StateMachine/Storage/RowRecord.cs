@@ -22,8 +22,7 @@ internal readonly ref struct RowRecord
     private const byte Tombstone = 0x01;
     private const byte OnLease = 0x02;
 
-    private RowRecord(
-        bool isTombstone, RowMetadata metadata, ReadOnlySpan<byte> contentType, ReadOnlySpan<byte> value)
+    private RowRecord(bool isTombstone, RowMetadata metadata, ReadOnlySpan<byte> contentType, ReadOnlySpan<byte> value)
     {
         IsTombstone = isTombstone;
         Metadata = metadata;
@@ -45,7 +44,11 @@ internal readonly ref struct RowRecord
         checked(HeaderLength + (metadata.Lease > 0 ? LeaseLength : 0) + contentType.Length + value.Length);
 
     public static void Write(
-        Span<byte> target, in RowMetadata metadata, ReadOnlySpan<byte> contentType, ReadOnlySpan<byte> value)
+        Span<byte> target,
+        in RowMetadata metadata,
+        ReadOnlySpan<byte> contentType,
+        ReadOnlySpan<byte> value
+    )
     {
         var writer = new SpanWriter(target);
         writer.U8(Format);
@@ -79,7 +82,10 @@ internal readonly ref struct RowRecord
         var format = reader.U8("format");
         reader.Require(format == Format, "format is unknown: a newer version wrote it, or it is damaged");
         var flags = reader.U8("flags");
-        reader.Require(flags is 0 or Tombstone or OnLease, "flags are unknown: a newer version wrote it, or it is damaged");
+        reader.Require(
+            flags is 0 or Tombstone or OnLease,
+            "flags are unknown: a newer version wrote it, or it is damaged"
+        );
         var revision = reader.I64("revision");
         if (flags == Tombstone)
         {
@@ -113,6 +119,7 @@ internal readonly ref struct RowRecord
             Metadata.Revision,
             Metadata.Created,
             Metadata.Version,
-            Metadata.Lease);
+            Metadata.Lease
+        );
     }
 }

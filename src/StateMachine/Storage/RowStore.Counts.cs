@@ -24,7 +24,8 @@ public sealed partial class RowStore
                 return 0;
             }
 
-            bool ShouldStop() => _isClosing || stop.IsCancellationRequested || generation != Volatile.Read(ref _generation);
+            bool ShouldStop() =>
+                _isClosing || stop.IsCancellationRequested || generation != Volatile.Read(ref _generation);
             try
             {
                 if (generation.Counts.CatchUp(view, minRevision, ShouldStop) && !ShouldStop())
@@ -75,8 +76,7 @@ public sealed partial class RowStore
             {
                 // Counts scan the rows meanwhile. The next entry or sweep hits the same failure, and reports it.
             }
-        }
-        while (Interlocked.Add(ref _indexRequests, -seen) > 0);
+        } while (Interlocked.Add(ref _indexRequests, -seen) > 0);
     }
 
     private void StopIndexing()

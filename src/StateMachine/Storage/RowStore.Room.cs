@@ -18,8 +18,11 @@ public sealed partial class RowStore
     {
         ThrowIfBroken();
         var settled = 0L;
-        while (settled < max && !stop.IsCancellationRequested
-            && TrySettle(keepsLast: true, freeSpace, max - settled, out var rows))
+        while (
+            settled < max
+            && !stop.IsCancellationRequested
+            && TrySettle(keepsLast: true, freeSpace, max - settled, out var rows)
+        )
         {
             settled += rows;
         }
@@ -54,33 +57,37 @@ public sealed partial class RowStore
         var generation = Volatile.Read(ref _generation);
         generation.Memory.ReleaseResponses();
         var removed = generation.Changes.Removed;
-        return removed.HasNew && OnDatabase(database =>
-        {
-            if (HasLongReader(database)
-                || removed.Take(
-                    (from, to) => database.BytesBetween(Family.Rows, from, to), freeSpace()) is not var (first, last))
+        return removed.HasNew
+            && OnDatabase(database =>
             {
-                return false;
-            }
+                if (
+                    HasLongReader(database)
+                    || removed.Take((from, to) => database.BytesBetween(Family.Rows, from, to), freeSpace())
+                        is not var (first, last)
+                )
+                {
+                    return false;
+                }
 
-            lock (_filesLock)
-            {
-                database.Rewrite(Family.Rows, first, last);
-            }
+                lock (_filesLock)
+                {
+                    database.Rewrite(Family.Rows, first, last);
+                }
 
-            return true;
-        });
+                return true;
+            });
     }
 
     /// <inheritdoc/>
     public long WorkingSpace => OnDatabase(static database => database.Space.WorkingSpace);
 
     /// <inheritdoc/>
-    public void SetAvailableSpace(long freeSpace) => OnDatabase(database =>
-    {
-        database.Space.Set(freeSpace - database.MemtableBytes());
-        return true;
-    });
+    public void SetAvailableSpace(long freeSpace) =>
+        OnDatabase(database =>
+        {
+            database.Space.Set(freeSpace - database.MemtableBytes());
+            return true;
+        });
 
     /// <inheritdoc/>
     /// <exception cref="StorageException">The disk failed; every later call fails the same way.</exception>
@@ -93,10 +100,10 @@ public sealed partial class RowStore
             {
                 if (all)
                 {
-                    while (TrySettle(keepsLast: false, long.MaxValue, long.MaxValue, out _)
-                        && !stop.IsCancellationRequested)
-                    {
-                    }
+                    while (
+                        TrySettle(keepsLast: false, long.MaxValue, long.MaxValue, out _)
+                        && !stop.IsCancellationRequested
+                    ) { }
 
                     new HistorySweep(database).RunAtFloor(StoreFormat.ReadFloor(database), stop);
                 }
@@ -137,7 +144,8 @@ public sealed partial class RowStore
                 return false;
             }
 
-            var withVersions = oldest.Revision > _generation.Floor || (keepsLast && oldest.Revision == _generation.Floor);
+            var withVersions =
+                oldest.Revision > _generation.Floor || (keepsLast && oldest.Revision == _generation.Floor);
             if (withVersions && (!keepsLast || freeSpace / 2 < oldest.Bytes))
             {
                 return false;

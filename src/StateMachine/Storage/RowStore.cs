@@ -12,10 +12,13 @@ namespace RaftCluster.StateMachine.Storage;
 public sealed partial class RowStore : IStateMachine
 {
     private readonly RowStoreOptions _options;
+
     // Held while files are created in the current folder, so that none appears in a folder that has been replaced.
     private readonly Lock _filesLock = new();
+
     // Held from a write until its view is published. A view taken in between would report the wrong position.
     private readonly Lock _viewLock = new();
+
     // Held while an entry is applied, and for each step that moves cleared rows.
     private readonly Lock _applyLock = new();
     private Generation _generation;
@@ -45,13 +48,14 @@ public sealed partial class RowStore : IStateMachine
     /// <inheritdoc/>
     /// <remarks>It is read from disk, so it also advances when RocksDB flushes by itself.</remarks>
     /// <exception cref="StorageException">The store's disk failed, possibly in the background.</exception>
-    public AppliedPosition Persisted => OnDatabase(static database =>
-    {
-        database.ThrowOnBackgroundErrors();
-        using var record = database.GetPersisted(Family.Meta, MetaRecords.AppliedKey);
-        Invariant.Holds(record.Found, "a store's position is on disk since it was made");
-        return MetaRecords.ReadPosition(record.Bytes);
-    });
+    public AppliedPosition Persisted =>
+        OnDatabase(static database =>
+        {
+            database.ThrowOnBackgroundErrors();
+            using var record = database.GetPersisted(Family.Meta, MetaRecords.AppliedKey);
+            Invariant.Holds(record.Found, "a store's position is on disk since it was made");
+            return MetaRecords.ReadPosition(record.Bytes);
+        });
 
     /// <inheritdoc/>
     public ILeaseListener? LeaseListener { get; set; }
@@ -71,13 +75,17 @@ public sealed partial class RowStore : IStateMachine
     /// <inheritdoc/>
     public Action<IRetainedView>? DroppingHistory { private get; set; }
 
-    /// <summary>Loads RocksDB's library on another thread, which spares the first <see cref="Open"/> some milliseconds.</summary>
+    /// <summary>
+    /// Loads RocksDB's library on another thread, which spares the first <see cref="Open"/> some milliseconds.
+    /// </summary>
     public static Task LoadAheadAsync() => Task.Run(RocksLibrary.Load);
 
     /// <summary>Opens the store in a folder, or creates it.</summary>
     /// <param name="folder">The folder, which is created if it is missing.</param>
     /// <param name="options">The resources that it may use.</param>
-    /// <exception cref="StorageException">The folder can't be used, or a newer version of this code wrote it.</exception>
+    /// <exception cref="StorageException">
+    /// The folder can't be used, or a newer version of this code wrote it.
+    /// </exception>
     public static RowStore Open(string folder, RowStoreOptions? options = null)
     {
         options ??= new RowStoreOptions();
@@ -132,7 +140,7 @@ public sealed partial class RowStore : IStateMachine
     private Outcome[] ApplyLocked(long index, long term, ReadOnlyMemory<byte> entry)
     {
         var before = _view;
-var definitions = _generation.Application.LeaderlessChanges;
+        var definitions = _generation.Application.LeaderlessChanges;
         try
         {
             var after = _generation.Application.Apply(before.Position, index, term, entry.Span, out var outcomes);
@@ -146,7 +154,10 @@ var definitions = _generation.Application.LeaderlessChanges;
 
                 _generation.Commit(after);
                 _generation.FlushAccessChanges();
-                Volatile.Write(ref _view, new ReadView(_generation.Database, after, _generation.Floor, _generation.Cleared));
+                Volatile.Write(
+                    ref _view,
+                    new ReadView(_generation.Database, after, _generation.Floor, _generation.Cleared)
+                );
             }
 
             before.Leave();
@@ -226,10 +237,15 @@ var definitions = _generation.Application.LeaderlessChanges;
 
     /// <inheritdoc/>
     public StoreFigures Statistics =>
-        OnDatabase(static database => database.GetStatistics()) with { UnsettledRanges = _generation.Cleared.Count };
+        OnDatabase(static database => database.GetStatistics()) with
+        {
+            UnsettledRanges = _generation.Cleared.Count,
+        };
 
     /// <inheritdoc/>
-    /// <remarks>The copy's files are hard links where the file system allows it, and so cost next to nothing at first.</remarks>
+    /// <remarks>
+    /// The copy's files are hard links where the file system allows it, and so cost next to nothing at first.
+    /// </remarks>
     /// <exception cref="StorageException">
     /// The copy failed; nothing of it is left. The store stays usable, unless the flush failed.
     /// </exception>

@@ -32,7 +32,7 @@ internal sealed class Settlement(Database database, RemovedKeys removed)
         using var batch = new WriteBatch();
         using var cursor = new Cursor(database, Family.Rows, snapshot: 0, range.Next, range.To);
         var bytes = 0L;
-var isValid = cursor.First();
+        var isValid = cursor.First();
         for (rows = 0; isValid && rows < Math.Min(max, MaxRows) && bytes < MaxBytes; isValid = cursor.Next(), rows++)
         {
             var written = RowRecord.RevisionOf(cursor.Value);
@@ -44,11 +44,21 @@ var isValid = cursor.First();
             var group = HistoryKey.WriteGroup(ref _historyKey, cursor.Key);
             if (withVersions)
             {
-                database.Put(batch, Family.History, _historyKey.AsSpan(0, HistoryKey.WriteRevision(_historyKey, group, written)), cursor.Value);
+                database.Put(
+                    batch,
+                    Family.History,
+                    _historyKey.AsSpan(0, HistoryKey.WriteRevision(_historyKey, group, written)),
+                    cursor.Value
+                );
                 bytes += cursor.Value.Length;
             }
 
-            database.Put(batch, Family.History, _historyKey.AsSpan(0, HistoryKey.WriteRevision(_historyKey, group, range.Revision)), tombstone);
+            database.Put(
+                batch,
+                Family.History,
+                _historyKey.AsSpan(0, HistoryKey.WriteRevision(_historyKey, group, range.Revision)),
+                tombstone
+            );
             database.Delete(batch, Family.Rows, cursor.Key);
             removed.Add(cursor.Key);
             bytes += cursor.Key.Length;

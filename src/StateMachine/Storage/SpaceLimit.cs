@@ -128,7 +128,7 @@ internal sealed class SpaceLimit
         lock (_setting)
         {
             _isReclaiming = true;
-isAlone = _isTight;
+            isAlone = _isTight;
             if (isAlone)
             {
                 // Otherwise lifting the limit would start the postponed rewrites.
@@ -195,6 +195,9 @@ isAlone = _isTight;
     {
         var left = (ulong)Math.Clamp(freeSpace, 0, (long)HugeOffset);
         RocksApi.rocksdb_sst_file_manager_set_compaction_buffer_size(_manager, HugeOffset + left);
-        RocksApi.rocksdb_sst_file_manager_set_max_allowed_space_usage(_manager, RocksApi.rocksdb_sst_file_manager_get_total_size(_manager) + HugeOffset + (2 * left));
+        RocksApi.rocksdb_sst_file_manager_set_max_allowed_space_usage(
+            _manager,
+            RocksApi.rocksdb_sst_file_manager_get_total_size(_manager) + HugeOffset + (2 * left)
+        );
     }
 }

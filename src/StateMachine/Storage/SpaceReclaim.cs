@@ -34,13 +34,25 @@ internal static class SpaceReclaim
     private const long MinBytesForFlush = 16L << 20;
 
     private static readonly Family[] _families =
-        [Family.Changes, Family.Former, Family.History, Family.Rows, Family.Keys, Family.Meta, Family.LeaseRows];
+    [
+        Family.Changes,
+        Family.Former,
+        Family.History,
+        Family.Rows,
+        Family.Keys,
+        Family.Meta,
+        Family.LeaseRows,
+    ];
 
     /// <summary>
     /// Whether the memtables have many removals of data in files. A rewrite sees those only after a flush.
     /// </summary>
-    public static bool HasManyUnflushedRemovals(Database database) => Array.Exists(
-        _families, family => database.FilesAndMemoryOf(family) is { Bytes: >= MinBytesForFlush } all && IsWorthwhile(all, all: false));
+    public static bool HasManyUnflushedRemovals(Database database) =>
+        Array.Exists(
+            _families,
+            family =>
+                database.FilesAndMemoryOf(family) is { Bytes: >= MinBytesForFlush } all && IsWorthwhile(all, all: false)
+        );
 
     /// <summary>Rewrites families.</summary>
     /// <param name="database">The store. Removals that are not yet flushed do not count.</param>
@@ -57,13 +69,20 @@ internal static class SpaceReclaim
     }
 
     private static bool Rewrite(
-        Database database, Family[] families, ulong removed, Func<long> free, CancellationToken stop)
+        Database database,
+        Family[] families,
+        ulong removed,
+        Func<long> free,
+        CancellationToken stop
+    )
     {
         var isComplete = true;
-        foreach (var (family, need) in families
-            .Select(family => (Family: family, Need: SpaceNeededFor(database, family, free(), stop)))
-            .OrderBy(static work => work.Need)
-            .ToList())
+        foreach (
+            var (family, need) in families
+                .Select(family => (Family: family, Need: SpaceNeededFor(database, family, free(), stop)))
+                .OrderBy(static work => work.Need)
+                .ToList()
+        )
         {
             if (stop.IsCancellationRequested)
             {
@@ -75,8 +94,10 @@ internal static class SpaceReclaim
             // old files.
             var freeSpace = free() - Margin;
             var inSteps = freeSpace < need;
-            if ((inSteps && freeSpace < Math.Max(MaxStep, database.BytesOfFirstStep(family)))
-                || database.HasSnapshotBefore(removed))
+            if (
+                (inSteps && freeSpace < Math.Max(MaxStep, database.BytesOfFirstStep(family)))
+                || database.HasSnapshotBefore(removed)
+            )
             {
                 isComplete = false;
                 continue;
@@ -118,7 +139,11 @@ internal static class SpaceReclaim
         var files = database.FilesOf(family);
         var need = RemovalBytes(files);
         using var cursor = new Cursor(database, family, snapshot: 0, [], []);
-        for (var isValid = cursor.First(); isValid && need <= max && !stop.IsCancellationRequested; isValid = cursor.Next())
+        for (
+            var isValid = cursor.First();
+            isValid && need <= max && !stop.IsCancellationRequested;
+            isValid = cursor.Next()
+        )
         {
             need += cursor.Key.Length + cursor.Value.Length + EntryBytes;
         }

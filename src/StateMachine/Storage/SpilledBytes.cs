@@ -13,12 +13,12 @@ internal sealed class SpilledBytes : MemoryManager<byte>
     // A span keeps the array alive. Without one, the garbage collector frees it.
     private WeakReference<byte[]>? _loaded;
 
-    private SpilledBytes(StoreFile file, int length) 
-{
-_file = file;
-_offset = file.Length;
-_length = length;
-}
+    private SpilledBytes(StoreFile file, int length)
+    {
+        _file = file;
+        _offset = file.Length;
+        _length = length;
+    }
 
     /// <summary>Appends bytes to a file.</summary>
     /// <returns>The same bytes, readable as long as the file is open.</returns>

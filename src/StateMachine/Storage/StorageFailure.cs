@@ -15,7 +15,8 @@ internal static class StorageFailure
     public static StorageException FromOpening(string folder, RocksException failure)
     {
         var classified = From(folder, failure);
-        return classified.Fault == StorageFault.Disk && failure.Message.Contains("No such file", StringComparison.Ordinal)
+        return
+            classified.Fault == StorageFault.Disk && failure.Message.Contains("No such file", StringComparison.Ordinal)
             ? new StorageException(folder, StorageFault.Corrupt, failure.Message.ReplaceLineEndings(" "), failure)
             : classified;
     }
@@ -31,14 +32,18 @@ internal static class StorageFailure
             return StorageFault.OpenFiles;
         }
 
-        if (message.Contains("lock hold by", StringComparison.OrdinalIgnoreCase)
-            || message.Contains("While lock file", StringComparison.OrdinalIgnoreCase))
+        if (
+            message.Contains("lock hold by", StringComparison.OrdinalIgnoreCase)
+            || message.Contains("While lock file", StringComparison.OrdinalIgnoreCase)
+        )
         {
             return StorageFault.Locked;
         }
 
-        if (message.Contains("No space left", StringComparison.OrdinalIgnoreCase)
-            || message.Contains("NoSpace", StringComparison.OrdinalIgnoreCase))
+        if (
+            message.Contains("No space left", StringComparison.OrdinalIgnoreCase)
+            || message.Contains("NoSpace", StringComparison.OrdinalIgnoreCase)
+        )
         {
             return StorageFault.DiskFull;
         }

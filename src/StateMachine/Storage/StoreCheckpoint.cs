@@ -6,7 +6,11 @@ namespace RaftCluster.StateMachine.Storage;
 internal static class StoreCheckpoint
 {
     // A copy that is only inspected needs very little memory.
-    private static readonly RowStoreOptions InspectionOptions = new() { BlockCacheBytes = 1 << 20, WriteBufferBytes = 1 << 20 };
+    private static readonly RowStoreOptions InspectionOptions = new()
+    {
+        BlockCacheBytes = 1 << 20,
+        WriteBufferBytes = 1 << 20,
+    };
 
     /// <summary>Creates a checkpoint. On failure it leaves nothing behind.</summary>
     /// <param name="database">The store, which the caller keeps open meanwhile.</param>
@@ -48,11 +52,15 @@ internal static class StoreCheckpoint
     /// <summary>Verifies the checksum of every block of a copy, without modifying it.</summary>
     /// <returns>Its applied position.</returns>
     /// <exception cref="StorageException">It is damaged, or a newer version of this code made it.</exception>
-    public static AppliedPosition Verify(string folder) => Inspect(folder, static database =>
-    {
-        database.VerifyChecksums();
-        return StoreFormat.ReadPosition(database);
-    });
+    public static AppliedPosition Verify(string folder) =>
+        Inspect(
+            folder,
+            static database =>
+            {
+                database.VerifyChecksums();
+                return StoreFormat.ReadPosition(database);
+            }
+        );
 
     /// <summary>Reads a copy's oldest revision, without modifying the copy.</summary>
     /// <exception cref="StorageException">It is damaged, or a newer version of this code made it.</exception>
@@ -96,8 +104,12 @@ internal static class StoreCheckpoint
     }
 
     private static StorageException CheckpointFailure(
-        Database database, string folder, StorageFault fault, string why, Exception? cause = null) =>
-        new(database.Folder, fault, $"no copy of it was made in {folder}: {why}", cause);
+        Database database,
+        string folder,
+        StorageFault fault,
+        string why,
+        Exception? cause = null
+    ) => new(database.Folder, fault, $"no copy of it was made in {folder}: {why}", cause);
 
     // RocksDB copies its own log even when nothing is ever written to it.
     private static void RemoveEmptyLogs(string folder)

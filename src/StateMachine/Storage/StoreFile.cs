@@ -17,7 +17,7 @@ internal sealed class StoreFile : IDisposable
     public StoreFile(string folder, string name, FileMode mode)
     {
         _folder = folder;
-_path = Path.Combine(folder, name);
+        _path = Path.Combine(folder, name);
         try
         {
             _handle = File.OpenHandle(_path, mode, FileAccess.ReadWrite, FileShare.ReadWrite | FileShare.Delete);

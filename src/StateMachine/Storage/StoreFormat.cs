@@ -53,19 +53,25 @@ internal static class StoreFormat
     }
 
     /// <summary>Returns the store's format. Throws if it is missing or too new.</summary>
-    public static byte Check(Database database) => Read(database)
-        ?? throw new StorageException(database.Folder, StorageFault.Corrupt, "it holds no format: no store was made in it");
+    public static byte Check(Database database) =>
+        Read(database)
+        ?? throw new StorageException(
+            database.Folder,
+            StorageFault.Corrupt,
+            "it holds no format: no store was made in it"
+        );
 
     /// <summary>Checks the format as <see cref="Check"/> does, and upgrades a store of format 1.</summary>
     public static void CheckAndUpgrade(Database database) => Upgrade(database, Check(database));
 
     /// <summary>The format of an open store.</summary>
-    public static byte Of(bool usesFormer, bool hasProgress) => (usesFormer, hasProgress) switch
-    {
-        (_, true) => WithProgress,
-        (true, _) => WithFormer,
-        _ => WithoutClearings,
-    };
+    public static byte Of(bool usesFormer, bool hasProgress) =>
+        (usesFormer, hasProgress) switch
+        {
+            (_, true) => WithProgress,
+            (true, _) => WithFormer,
+            _ => WithoutClearings,
+        };
 
     /// <summary>Whether a store of a known format has had a subscription.</summary>
     public static bool HasProgress(Database database)
@@ -121,10 +127,12 @@ internal static class StoreFormat
     }
 
     /// <summary>The error for a store that lacks families which its format requires.</summary>
-    public static StorageException MissingFamiliesError(string folder, IEnumerable<Family> families) => new(
-        folder,
-        StorageFault.Corrupt,
-        $"it lacks the column families {string.Join(", ", families.Order()).ToLowerInvariant()}");
+    public static StorageException MissingFamiliesError(string folder, IEnumerable<Family> families) =>
+        new(
+            folder,
+            StorageFault.Corrupt,
+            $"it lacks the column families {string.Join(", ", families.Order()).ToLowerInvariant()}"
+        );
 
     private static void Upgrade(Database database, byte format)
     {
@@ -170,7 +178,8 @@ internal static class StoreFormat
             throw new StorageException(
                 folder,
                 StorageFault.NewerFormat,
-                $"its format is {format[0]}, this version knows up to {Current}: a newer version wrote it");
+                $"its format is {format[0]}, this version knows up to {Current}: a newer version wrote it"
+            );
         }
 
         return format[0];

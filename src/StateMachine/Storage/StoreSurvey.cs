@@ -6,9 +6,16 @@ namespace RaftCluster.StateMachine.Storage;
 /// <summary>A summary of a store's content, produced by reading and checking every record.</summary>
 /// <param name="Position">The applied position.</param>
 /// <param name="OldestRevision">The oldest revision that can be read.</param>
-/// <param name="Tables">How many rows each table has now, in the order of the tables' lengths and names; those without rows are left out.</param>
+/// <param name="Tables">
+/// How many rows each table has now, in the order of the tables' lengths and names; those without rows are left out.
+/// </param>
 /// <param name="Versions">How many superseded versions and removals its history keeps.</param>
-public sealed record StoreSurvey(AppliedPosition Position, long OldestRevision, ImmutableArray<TableRows> Tables, long Versions)
+public sealed record StoreSurvey(
+    AppliedPosition Position,
+    long OldestRevision,
+    ImmutableArray<TableRows> Tables,
+    long Versions
+)
 {
     /// <summary>Whether etcd's clients have used the cluster.</summary>
     public bool HasEtcdClients { get; init; }
@@ -45,7 +52,11 @@ public sealed record StoreSurvey(AppliedPosition Position, long OldestRevision, 
 
             using var note = database.Get(Family.Meta, [.. MetaRecords.NotePrefix, .. Notes.EtcdClients]);
             return new StoreSurvey(
-                StoreFormat.ReadPosition(database), StoreFormat.ReadFloor(database), [.. sizes], versions)
+                StoreFormat.ReadPosition(database),
+                StoreFormat.ReadFloor(database),
+                [.. sizes],
+                versions
+            )
             {
                 HasEtcdClients = note.Found,
             };
@@ -73,7 +84,12 @@ public sealed record StoreSurvey(AppliedPosition Position, long OldestRevision, 
         }
     }
 
-    private static void Count(List<TableRows> sizes, ClearedRanges cleared, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
+    private static void Count(
+        List<TableRows> sizes,
+        ClearedRanges cleared,
+        ReadOnlySpan<byte> key,
+        ReadOnlySpan<byte> value
+    )
     {
         Invariant.Holds(!RowRecord.Read(value).IsTombstone, "a removed row is in history alone");
         if (cleared.RevisionOf(key, RowRecord.RevisionOf(value)) > 0)
@@ -93,9 +109,7 @@ public sealed record StoreSurvey(AppliedPosition Position, long OldestRevision, 
     private static void ParseChanges(ReadOnlySpan<byte> record)
     {
         var changes = new ChangeReader(record);
-        while (changes.Next())
-        {
-        }
+        while (changes.Next()) { }
     }
 }
 

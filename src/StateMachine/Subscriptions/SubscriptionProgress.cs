@@ -10,7 +10,13 @@ namespace RaftCluster.StateMachine.Subscriptions;
 /// <param name="Returned">The last claim whose worker returned it; 0 for none.</param>
 /// <param name="IsLetter">Whether it is a dead letter that is replayed. Such an event needs no history.</param>
 public readonly record struct OpenEvent(
-    EventPlace Place, int Attempts, long Due, long Claim, long Returned, bool IsLetter);
+    EventPlace Place,
+    int Attempts,
+    long Due,
+    long Claim,
+    long Returned,
+    bool IsLetter
+);
 
 /// <summary>
 /// A lane (a group of events that are delivered in order) whose events were skipped, because they wait for an earlier
@@ -165,10 +171,10 @@ public sealed record SubscriptionProgress(ulong Cluster, EventPlace Reached)
         {
             revision += ReadVarint(ref reader);
             var place = new EventPlace(revision, ReadVarint(ref reader));
-var attempts = ReadVarint(ref reader);
+            var attempts = ReadVarint(ref reader);
             var due = ReadVarint(ref reader);
-var claim = ReadVarint(ref reader);
-var returned = ReadVarint(ref reader);
+            var claim = ReadVarint(ref reader);
+            var returned = ReadVarint(ref reader);
             events.Add(new OpenEvent(place, (int)(attempts / 2), due, claim, returned, IsLetter: attempts % 2 == 1));
         }
 

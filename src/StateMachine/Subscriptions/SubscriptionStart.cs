@@ -23,8 +23,8 @@ public sealed record SubscriptionStart(long? From)
         new(JsonElement.Parse(value).TryGetProperty("from", out var from) ? from.GetInt64() : null);
 
     /// <summary>Writes the row's value.</summary>
-    public byte[] ToArray() => Encoding.UTF8.GetBytes(
-        From is { } from ? FormattableString.Invariant($"{{\"from\":{from}}}") : "{}");
+    public byte[] ToArray() =>
+        Encoding.UTF8.GetBytes(From is { } from ? FormattableString.Invariant($"{{\"from\":{from}}}") : "{}");
 
     /// <summary>
     /// The initial progress. Unless it has a fixed revision, it starts from the revision at which its record is

@@ -26,7 +26,10 @@ internal static class ClearingCodec
         reader.Require(table[0] != '$', "a system table is cleared");
         var range = new KeyRange(reader.ReadKey(minLength: 0), reader.ReadKey(minLength: 0));
         var known = new KnownSize(reader.I64("revision"), new TableSize(reader.I64("rows"), reader.I64("bytes")));
-        reader.Require(known is { Revision: >= 0, Size: { Rows: >= 0, Bytes: >= 0 } }, "what the range held is negative");
+        reader.Require(
+            known is { Revision: >= 0, Size: { Rows: >= 0, Bytes: >= 0 } },
+            "what the range held is negative"
+        );
         return new Clearing(TransactionCodec.Read(ref reader), table, range, known);
     }
 }

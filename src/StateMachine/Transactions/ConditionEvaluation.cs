@@ -61,16 +61,21 @@ internal static class ConditionEvaluation
     }
 
     /// <summary>Whether a condition is true of one row of its range.</summary>
-    public static bool IsTrueOf(Condition condition, Row row) => condition.Subject switch
-    {
-        ConditionSubject.Value => HasValue(condition, row),
-        ConditionSubject.Amount => HasAmount(condition, row),
-        ConditionSubject.Column or ConditionSubject.ColumnOr => HasColumn(condition, row),
-        _ => IsTrue(condition, new RowMetadata(row.Revision, row.Created, row.Version, row.Lease)),
-    };
+    public static bool IsTrueOf(Condition condition, Row row) =>
+        condition.Subject switch
+        {
+            ConditionSubject.Value => HasValue(condition, row),
+            ConditionSubject.Amount => HasAmount(condition, row),
+            ConditionSubject.Column or ConditionSubject.ColumnOr => HasColumn(condition, row),
+            _ => IsTrue(condition, new RowMetadata(row.Revision, row.Created, row.Version, row.Lease)),
+        };
 
-    public static bool ReadsValue(Condition condition) => condition.Subject
-        is ConditionSubject.Value or ConditionSubject.Amount or ConditionSubject.Column or ConditionSubject.ColumnOr;
+    public static bool ReadsValue(Condition condition) =>
+        condition.Subject
+            is ConditionSubject.Value
+                or ConditionSubject.Amount
+                or ConditionSubject.Column
+                or ConditionSubject.ColumnOr;
 
     private static bool IsTrue(Condition condition, RowMetadata metadata)
     {
@@ -81,7 +86,8 @@ internal static class ConditionEvaluation
             ConditionSubject.Created => Holds(metadata.Created, condition),
             ConditionSubject.Exists => Holds(metadata.Exists ? 1 : 0, condition),
             ConditionSubject.Lease => Holds(metadata.Lease, condition),
-            ConditionSubject.RevisionIn => IsIn(metadata, condition.Operand.Span) == (condition.Comparison == Comparison.Equal),
+            ConditionSubject.RevisionIn => IsIn(metadata, condition.Operand.Span)
+                == (condition.Comparison == Comparison.Equal),
             _ => throw new InvariantException($"unknown subject {condition.Subject}"),
         };
     }
@@ -102,9 +108,10 @@ internal static class ConditionEvaluation
         return false;
     }
 
-    private static bool HasValue(Condition condition, Row? row) => row is null
-        ? condition.Comparison == Comparison.NotEqual
-        : Comparisons.Holds(row.Value.Span.SequenceCompareTo(condition.Operand.Span), condition.Comparison);
+    private static bool HasValue(Condition condition, Row? row) =>
+        row is null
+            ? condition.Comparison == Comparison.NotEqual
+            : Comparisons.Holds(row.Value.Span.SequenceCompareTo(condition.Operand.Span), condition.Comparison);
 
     private static bool HasAmount(Condition condition, Row? row)
     {
@@ -120,8 +127,10 @@ internal static class ConditionEvaluation
         using var operand = UserJson.TryParse(condition.Operand);
         using var missing = condition.Missing.IsEmpty ? null : UserJson.TryParse(condition.Missing);
         var column = default(JsonElement);
-        if (found?.RootElement.ValueKind == JsonValueKind.Object
-            && !found.RootElement.TryGetProperty(condition.Column!, out column))
+        if (
+            found?.RootElement.ValueKind == JsonValueKind.Object
+            && !found.RootElement.TryGetProperty(condition.Column!, out column)
+        )
         {
             column = missing?.RootElement ?? default;
         }

@@ -18,7 +18,11 @@ internal static class Decisions
     }
 
     private static void Add(
-        ImmutableArray<Operation> branch, Overlay rows, RangeConditions? ranges, ref Queue<bool>? decisions)
+        ImmutableArray<Operation> branch,
+        Overlay rows,
+        RangeConditions? ranges,
+        ref Queue<bool>? decisions
+    )
     {
         foreach (var operation in branch)
         {

@@ -29,7 +29,8 @@ public abstract record Outcome(long Revision)
     /// <param name="Revision">The revision of this transaction, or the store's when nothing changed.</param>
     /// <param name="Succeeded">Whether the conditions were true.</param>
     /// <param name="Results">What each operation of the branch did, in their order.</param>
-    public sealed record Transacted(long Revision, bool Succeeded, ImmutableArray<OperationResult> Results) : Outcome(Revision);
+    public sealed record Transacted(long Revision, bool Succeeded, ImmutableArray<OperationResult> Results)
+        : Outcome(Revision);
 
     /// <summary>A transaction failed: nothing changed.</summary>
     /// <param name="Revision">The store's revision.</param>

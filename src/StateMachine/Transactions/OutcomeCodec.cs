@@ -91,7 +91,10 @@ public static class OutcomeCodec
             Kind.Transacted => ReadTransacted(ref reader, revision),
             Kind.Failed => ReadFailed(ref reader, revision),
             Kind.Fenced => new Outcome.Fenced(
-                revision, reader.Text(FieldLimits.MaximumKeyLength, "lock name"), reader.I64("fence")),
+                revision,
+                reader.Text(FieldLimits.MaximumKeyLength, "lock name"),
+                reader.I64("fence")
+            ),
             _ => null,
         };
         reader.Require(outcome is not null, "kind is unknown");
@@ -99,17 +102,18 @@ public static class OutcomeCodec
         return outcome;
     }
 
-    private static Kind KindOf(Outcome outcome) => outcome switch
-    {
-        Outcome.Written => Kind.Written,
-        Outcome.Deleted => Kind.Deleted,
-        Outcome.Absent => Kind.Absent,
-        Outcome.Refused => Kind.Refused,
-        Outcome.Transacted => Kind.Transacted,
-        Outcome.Failed => Kind.Failed,
-        Outcome.Fenced => Kind.Fenced,
-        _ => throw new InvariantException($"no encoding for {outcome.GetType().Name}"),
-    };
+    private static Kind KindOf(Outcome outcome) =>
+        outcome switch
+        {
+            Outcome.Written => Kind.Written,
+            Outcome.Deleted => Kind.Deleted,
+            Outcome.Absent => Kind.Absent,
+            Outcome.Refused => Kind.Refused,
+            Outcome.Transacted => Kind.Transacted,
+            Outcome.Failed => Kind.Failed,
+            Outcome.Fenced => Kind.Fenced,
+            _ => throw new InvariantException($"no encoding for {outcome.GetType().Name}"),
+        };
 
     private static Outcome.Transacted ReadTransacted(scoped ref SpanReader reader, long revision)
     {

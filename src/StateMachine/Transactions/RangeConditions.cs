@@ -46,7 +46,8 @@ internal sealed class RangeConditions
         ImmutableArray<Condition> conditions,
         ImmutableArray<Operation> then,
         ImmutableArray<Operation> otherwise,
-        ref List<Condition>? found)
+        ref List<Condition>? found
+    )
     {
         foreach (var condition in conditions)
         {
@@ -85,8 +86,11 @@ internal sealed class RangeConditions
         var holds = new Dictionary<Condition, bool>(ReferenceEqualityComparer.Instance);
         foreach (var table in _conditions.GroupBy(static condition => condition.Table, StringComparer.Ordinal))
         {
-            var bounds = table.Select(static condition => condition.End!.Value).Where(static end => !end.IsEmpty)
-                .Concat(table.Select(static condition => condition.Key)).ToList();
+            var bounds = table
+                .Select(static condition => condition.End!.Value)
+                .Where(static end => !end.IsEmpty)
+                .Concat(table.Select(static condition => condition.Key))
+                .ToList();
             bounds.Sort(static (left, right) => left.Span.SequenceCompareTo(right.Span));
             for (var at = 0; at < bounds.Count; at++)
             {
@@ -94,7 +98,9 @@ internal sealed class RangeConditions
                 var segment = new KeyRange(bounds[at], isLast ? default : bounds[at + 1]);
                 if (isLast || !segment.Start.Span.SequenceEqual(segment.End.Span))
                 {
-                    var undecided = table.Where(one => Covers(one, segment.Start.Span) && holds.GetValueOrDefault(one, true));
+                    var undecided = table.Where(one =>
+                        Covers(one, segment.Start.Span) && holds.GetValueOrDefault(one, true)
+                    );
                     Decide(table.Key, segment, [.. undecided], holds);
                 }
             }

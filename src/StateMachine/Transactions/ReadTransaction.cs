@@ -21,7 +21,8 @@ public sealed class ReadTransaction(Transaction transaction, ImmutableArray<Fenc
     private Outcome? _outcome;
 
     /// <summary>The outcome, available after the last step.</summary>
-    public Outcome Outcome => _outcome ?? throw new InvariantException("a transaction has an outcome when its last step is done");
+    public Outcome Outcome =>
+        _outcome ?? throw new InvariantException("a transaction has an outcome when its last step is done");
 
     /// <summary>The number of rows that its ranges have scanned.</summary>
     public long RowsScanned => _allowance.RowsScanned;
@@ -82,18 +83,21 @@ public sealed class ReadTransaction(Transaction transaction, ImmutableArray<Fenc
     }
 
     private long CurrentFence(string name) =>
-        _rows.Find(SystemTables.Locks, Encoding.UTF8.GetBytes(name)) is { } row ? LockRules.CurrentFence(row.Value.Span) : 0;
+        _rows.Find(SystemTables.Locks, Encoding.UTF8.GetBytes(name)) is { } row
+            ? LockRules.CurrentFence(row.Value.Span)
+            : 0;
 
     /// <summary>
     /// The steps of an operation. The last one yields the result, unless the read budget was exceeded.
     /// </summary>
-    private IEnumerable<OperationResult?> Run(Operation operation) => operation switch
-    {
-        Operation.Get get => [Get(get)],
-        Operation.Range { CountOnly: true } range => Count(range),
-        Operation.Range range => Range(range),
-        _ => throw new InvariantException($"{operation.GetType().Name} is no read"),
-    };
+    private IEnumerable<OperationResult?> Run(Operation operation) =>
+        operation switch
+        {
+            Operation.Get get => [Get(get)],
+            Operation.Range { CountOnly: true } range => Count(range),
+            Operation.Range range => Range(range),
+            _ => throw new InvariantException($"{operation.GetType().Name} is no read"),
+        };
 
     private OperationResult.Got Get(Operation.Get get)
     {
@@ -105,7 +109,7 @@ public sealed class ReadTransaction(Transaction transaction, ImmutableArray<Fenc
     private IEnumerable<OperationResult?> Count(Operation.Range range)
     {
         var rest = new KeyRange(range.Start, range.End);
-var count = 0L;
+        var count = 0L;
         var all = view.CountFromIndex(range.Table, rest, view.Position.Revision);
         while (true)
         {
@@ -125,7 +129,14 @@ var count = 0L;
     {
         var found = ImmutableArray.CreateBuilder<Row>();
         var more = false;
-        foreach (var row in view.Range(range.Table, new KeyRange(range.Start, range.End), view.Position.Revision, range.Descending))
+        foreach (
+            var row in view.Range(
+                range.Table,
+                new KeyRange(range.Start, range.End),
+                view.Position.Revision,
+                range.Descending
+            )
+        )
         {
             var returned = range.KeysOnly ? row with { Value = default } : row;
             more = found.Count == range.Limit;
@@ -145,7 +156,9 @@ var count = 0L;
     private sealed class ViewLookup(IRowReader view) : IRowLookup
     {
         public RowMetadata GetMetadata(string table, ReadOnlySpan<byte> key) =>
-            Find(table, key) is { } row ? new RowMetadata(row.Revision, row.Created, row.Version, row.Lease) : RowMetadata.None;
+            Find(table, key) is { } row
+                ? new RowMetadata(row.Revision, row.Created, row.Version, row.Lease)
+                : RowMetadata.None;
 
         public long BytesFound { get; private set; }
 

@@ -25,8 +25,8 @@ namespace RaftCluster.StateMachine;
 internal static class TransactionCodec
 {
     /// <summary>The oldest entry format that has all of a transaction.</summary>
-    public static byte FormatOf(Transaction transaction) => Math.Max(
-        FormatOf(transaction.If), Math.Max(FormatOf(transaction.Then), FormatOf(transaction.Else)));
+    public static byte FormatOf(Transaction transaction) =>
+        Math.Max(FormatOf(transaction.If), Math.Max(FormatOf(transaction.Then), FormatOf(transaction.Else)));
 
     private static byte FormatOf(ImmutableArray<Condition> conditions)
     {
@@ -35,7 +35,9 @@ internal static class TransactionCodec
         {
             format = condition switch
             {
-                { Subject: ConditionSubject.Lease } or { End: not null } or { Key.Length: > FieldLimits.MaximumKeyLength } => EntryFormats.OfChoices,
+                { Subject: ConditionSubject.Lease }
+                or { End: not null }
+                or { Key.Length: > FieldLimits.MaximumKeyLength } => EntryFormats.OfChoices,
                 { Subject: ConditionSubject.Amount } => Math.Max(format, EntryFormats.OfAmounts),
                 _ => format,
             };
@@ -58,11 +60,17 @@ internal static class TransactionCodec
     public static void Write(ByteWriter writer, Transaction transaction)
     {
         Invariant.Holds(
-            transaction.Requires.Length <= Transaction.MaximumRequirements, "a transaction's requirements are within their limit");
-        Invariant.Holds(transaction.If.Length <= Transaction.MaximumOperations, "a transaction's conditions are within their limit");
+            transaction.Requires.Length <= Transaction.MaximumRequirements,
+            "a transaction's requirements are within their limit"
+        );
+        Invariant.Holds(
+            transaction.If.Length <= Transaction.MaximumOperations,
+            "a transaction's conditions are within their limit"
+        );
         Invariant.Holds(
             transaction.Then.Length + transaction.Else.Length <= Transaction.MaximumOperations,
-            "a transaction's operations are within their limit");
+            "a transaction's operations are within their limit"
+        );
         writer.U16(transaction.Requires.Length, "requirements");
         foreach (var requirement in transaction.Requires)
         {
@@ -79,7 +87,9 @@ internal static class TransactionCodec
         var requires = ReadRequirements(ref reader);
         var (conditions, then, otherwise) = ChoiceCodec.Read(ref reader);
         reader.Require(
-            then.Length + otherwise.Length <= Transaction.MaximumOperations, "there are more operations than the limit");
+            then.Length + otherwise.Length <= Transaction.MaximumOperations,
+            "there are more operations than the limit"
+        );
         reader.Require(reader.AtEnd, "bytes follow the last operation");
         return new Transaction(requires, conditions, then, otherwise);
     }

@@ -21,12 +21,21 @@ internal static class TransactionEvaluation
     /// <param name="fences">The locks that the writer holds.</param>
     /// <param name="shared">Which tables are shared with other clusters.</param>
     /// <returns>The outcome, with the revision from before the transaction.</returns>
-    public static Outcome Run(Transaction transaction, Overlay rows, Guards guards, ReadOnlySpan<Fence> fences, SharedTables shared)
+    public static Outcome Run(
+        Transaction transaction,
+        Overlay rows,
+        Guards guards,
+        ReadOnlySpan<Fence> fences,
+        SharedTables shared
+    )
     {
         var revision = rows.Revision - 1;
         foreach (var requirement in transaction.Requires)
         {
-            if (rows.GetMetadata(SystemTables.Tables, Encoding.UTF8.GetBytes(requirement.Table)).Revision != requirement.Revision)
+            if (
+                rows.GetMetadata(SystemTables.Tables, Encoding.UTF8.GetBytes(requirement.Table)).Revision
+                != requirement.Revision
+            )
             {
                 return new Outcome.Failed(revision, FailureKind.TableChanged, -1, requirement.Table);
             }
@@ -47,8 +56,13 @@ internal static class TransactionEvaluation
 
             return rows.Failure switch
             {
-                OperationFailure.Impossible why =>
-                    new Outcome.Failed(revision, why.Kind, results.Count, why.Detail, InElse: !succeeded),
+                OperationFailure.Impossible why => new Outcome.Failed(
+                    revision,
+                    why.Kind,
+                    results.Count,
+                    why.Detail,
+                    InElse: !succeeded
+                ),
                 OperationFailure.Guarded by => Fenced(rows, revision, by.Lock),
                 _ => throw new InvariantException("an operation that did nothing says why"),
             };
@@ -63,7 +77,9 @@ internal static class TransactionEvaluation
 
     /// <summary>The fence of a lock's present holder; 0 when there is none.</summary>
     public static long CurrentFence(Overlay rows, string name) =>
-        rows.Find(SystemTables.Locks, Encoding.UTF8.GetBytes(name)) is { } row ? LockRules.CurrentFence(row.Value.Span) : 0;
+        rows.Find(SystemTables.Locks, Encoding.UTF8.GetBytes(name)) is { } row
+            ? LockRules.CurrentFence(row.Value.Span)
+            : 0;
 
     /// <summary>Removes the implicit leases, which puts created, that no longer have any rows.</summary>
     public static void EndUnusedLeases(Overlay rows)
@@ -71,9 +87,11 @@ internal static class TransactionEvaluation
         foreach (var lease in rows.Lists.LeasesWithRemovals)
         {
             var key = LeaseRecord.KeyOf(lease);
-            if (rows.Find(SystemTables.Leases, key) is { } row
+            if (
+                rows.Find(SystemTables.Leases, key) is { } row
                 && LeaseRecord.Read(row.Value.Span).Implicit
-                && rows.Lists.RowsOf(lease).Count == 0)
+                && rows.Lists.RowsOf(lease).Count == 0
+            )
             {
                 rows.Delete(SystemTables.Leases, key);
             }

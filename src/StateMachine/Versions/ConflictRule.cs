@@ -34,7 +34,8 @@ public static class ConflictRules
     public static string Name(this ConflictRule rule) => Names[(int)rule];
 
     /// <summary>Whether a row may have several versions.</summary>
-    public static bool KeepsConcurrentVersions(this ConflictRule rule) => rule is not (ConflictRule.Newest or ConflictRule.Merge);
+    public static bool KeepsConcurrentVersions(this ConflictRule rule) =>
+        rule is not (ConflictRule.Newest or ConflictRule.Merge);
 
     /// <summary>Reads a rule's name.</summary>
     public static bool TryParse(string? name, out ConflictRule rule)

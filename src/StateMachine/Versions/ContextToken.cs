@@ -59,9 +59,11 @@ public static class ContextToken
 
         ReadOnlySpan<byte> bytes = Base64Url.DecodeFromChars(token);
         var count = BinaryPrimitives.ReadUInt16LittleEndian(bytes[1..]);
-        if (bytes[0] != Format
+        if (
+            bytes[0] != Format
             || bytes.Length != HeadLength + (OriginLength * count) + CheckLength
-            || BinaryPrimitives.ReadUInt32LittleEndian(bytes[^CheckLength..]) != CheckOf(bytes[..^CheckLength], rowId))
+            || BinaryPrimitives.ReadUInt32LittleEndian(bytes[^CheckLength..]) != CheckOf(bytes[..^CheckLength], rowId)
+        )
         {
             return null;
         }
@@ -70,11 +72,16 @@ public static class ContextToken
         for (var at = 0; at < count; at++)
         {
             var origin = bytes[(HeadLength + (OriginLength * at))..];
-            origins[at] = (BinaryPrimitives.ReadUInt64LittleEndian(origin), BinaryPrimitives.ReadInt64LittleEndian(origin[8..]));
+            origins[at] = (
+                BinaryPrimitives.ReadUInt64LittleEndian(origin),
+                BinaryPrimitives.ReadInt64LittleEndian(origin[8..])
+            );
         }
 
         // Any client can compute the check, so the content must be validated too.
-        return origins.All(one => one.Number > 0) && origins.DistinctBy(one => one.Origin).Count() == count ? VersionVector.Of(origins) : null;
+        return origins.All(one => one.Number > 0) && origins.DistinctBy(one => one.Origin).Count() == count
+            ? VersionVector.Of(origins)
+            : null;
     }
 
     private static uint CheckOf(ReadOnlySpan<byte> bytes, ReadOnlySpan<byte> rowId) =>

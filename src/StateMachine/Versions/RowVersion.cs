@@ -40,13 +40,13 @@ public sealed record RowVersion(Stamp Stamp, bool IsDelete, ReadOnlyMemory<byte>
     /// <summary>Whether one is not earlier.</summary>
     public static bool operator >=(RowVersion? left, RowVersion? right) => Compare(left, right) >= 0;
 
-    private static int Compare(RowVersion? left, RowVersion? right) 
-{
-if (left is null)
-{
-return right is null ? 0 : -1;
-}
+    private static int Compare(RowVersion? left, RowVersion? right)
+    {
+        if (left is null)
+        {
+            return right is null ? 0 : -1;
+        }
 
-return left.CompareTo(right);
-}
+        return left.CompareTo(right);
+    }
 }

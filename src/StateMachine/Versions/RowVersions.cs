@@ -13,12 +13,12 @@ namespace RaftCluster.StateMachine.Versions;
 /// </remarks>
 public sealed class RowVersions
 {
-    private RowVersions(VersionVector seen, ImmutableArray<RowVersion> versions, MergedRow? merged = null) 
-{
-Seen = seen;
-Versions = versions;
-Merged = merged;
-}
+    private RowVersions(VersionVector seen, ImmutableArray<RowVersion> versions, MergedRow? merged = null)
+    {
+        Seen = seen;
+        Versions = versions;
+        Merged = merged;
+    }
 
     /// <summary>A row without any write.</summary>
     public static RowVersions None { get; } = new(VersionVector.Empty, []);
@@ -50,10 +50,12 @@ Merged = merged;
     }
 
     /// <summary>Creates one from a row whose columns are merged.</summary>
-    public static RowVersions Of(MergedRow row) => row.Seen.Origins.IsEmpty ? None : new RowVersions(row.Seen, [row.Version], row);
+    public static RowVersions Of(MergedRow row) =>
+        row.Seen.Origins.IsEmpty ? None : new RowVersions(row.Seen, [row.Version], row);
 
     /// <summary>Whether both have the same versions, and have seen the same.</summary>
-    public bool IsSame(RowVersions other) => Seen.Equals(other.Seen) && Versions.AsSpan().SequenceEqual(other.Versions.AsSpan());
+    public bool IsSame(RowVersions other) =>
+        Seen.Equals(other.Seen) && Versions.AsSpan().SequenceEqual(other.Versions.AsSpan());
 
     /// <summary>Returns a copy with another content in the newest version.</summary>
     public RowVersions WithContent(ReadOnlyMemory<byte> content) =>
@@ -78,16 +80,16 @@ Merged = merged;
         {
             // A side that is not in merged form has no writes yet.
             if (Merged is null)
-{
-return other;
-}
+            {
+                return other;
+            }
 
-if (other.Merged is null)
-{
-return this;
-}
+            if (other.Merged is null)
+            {
+                return this;
+            }
 
-return Of(Merged.Merge(other.Merged));
+            return Of(Merged.Merge(other.Merged));
         }
 
         var kept = ImmutableArray.CreateBuilder<RowVersion>(Versions.Length + other.Versions.Length);

@@ -1,7 +1,9 @@
 namespace RaftCluster.StateMachine.Versions;
 
 /// <summary>Identifies a write by when and where it was made. The versions of a row are ordered by it.</summary>
-/// <param name="Time">In microseconds since 1970: the writer's clock, but later than every version that it replaced.</param>
+/// <param name="Time">
+/// In microseconds since 1970: the writer's clock, but later than every version that it replaced.
+/// </param>
 /// <param name="Origin">The id of the replica or site that wrote it.</param>
 /// <param name="Number">
 /// The number of the write at its origin. It only rises there, so a <see cref="VersionVector"/> needs only the highest.
@@ -12,20 +14,20 @@ public readonly record struct Stamp(long Time, ulong Origin, long Number) : ICom
     public static Stamp At(long time, ulong origin) => new(time, origin, time);
 
     /// <inheritdoc/>
-    public int CompareTo(Stamp other) 
-{
-if (Time != other.Time)
-{
-return Time.CompareTo(other.Time);
-}
+    public int CompareTo(Stamp other)
+    {
+        if (Time != other.Time)
+        {
+            return Time.CompareTo(other.Time);
+        }
 
-if (Origin != other.Origin)
-{
-return Origin.CompareTo(other.Origin);
-}
+        if (Origin != other.Origin)
+        {
+            return Origin.CompareTo(other.Origin);
+        }
 
-return Number.CompareTo(other.Number);
-}
+        return Number.CompareTo(other.Number);
+    }
 
     /// <summary>Whether one is earlier.</summary>
     public static bool operator <(Stamp left, Stamp right) => left.CompareTo(right) < 0;

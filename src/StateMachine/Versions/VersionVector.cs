@@ -28,7 +28,10 @@ public sealed class VersionVector : IEquatable<VersionVector>
         for (var at = 0; at < sorted.Length; at++)
         {
             Invariant.Holds(sorted[at].Number > 0, "an origin numbers its writes from 1 on");
-            Invariant.Holds(at == 0 || sorted[at].Origin != sorted[at - 1].Origin, "an origin is once in a version vector");
+            Invariant.Holds(
+                at == 0 || sorted[at].Origin != sorted[at - 1].Origin,
+                "an origin is once in a version vector"
+            );
         }
 
         return sorted.IsEmpty ? Empty : new VersionVector(sorted);
@@ -52,10 +55,12 @@ public sealed class VersionVector : IEquatable<VersionVector>
     }
 
     /// <summary>Returns a copy without one origin.</summary>
-    public VersionVector Without(ulong origin) => NumberOf(origin) == 0 ? this : new VersionVector(_origins.RemoveAll(one => one.Origin == origin));
+    public VersionVector Without(ulong origin) =>
+        NumberOf(origin) == 0 ? this : new VersionVector(_origins.RemoveAll(one => one.Origin == origin));
 
     /// <summary>Returns a copy that also covers a write.</summary>
-    public VersionVector With(in Stamp stamp) => Has(stamp) ? this : With(new VersionVector([(stamp.Origin, stamp.Number)]));
+    public VersionVector With(in Stamp stamp) =>
+        Has(stamp) ? this : With(new VersionVector([(stamp.Origin, stamp.Number)]));
 
     /// <summary>The union of both: the higher number of each origin.</summary>
     public VersionVector With(VersionVector other)
@@ -72,10 +77,13 @@ public sealed class VersionVector : IEquatable<VersionVector>
 
         var both = ImmutableArray.CreateBuilder<(ulong, long)>(_origins.Length + other._origins.Length);
         var mine = 0;
-var theirs = 0;
+        var theirs = 0;
         while (mine < _origins.Length || theirs < other._origins.Length)
         {
-            if (theirs == other._origins.Length || (mine < _origins.Length && _origins[mine].Origin < other._origins[theirs].Origin))
+            if (
+                theirs == other._origins.Length
+                || (mine < _origins.Length && _origins[mine].Origin < other._origins[theirs].Origin)
+            )
             {
                 both.Add(_origins[mine++]);
             }
@@ -93,7 +101,8 @@ var theirs = 0;
     }
 
     /// <inheritdoc/>
-    public bool Equals(VersionVector? other) => other is not null && _origins.AsSpan().SequenceEqual(other._origins.AsSpan());
+    public bool Equals(VersionVector? other) =>
+        other is not null && _origins.AsSpan().SequenceEqual(other._origins.AsSpan());
 
     /// <inheritdoc/>
     public override bool Equals(object? obj) => Equals(obj as VersionVector);

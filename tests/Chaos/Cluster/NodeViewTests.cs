@@ -12,7 +12,8 @@ public sealed class NodeViewTests
     public void Node_reports_its_snapshot_progress_and_a_former_member_nothing(string node, double? expected)
     {
         using var answer = JsonDocument.Parse(
-            """{"members":[{"id":"n1","snapshot":{"bytes":25,"totalBytes":100}},{"id":"n2"}]}""");
+            """{"members":[{"id":"n1","snapshot":{"bytes":25,"totalBytes":100}},{"id":"n2"}]}"""
+        );
 
         Assert.Equal(expected, NodeView.ReceivedBy(node, answer.RootElement));
     }

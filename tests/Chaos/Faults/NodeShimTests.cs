@@ -10,9 +10,11 @@ public sealed class NodeShimTests : IDisposable
     private const int Killed = 128 + 9;
     private const string Node = "n1";
 
-    /// <summary>Three writes and a sync of a file that has no name yet, by .NET's way and by RocksDB's; then its name, and a sync of the folder.</summary>
-    private const string Program =
-        """
+    /// <summary>
+    /// Three writes and a sync of a file that has no name yet, by .NET's way and by RocksDB's; then its name, and a
+    /// sync of the folder.
+    /// </summary>
+    private const string Program = """
         #define _GNU_SOURCE
         #include <dlfcn.h>
         #include <fcntl.h>
@@ -53,15 +55,27 @@ public sealed class NodeShimTests : IDisposable
     [InlineData("DataSync", 2, "linked", "fdatasync of {0}/log/new", "ab")]
     [InlineData("DataSync, PositionedWrite", 2, "linked", "fdatasync of {0}/log/new", "a")]
     [InlineData("Rename", 1, "linked", "rename of log/named", "abc")]
-    public async Task Shim_ends_a_process_right_before_a_call(string calls, int number, string how, string met, string content)
+    public async Task Shim_ends_a_process_right_before_a_call(
+        string calls,
+        int number,
+        string how,
+        string met,
+        string content
+    )
     {
         var environment = await PrepareAsync();
         NodeShim.EndBefore(_folder, Node, Enum.Parse<DiskCalls>(calls), "log/", number);
 
         Assert.Equal(Killed, (await RunAsync(environment, how)).ExitCode);
 
-        Assert.Equal(string.Format(System.Globalization.CultureInfo.InvariantCulture, met, _folder), NodeShim.EndedBefore(_folder, Node));
-        Assert.Equal(content, await File.ReadAllTextAsync(Path.Combine(_folder, "log", "new"), TestContext.Current.CancellationToken));
+        Assert.Equal(
+            string.Format(System.Globalization.CultureInfo.InvariantCulture, met, _folder),
+            NodeShim.EndedBefore(_folder, Node)
+        );
+        Assert.Equal(
+            content,
+            await File.ReadAllTextAsync(Path.Combine(_folder, "log", "new"), TestContext.Current.CancellationToken)
+        );
         Assert.Equal(0, (await RunAsync(environment, how)).ExitCode);
     }
 
@@ -75,8 +89,14 @@ public sealed class NodeShimTests : IDisposable
 
         Assert.Equal(Killed, (await RunAsync(environment, "linked")).ExitCode);
 
-        Assert.Equal(string.Format(System.Globalization.CultureInfo.InvariantCulture, met, _folder), NodeShim.EndedBefore(_folder, Node));
-        Assert.Equal(content, await File.ReadAllTextAsync(Path.Combine(_folder, "log", "named"), TestContext.Current.CancellationToken));
+        Assert.Equal(
+            string.Format(System.Globalization.CultureInfo.InvariantCulture, met, _folder),
+            NodeShim.EndedBefore(_folder, Node)
+        );
+        Assert.Equal(
+            content,
+            await File.ReadAllTextAsync(Path.Combine(_folder, "log", "named"), TestContext.Current.CancellationToken)
+        );
     }
 
     [Theory]
@@ -128,7 +148,13 @@ public sealed class NodeShimTests : IDisposable
         {
             var library = await NodeShim.BuildAsync(_folder);
             await File.WriteAllTextAsync(Path.Combine(_folder, "writer.c"), Program);
-            await Tool.RunAsync("gcc", "-o", Path.Combine(_folder, "writer"), Path.Combine(_folder, "writer.c"), "-ldl");
+            await Tool.RunAsync(
+                "gcc",
+                "-o",
+                Path.Combine(_folder, "writer"),
+                Path.Combine(_folder, "writer.c"),
+                "-ldl"
+            );
             return await NodeShim.PrepareAsync(_folder, library, Node);
         }
         catch (HarnessException unable)
@@ -138,9 +164,16 @@ public sealed class NodeShimTests : IDisposable
         }
     }
 
-    private async Task<(int ExitCode, string Last)> RunAsync(IReadOnlyDictionary<string, string> environment, string how)
+    private async Task<(int ExitCode, string Last)> RunAsync(
+        IReadOnlyDictionary<string, string> environment,
+        string how
+    )
     {
-        var start = new ProcessStartInfo(Path.Combine(_folder, "writer"), [how]) { WorkingDirectory = _folder, RedirectStandardOutput = true };
+        var start = new ProcessStartInfo(Path.Combine(_folder, "writer"), [how])
+        {
+            WorkingDirectory = _folder,
+            RedirectStandardOutput = true,
+        };
         foreach (var (name, value) in environment)
         {
             start.Environment[name] = value;

@@ -127,7 +127,9 @@ public sealed class DoorTests : IDisposable
     {
         _door.Close();
         using var refused = new Socket(SocketType.Stream, ProtocolType.Tcp);
-        var error = await Assert.ThrowsAsync<SocketException>(() => refused.ConnectAsync(IPAddress.Loopback, _door.Port, TestContext.Current.CancellationToken).AsTask());
+        var error = await Assert.ThrowsAsync<SocketException>(() =>
+            refused.ConnectAsync(IPAddress.Loopback, _door.Port, TestContext.Current.CancellationToken).AsTask()
+        );
         Assert.Equal(SocketError.ConnectionRefused, error.SocketErrorCode);
 
         _door.Open();
@@ -137,15 +139,24 @@ public sealed class DoorTests : IDisposable
     }
 
     [Fact]
-    public void Weather_adds_up() => Assert.Equal(
-        new Weather(Cut: true, Delay: 15, Jitter: 3, Loss: 20, BytesASecond: 100),
-        new Weather(Cut: true, Delay: 10, BytesASecond: 100) + new Weather(Delay: 5, Jitter: 3, Loss: 20, BytesASecond: 400));
+    public void Weather_adds_up() =>
+        Assert.Equal(
+            new Weather(Cut: true, Delay: 15, Jitter: 3, Loss: 20, BytesASecond: 100),
+            new Weather(Cut: true, Delay: 10, BytesASecond: 100)
+                + new Weather(Delay: 5, Jitter: 3, Loss: 20, BytesASecond: 400)
+        );
 
     private async Task<(Socket Caller, Socket Called)> ConnectAsync()
     {
         var caller = new Socket(SocketType.Stream, ProtocolType.Tcp);
         await caller.ConnectAsync(IPAddress.Loopback, _door.Port, TestContext.Current.CancellationToken);
-        return (caller, await _node.AcceptSocketAsync(TestContext.Current.CancellationToken).AsTask().WaitAsync(_bound, TestContext.Current.CancellationToken));
+        return (
+            caller,
+            await _node
+                .AcceptSocketAsync(TestContext.Current.CancellationToken)
+                .AsTask()
+                .WaitAsync(_bound, TestContext.Current.CancellationToken)
+        );
     }
 
     private static async Task SayAsync(Socket socket, params string[] words)
@@ -162,7 +173,9 @@ public sealed class DoorTests : IDisposable
         using var expiry = new CancellationTokenSource(_bound);
         while (read < bytes)
         {
-            read += await socket.ReceiveAsync(buffer.AsMemory(read), expiry.Token) is var more and > 0 ? more : throw new EndOfStreamException();
+            read += await socket.ReceiveAsync(buffer.AsMemory(read), expiry.Token) is var more and > 0
+                ? more
+                : throw new EndOfStreamException();
         }
 
         return System.Text.Encoding.ASCII.GetString(buffer);
@@ -181,6 +194,6 @@ public sealed class DoorTests : IDisposable
         }
     }
 
-    private static async Task EventuallyAsync(Func<bool> question) => Assert.True(
-        await RaftCluster.Chaos.Cluster.Until.IsAsync(_bound, () => Task.FromResult(question())));
+    private static async Task EventuallyAsync(Func<bool> question) =>
+        Assert.True(await RaftCluster.Chaos.Cluster.Until.IsAsync(_bound, () => Task.FromResult(question())));
 }

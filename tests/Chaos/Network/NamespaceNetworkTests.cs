@@ -33,7 +33,11 @@ public sealed class NamespaceNetworkTests : IAsyncLifetime
     [Fact]
     public async Task A_way_is_cut_in_one_direction_and_mended()
     {
-        var (cut, back, other) = (Network.Ways((from, to) => (from, to) == ("n1", "n2")), Way("n2", "n1"), Way("n1", "n3"));
+        var (cut, back, other) = (
+            Network.Ways((from, to) => (from, to) == ("n1", "n2")),
+            Way("n2", "n1"),
+            Way("n1", "n3")
+        );
         Assert.True(await EventuallyAsync(() => IsReachedAsync("n1", "n2")));
 
         await Network.AddAsync(cut, new Weather(Cut: true));
@@ -111,13 +115,17 @@ public sealed class NamespaceNetworkTests : IAsyncLifetime
     private IReadOnlyList<Way> Way(string one, string other) => Network.Ways((from, to) => (from, to) == (one, other));
 
     /// <summary>A busy machine may give up too soon: who can be reached is asked again.</summary>
-    private static Task<bool> EventuallyAsync(Func<Task<bool>> isReached) => RaftCluster.Chaos.Cluster.Until.IsAsync(TimeSpan.FromMinutes(2), isReached);
+    private static Task<bool> EventuallyAsync(Func<Task<bool>> isReached) =>
+        RaftCluster.Chaos.Cluster.Until.IsAsync(TimeSpan.FromMinutes(2), isReached);
 
     private async Task<bool> IsReachedAsync(string from, string to)
     {
         var host = Network.Members.Single(member => member.Id == to).Url.Host;
         var launcher = Network.LauncherOf(from);
-        var said = await Tool.TryAsync(launcher[0], [.. launcher.Skip(1), "timeout", "2", "bash", "-c", $"< /dev/tcp/{host}/9"]);
+        var said = await Tool.TryAsync(
+            launcher[0],
+            [.. launcher.Skip(1), "timeout", "2", "bash", "-c", $"< /dev/tcp/{host}/9"]
+        );
         return said?.Contains("refused", StringComparison.Ordinal) == true;
     }
 
@@ -128,7 +136,11 @@ public sealed class NamespaceNetworkTests : IAsyncLifetime
         bound.CancelAfter(_bound);
         try
         {
-            await socket.ConnectAsync(IPAddress.Parse(Network.Members.Single(member => member.Id == to).Url.Host), 9, bound.Token);
+            await socket.ConnectAsync(
+                IPAddress.Parse(Network.Members.Single(member => member.Id == to).Url.Host),
+                9,
+                bound.Token
+            );
             return true;
         }
         catch (SocketException answered)

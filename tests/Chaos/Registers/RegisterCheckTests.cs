@@ -12,7 +12,10 @@ public sealed class RegisterCheckTests
     {
         Operation[] operations =
         [
-            Ops.Write("a", "1", 0, 1), Ops.Write("b", "2", 2, 3), Ops.Read("a", "1", 4, 5), Ops.Read("b", "2", 6, 7),
+            Ops.Write("a", "1", 0, 1),
+            Ops.Write("b", "2", 2, 3),
+            Ops.Read("a", "1", 4, 5),
+            Ops.Read("b", "2", 6, 7),
         ];
 
         Assert.Empty(Judge(operations));
@@ -24,7 +27,16 @@ public sealed class RegisterCheckTests
     {
         Assert.Empty(Judge([Ops.Write("a", "1", 0, 1).Unknown(), Ops.Read("a", "1", 2, 3)]));
         Assert.Single(Judge([Ops.Write("a", "1", 0, 1).Failed(), Ops.Read("a", "1", 2, 3)]));
-        Assert.Single(Judge([Ops.Write("a", "1", 0, 1) with { Outcome = Outcome.Dishonest }, Ops.Read("a", "1", 2, 3), Ops.Read("a", null, 4, 5)]));
+        Assert.Single(
+            Judge([
+                Ops.Write("a", "1", 0, 1) with
+                {
+                    Outcome = Outcome.Dishonest,
+                },
+                Ops.Read("a", "1", 2, 3),
+                Ops.Read("a", null, 4, 5),
+            ])
+        );
     }
 
     [Fact]
@@ -36,43 +48,59 @@ public sealed class RegisterCheckTests
     }
 
     [Fact]
-    public void Reads_that_may_be_old_say_nothing_here() => Assert.Empty(Judge(
-        [Ops.Write("a", "1", 0, 1), Ops.Read("a", null, 2, 3, consistency: Consistency.Local)]));
+    public void Reads_that_may_be_old_say_nothing_here() =>
+        Assert.Empty(Judge([Ops.Write("a", "1", 0, 1), Ops.Read("a", null, 2, 3, consistency: Consistency.Local)]));
 
     [Fact]
     public void The_evidence_is_what_is_needed_and_no_more()
     {
-        var around = Enumerable.Range(0, 40).SelectMany(at => new[]
-        {
-            Ops.Write("a", $"w{at}", 10 * at, (10 * at) + 2),
-            Ops.Read("a", $"w{at}", (10 * at) + 3, (10 * at) + 4),
-            Ops.Mismatch("a", "never", "x", (10 * at) + 5, (10 * at) + 6),
-        }).ToList();
+        var around = Enumerable
+            .Range(0, 40)
+            .SelectMany(at =>
+                new[]
+                {
+                    Ops.Write("a", $"w{at}", 10 * at, (10 * at) + 2),
+                    Ops.Read("a", $"w{at}", (10 * at) + 3, (10 * at) + 4),
+                    Ops.Mismatch("a", "never", "x", (10 * at) + 5, (10 * at) + 6),
+                }
+            )
+            .ToList();
         around.Add(Ops.Read("a", "w3", 500, 501));
 
         var evidence = Assert.Single(Judge(around)).Evidence;
 
         // A write, one that came after it, and a read that saw the first.
-        Assert.Equal(["w3", "w39"], evidence.Where(each => each.Kind == OperationKind.Write).Select(each => each.Value).Order());
+        Assert.Equal(
+            ["w3", "w39"],
+            evidence.Where(each => each.Kind == OperationKind.Write).Select(each => each.Value).Order()
+        );
         Assert.Equal("w3", Assert.Single(evidence, each => each.Kind == OperationKind.Read).Result);
         Assert.Equal(3, evidence.Count);
     }
 
     [Fact]
-    public void The_evidence_is_never_sound_itself() => Gen.Select(Gen.Int[0, 3], Gen.Int[0, 3], Gen.Int[0, 40], Gen.Int[1, 12], Gen.Int[0, 9])
-        .Array[3, 12].Seeded().Sample(
-            made =>
-            {
-                List<Operation> operations = [.. made.Select((each, at) => Made(at, each))];
-                Assert.All(Judge(operations), violation => Assert.True(RegisterCheck.IsBroken(violation.Evidence)));
-            },
-            iter: 2_000);
+    public void The_evidence_is_never_sound_itself() =>
+        Gen.Select(Gen.Int[0, 3], Gen.Int[0, 3], Gen.Int[0, 40], Gen.Int[1, 12], Gen.Int[0, 9])
+            .Array[3, 12]
+            .Seeded()
+            .Sample(
+                made =>
+                {
+                    List<Operation> operations = [.. made.Select((each, at) => Made(at, each))];
+                    Assert.All(Judge(operations), violation => Assert.True(RegisterCheck.IsBroken(violation.Evidence)));
+                },
+                iter: 2_000
+            );
 
     [Fact]
     public void Too_much_that_is_open_is_told()
     {
         var told = new List<string>();
-        Operation[] operations = [.. Enumerable.Range(0, 70).Select(at => Ops.Write("a", $"{at}", at, at + 1).Unknown()), Ops.Read("a", null, 80, 81)];
+        Operation[] operations =
+        [
+            .. Enumerable.Range(0, 70).Select(at => Ops.Write("a", $"{at}", at, at + 1).Unknown()),
+            Ops.Read("a", null, 80, 81),
+        ];
 
         Assert.Empty(RegisterCheck.Judge(operations, told.Add));
         Assert.StartsWith("a: ", Assert.Single(told), StringComparison.Ordinal);

@@ -22,7 +22,10 @@ public sealed class ScheduleTests
         var plan = Of(1);
 
         Assert.True(plan.Count > FaultList.All.Count);
-        Assert.Equal(FaultList.All.Count, plan.Take(FaultList.All.Count).Select(planned => planned.Fault).Distinct().Count());
+        Assert.Equal(
+            FaultList.All.Count,
+            plan.Take(FaultList.All.Count).Select(planned => planned.Fault).Distinct().Count()
+        );
     }
 
     [Fact]
@@ -42,7 +45,10 @@ public sealed class ScheduleTests
         var ends = plan.Where(planned => planned.Fault.Name is "kill-all" or "power-all").ToList();
 
         Assert.InRange(ends.Count / (double)plan.Count, 0.35, 0.65);
-        Assert.All(ends, planned => Assert.True(planned.Waits, "it meets all nodes, so it begins when nothing else is in force"));
+        Assert.All(
+            ends,
+            planned => Assert.True(planned.Waits, "it meets all nodes, so it begins when nothing else is in force")
+        );
         Assert.True(plan.Select(planned => planned.Fault).Distinct().Count() > 20);
     }
 
@@ -111,7 +117,10 @@ public sealed class ScenarioTests : IDisposable
     [Fact]
     public void Steps_are_planned_in_the_order_of_time()
     {
-        var plan = Read("""{"nodes":5,"steps":[{"at":9,"fault":"kill-all"},{"at":2.5,"fault":"isolate-leader","for":4}]}""").Plan();
+        var plan = Read(
+                """{"nodes":5,"steps":[{"at":9,"fault":"kill-all"},{"at":2.5,"fault":"isolate-leader","for":4}]}"""
+            )
+            .Plan();
 
         Assert.Equal(["isolate-leader", "kill-all"], plan.Select(planned => planned.Fault.Name));
         Assert.Equal((TimeSpan.FromSeconds(2.5), TimeSpan.FromSeconds(4)), (plan[0].At, plan[0].Hold));

@@ -9,10 +9,17 @@ public sealed class SiteChecksTests
 {
     private static readonly Shown[] _sound =
     [
-        new("newest", "k", "row", 2), new("newest", "k", "lost", 3),
-        new("left", "a", "row", 4, 10, 1), new("right", "a", "row", 4, 10, 1), new("left", "b", "row", 5, 11, 1), new("right", "b", "row", 5, 11, 1),
-        new("sums", "count", "row", 2), new("home", "h", "row", 6),
-        new("lives", "7-ended", "row", 0), new("lives", "7", "row", 1), new("lives", "8-ended", "row", 0),
+        new("newest", "k", "row", 2),
+        new("newest", "k", "lost", 3),
+        new("left", "a", "row", 4, 10, 1),
+        new("right", "a", "row", 4, 10, 1),
+        new("left", "b", "row", 5, 11, 1),
+        new("right", "b", "row", 5, 11, 1),
+        new("sums", "count", "row", 2),
+        new("home", "h", "row", 6),
+        new("lives", "7-ended", "row", 0),
+        new("lives", "7", "row", 1),
+        new("lives", "8-ended", "row", 0),
     ];
 
     [Fact]
@@ -24,12 +31,23 @@ public sealed class SiteChecksTests
         Assert.Equal([Promise.NothingComesFromNowhere], Judge(_sound.Append(new("newest", "k", "lost", 9))));
         Assert.Empty(Judge(_sound, _sound.Append(new("newest", "k", "lost", 1))));
         Assert.Equal([Promise.SitesAreEqual], Judge(_sound, _sound.Append(new("newest", "k", "lost", 0))));
-        Assert.Equal([Promise.TransactionsAreAtomic], Judge(_sound.Select(value => value.Table == "right" ? value with { Revision = 12 } : value)));
-        Assert.Equal([Promise.CausesComeFirst], Judge(_sound.Select(value => value.Key == "a" ? value with { Revision = 12 } : value)));
-        Assert.Equal([Promise.ExactlyOnce], Judge(_sound.Select(value => value with { Version = 2 })));
-        Assert.Equal([Promise.MergesAreExact], Judge(_sound.Select(value => value.Table == "sums" ? value with { Id = 3 } : value)));
         Assert.Equal(
-            [Promise.MergesAreExact], Judge(_sound.Select(value => value.Key == "7" ? value with { Id = -9 } : value)));
+            [Promise.TransactionsAreAtomic],
+            Judge(_sound.Select(value => value.Table == "right" ? value with { Revision = 12 } : value))
+        );
+        Assert.Equal(
+            [Promise.CausesComeFirst],
+            Judge(_sound.Select(value => value.Key == "a" ? value with { Revision = 12 } : value))
+        );
+        Assert.Equal([Promise.ExactlyOnce], Judge(_sound.Select(value => value with { Version = 2 })));
+        Assert.Equal(
+            [Promise.MergesAreExact],
+            Judge(_sound.Select(value => value.Table == "sums" ? value with { Id = 3 } : value))
+        );
+        Assert.Equal(
+            [Promise.MergesAreExact],
+            Judge(_sound.Select(value => value.Key == "7" ? value with { Id = -9 } : value))
+        );
         Assert.Equal([Promise.MergesAreExact], Judge(_sound.Where(value => value.Key != "7")));
         Assert.Equal([Promise.NothingComesBack], Judge(_sound.Append(new("lives", "8", "row", 10))));
         Assert.Equal([Promise.Linearizable], Judge(_sound.Where(value => value.Table != "home")));
@@ -81,6 +99,12 @@ public sealed class SiteChecksTests
         history.Add(new SiteWrite(5, "s2", "left", "b", [4], Fate.Done, 0));
         history.Add(new SiteWrite(1, "s2", "lives", "7", [], Fate.Done, 0));
         history.Steps.Enqueue(("h", new RegisterStep(StepKind.Write, 0, 6, -20, -10)));
-        return [.. SiteChecks.Of(history, [.. sites.Select(values => new SitePicture("s", [.. values]))]).Select(violation => violation.Promise).Distinct()];
+        return
+        [
+            .. SiteChecks
+                .Of(history, [.. sites.Select(values => new SitePicture("s", [.. values]))])
+                .Select(violation => violation.Promise)
+                .Distinct(),
+        ];
     }
 }

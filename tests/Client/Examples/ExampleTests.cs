@@ -10,15 +10,23 @@ public sealed partial class ExampleTests
 {
     private static readonly string[] _pages =
     [
-        "README.md", "src/Client/README.md", "docs/develop/dotnet.md", "src/Integrations/Caching/README.md",
-        "src/Integrations/Configuration/README.md", "src/Integrations/Locks/README.md",
+        "README.md",
+        "src/Client/README.md",
+        "docs/develop/dotnet.md",
+        "src/Integrations/Caching/README.md",
+        "src/Integrations/Configuration/README.md",
+        "src/Integrations/Locks/README.md",
         "src/Integrations/Testing/README.md",
     ];
 
     private static readonly Dictionary<string, string> _compiled = Region()
-        .Matches(string.Concat(Directory
-            .EnumerateFiles(Path.Combine(Repository.Root, "tests/Client/Examples"), "*Examples.cs")
-            .Select(File.ReadAllText)))
+        .Matches(
+            string.Concat(
+                Directory
+                    .EnumerateFiles(Path.Combine(Repository.Root, "tests/Client/Examples"), "*Examples.cs")
+                    .Select(File.ReadAllText)
+            )
+        )
         .ToDictionary(region => region.Groups["name"].Value, region => Flush(region.Groups["code"].Value));
 
     [Fact]
@@ -44,7 +52,10 @@ public sealed partial class ExampleTests
     {
         var shown = InApi().Concat(InPages()).Select(example => example.Code).ToHashSet();
 
-        Assert.All(_compiled, region => Assert.True(shown.Contains(region.Value), $"no page shows the region '{region.Key}'"));
+        Assert.All(
+            _compiled,
+            region => Assert.True(shown.Contains(region.Value), $"no page shows the region '{region.Key}'")
+        );
     }
 
     [Theory]
@@ -55,7 +66,9 @@ public sealed partial class ExampleTests
         Assert.Contains(InApi(), example => example.Place.Contains(member, StringComparison.Ordinal));
 
     private static IEnumerable<(string Place, string Code)> InApi() =>
-        from member in XDocument.Load(Path.ChangeExtension(typeof(RaftClusterClient).Assembly.Location, ".xml")).Descendants("member")
+        from member in XDocument
+            .Load(Path.ChangeExtension(typeof(RaftClusterClient).Assembly.Location, ".xml"))
+            .Descendants("member")
         from code in member.Descendants("code")
         select ((string)member.Attribute("name")!, Flush(code.Value));
 
@@ -68,7 +81,9 @@ public sealed partial class ExampleTests
     private static string Flush(string code)
     {
         var lines = code.TrimEnd().Split('\n').SkipWhile(string.IsNullOrWhiteSpace).ToArray();
-        var indentation = lines.Where(line => line.Trim().Length > 0).Min(line => line.Length - line.TrimStart().Length);
+        var indentation = lines
+            .Where(line => line.Trim().Length > 0)
+            .Min(line => line.Length - line.TrimStart().Length);
         return string.Join('\n', lines.Select(line => line.Trim().Length == 0 ? "" : line[indentation..].TrimEnd()));
     }
 

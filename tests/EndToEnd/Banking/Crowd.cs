@@ -1,6 +1,8 @@
 namespace RaftCluster.Tests.EndToEnd.Banking;
 
-/// <summary>Clients that work until they are told to stop. What ends one of them before its time is a failure of the test.</summary>
+/// <summary>
+/// Clients that work until they are told to stop. What ends one of them before its time is a failure of the test.
+/// </summary>
 internal abstract class Crowd : IAsyncDisposable
 {
     private readonly CancellationTokenSource _end = new();
@@ -11,7 +13,8 @@ internal abstract class Crowd : IAsyncDisposable
 
     /// <summary>Starts them.</summary>
     /// <param name="count">How many.</param>
-    public void Start(int count) => _clients = [.. Enumerable.Range(0, count).Select(number => Task.Run(() => WorkAsync(number)))];
+    public void Start(int count) =>
+        _clients = [.. Enumerable.Range(0, count).Select(number => Task.Run(() => WorkAsync(number)))];
 
     /// <summary>Throws what ended one of them before its time.</summary>
     public Task CheckAsync() => Task.WhenAll(_clients.Where(client => client.IsCompleted));

@@ -6,7 +6,8 @@ namespace RaftCluster.Tests.EndToEnd.Banking;
 
 /// <summary>
 /// Clients that move money through all nodes in turn: by adding, and by comparing revisions of what they read from any
-/// node's own, perhaps old, copy. Most carry an idempotency key and are sent until they are settled; the others are sent once.
+/// node's own, perhaps old, copy. Most carry an idempotency key and are sent until they are settled; the others are
+/// sent once.
 /// </summary>
 internal sealed class Tellers(TestCluster cluster) : Crowd
 {
@@ -32,9 +33,18 @@ internal sealed class Tellers(TestCluster cluster) : Crowd
             var from = new Account(random.Next(Account.Count));
             var to = new Account((from.Number + 1 + random.Next(Account.Count - 1)) % Account.Count);
             var (amount, isKeyed) = (1 + random.Next(200), random.Next(4) > 0);
-            var transfer = random.Next(2) == 0
-                ? Transfer.Of(id, from, to, amount, isKeyed, from.Has(amount), $"{from.Add(-amount)},{to.Add(amount)}")
-                : await ReadAsync(id, from, to, amount, isKeyed, first);
+            var transfer =
+                random.Next(2) == 0
+                    ? Transfer.Of(
+                        id,
+                        from,
+                        to,
+                        amount,
+                        isKeyed,
+                        from.Has(amount),
+                        $"{from.Add(-amount)},{to.Add(amount)}"
+                    )
+                    : await ReadAsync(id, from, to, amount, isKeyed, first);
             if (transfer is not null)
             {
                 var settled = isKeyed ? await SettleAsync(transfer, first) : await TryAsync(transfer, Node(first));
@@ -47,7 +57,9 @@ internal sealed class Tellers(TestCluster cluster) : Crowd
         }
     }
 
-    /// <summary>Reads both accounts as some node has them, and makes the transfer that holds if they are still so.</summary>
+    /// <summary>
+    /// Reads both accounts as some node has them, and makes the transfer that holds if they are still so.
+    /// </summary>
     private async Task<Transfer?> ReadAsync(string id, Account from, Account to, int amount, bool isKeyed, int first)
     {
         try
@@ -56,9 +68,14 @@ internal sealed class Tellers(TestCluster cluster) : Crowd
             return payer is null || payee is null
                 ? null
                 : Transfer.Of(
-                    id, from, to, amount, isKeyed,
+                    id,
+                    from,
+                    to,
+                    amount,
+                    isKeyed,
                     $"{from.IsAt(payer.Value.Revision)},{to.IsAt(payee.Value.Revision)}",
-                    $"{from.Set(payer.Value.Balance - amount)},{to.Set(payee.Value.Balance + amount)}");
+                    $"{from.Set(payer.Value.Balance - amount)},{to.Set(payee.Value.Balance + amount)}"
+                );
         }
         catch (HttpRequestException)
         {
@@ -69,13 +86,22 @@ internal sealed class Tellers(TestCluster cluster) : Crowd
 
     private static async Task<(string Revision, long Balance)?> ReadAsync(Account account, NodeProcess node)
     {
-        var answer = await node.Client.SendAsync(HttpMethod.Get, account.Path, body: null, ("Raft-Consistency", "local"));
+        var answer = await node.Client.SendAsync(
+            HttpMethod.Get,
+            account.Path,
+            body: null,
+            ("Raft-Consistency", "local")
+        );
         // A node that was started again may not have the opening of the bank yet.
         Assert.True(answer.Status is 200 or 404 or 503 or 504, answer.ToString());
         return answer.Status != 200
             ? null
-            : (answer.Headers["ETag"].Trim('"'),
-                account.HasColumns ? Account.Balance(answer.Json) : long.Parse(answer.Text, CultureInfo.InvariantCulture));
+            : (
+                answer.Headers["ETag"].Trim('"'),
+                account.HasColumns
+                    ? Account.Balance(answer.Json)
+                    : long.Parse(answer.Text, CultureInfo.InvariantCulture)
+            );
     }
 
     /// <summary>Sends it once, without a key: what is unknown stays unknown.</summary>
@@ -88,31 +114,43 @@ internal sealed class Tellers(TestCluster cluster) : Crowd
         }
         catch (HttpRequestException unreached)
         {
-            return new(transfer, unreached.HttpRequestError == HttpRequestError.ConnectionError ? Fate.Refused : Fate.Unknown, "");
+            return new(
+                transfer,
+                unreached.HttpRequestError == HttpRequestError.ConnectionError ? Fate.Refused : Fate.Unknown,
+                ""
+            );
         }
     }
 
     /// <summary>Sends it under its key, to one node after the other, until it is known what became of it.</summary>
-    private Task<Settled> SettleAsync(Transfer transfer, int first) => Eventually.HasAsync(
-        $"the transfer {transfer.Id} is settled",
-        SettleBound,
-        async () =>
-        {
-            try
+    private Task<Settled> SettleAsync(Transfer transfer, int first) =>
+        Eventually.HasAsync(
+            $"the transfer {transfer.Id} is settled",
+            SettleBound,
+            async () =>
             {
-                var answer = await SendAsync(transfer, Node(first++));
-                var fate = Read(answer, isKeyed: true);
-                return fate is Fate.Done or Fate.Declined ? new Settled(transfer, fate, answer.Text) : null;
+                try
+                {
+                    var answer = await SendAsync(transfer, Node(first++));
+                    var fate = Read(answer, isKeyed: true);
+                    return fate is Fate.Done or Fate.Declined ? new Settled(transfer, fate, answer.Text) : null;
+                }
+                catch (HttpRequestException)
+                {
+                    return null;
+                }
             }
-            catch (HttpRequestException)
-            {
-                return null;
-            }
-        });
+        );
 
     /// <summary>Sends it under its key.</summary>
-    public static Task<Answer> SendAsync(Transfer transfer, NodeProcess node) => node.Client.SendAsync(
-        HttpMethod.Post, "/v1/txn", transfer.Body, ("Idempotency-Key", transfer.Id), ("Raft-Wait", "2s"));
+    public static Task<Answer> SendAsync(Transfer transfer, NodeProcess node) =>
+        node.Client.SendAsync(
+            HttpMethod.Post,
+            "/v1/txn",
+            transfer.Body,
+            ("Idempotency-Key", transfer.Id),
+            ("Raft-Wait", "2s")
+        );
 
     private static Fate Read(Answer answer, bool isKeyed)
     {
@@ -128,7 +166,10 @@ internal sealed class Tellers(TestCluster cluster) : Crowd
             case "not-applied":
                 return Fate.Refused;
             case "unknown":
-                Assert.True(retryable == isKeyed, $"an unknown outcome may be settled by its key, and without one must not be tried: {answer}");
+                Assert.True(
+                    retryable == isKeyed,
+                    $"an unknown outcome may be settled by its key, and without one must not be tried: {answer}"
+                );
                 return Fate.Unknown;
             default:
                 Assert.Fail($"no outcome of a transaction: {answer}");

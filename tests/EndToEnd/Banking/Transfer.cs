@@ -1,6 +1,9 @@
 namespace RaftCluster.Tests.EndToEnd.Banking;
 
-/// <summary>A transfer that was tried. It leaves a row of its own, in the same transaction, by which it is known to have happened.</summary>
+/// <summary>
+/// A transfer that was tried. It leaves a row of its own, in the same transaction, by which it is known to have
+/// happened.
+/// </summary>
 /// <param name="Id">Its name, and the idempotency key when it has one.</param>
 /// <param name="From">Who pays.</param>
 /// <param name="To">Who is paid.</param>
@@ -13,13 +16,23 @@ internal sealed record Transfer(string Id, Account From, Account To, int Amount,
     public const string Prefix = "transfers/";
 
     /// <summary>A transfer that holds if its conditions do.</summary>
-    public static Transfer Of(string id, Account from, Account to, int amount, bool isKeyed, string conditions, string moves) => new(
-        id,
-        from,
-        to,
-        amount,
-        $"{{\"if\":[{conditions}],\"then\":[{moves},{{\"op\":\"put\",\"key\":\"{Prefix}{id}\",\"value\":\"{from.Number} {to.Number} {amount}\"}}]}}",
-        isKeyed);
+    public static Transfer Of(
+        string id,
+        Account from,
+        Account to,
+        int amount,
+        bool isKeyed,
+        string conditions,
+        string moves
+    ) =>
+        new(
+            id,
+            from,
+            to,
+            amount,
+            $"{{\"if\":[{conditions}],\"then\":[{moves},{{\"op\":\"put\",\"key\":\"{Prefix}{id}\",\"value\":\"{from.Number} {to.Number} {amount}\"}}]}}",
+            isKeyed
+        );
 }
 
 /// <summary>What a client knows of its transfer.</summary>

@@ -40,7 +40,8 @@ internal sealed record Answer(int Status, IReadOnlyDictionary<string, string> He
         $"{Status} {(Body.Length <= 1_000 ? Text : $"{Body.Length} bytes")} [{string.Join(", ", Headers.Where(h => h.Key.StartsWith("Raft-", StringComparison.OrdinalIgnoreCase)).Select(h => $"{h.Key}: {h.Value}"))}]";
 
     private string? Problem(string field) =>
-        Headers.GetValueOrDefault("Content-Type") is { } type && type.StartsWith("application/problem+json", StringComparison.Ordinal)
+        Headers.GetValueOrDefault("Content-Type") is { } type
+        && type.StartsWith("application/problem+json", StringComparison.Ordinal)
         && Json.TryGetProperty(field, out var value)
             ? value.GetString()
             : null;

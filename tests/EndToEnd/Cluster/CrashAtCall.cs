@@ -19,7 +19,11 @@ internal sealed class CrashAtCall
     {
         try
         {
-            return new CrashAtCall(folder, node, await NodeShim.PrepareAsync(folder, await NodeShim.BuildAsync(folder), node));
+            return new CrashAtCall(
+                folder,
+                node,
+                await NodeShim.PrepareAsync(folder, await NodeShim.BuildAsync(folder), node)
+            );
         }
         catch (HarnessException unable)
         {
@@ -38,16 +42,18 @@ internal sealed class CrashAtCall
     /// <param name="call"><c>write</c>, <c>sync</c> or <c>rename</c>.</param>
     /// <param name="part">What is in the path of the files whose calls count.</param>
     /// <param name="number">Before which: 1 is the next.</param>
-    public void Begin(string call, string part, int number) => NodeShim.EndBefore(
-        _folder,
-        _node,
-        call switch
-        {
-            "write" => DiskCalls.PositionedWrite,
-            "sync" => DiskCalls.DataSync,
-            "rename" => DiskCalls.Rename,
-            _ => throw new ArgumentOutOfRangeException(nameof(call), call, "none that is known"),
-        },
-        part,
-        number);
+    public void Begin(string call, string part, int number) =>
+        NodeShim.EndBefore(
+            _folder,
+            _node,
+            call switch
+            {
+                "write" => DiskCalls.PositionedWrite,
+                "sync" => DiskCalls.DataSync,
+                "rename" => DiskCalls.Rename,
+                _ => throw new ArgumentOutOfRangeException(nameof(call), call, "none that is known"),
+            },
+            part,
+            number
+        );
 }

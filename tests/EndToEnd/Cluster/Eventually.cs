@@ -2,10 +2,15 @@ using System.Diagnostics;
 
 namespace RaftCluster.Tests.EndToEnd.Cluster;
 
-/// <summary>Waits for what another process does: asks again until it is so, within a bound that is only ever reached by a fault.</summary>
+/// <summary>
+/// Waits for what another process does: asks again until it is so, within a bound that is only ever reached by a fault.
+/// </summary>
 internal static class Eventually
 {
-    /// <summary>No bound is shorter, whatever the caller thinks of this machine: a good one takes none of it, and a busy one may take much.</summary>
+    /// <summary>
+    /// No bound is shorter, whatever the caller thinks of this machine: a good one takes none of it, and a busy one may
+    /// take much.
+    /// </summary>
     private static readonly TimeSpan Least = TimeSpan.FromMinutes(4);
 
     /// <summary>Asks until there is an answer.</summary>
@@ -14,7 +19,11 @@ internal static class Eventually
     /// <param name="ask">The answer; null for not yet.</param>
     /// <param name="otherwise">Says what is there instead, for the message.</param>
     public static async Task<T> HasAsync<T>(
-        string what, TimeSpan within, Func<Task<T?>> ask, Func<string>? otherwise = null)
+        string what,
+        TimeSpan within,
+        Func<Task<T?>> ask,
+        Func<string>? otherwise = null
+    )
         where T : class
     {
         within = within < Least ? Least : within;
@@ -28,7 +37,9 @@ internal static class Eventually
 
             if (Stopwatch.GetElapsedTime(begun) > within)
             {
-                Assert.Fail($"not within {within.TotalSeconds} s: {what}{(otherwise is null ? "" : $"; instead: {otherwise()}")}");
+                Assert.Fail(
+                    $"not within {within.TotalSeconds} s: {what}{(otherwise is null ? "" : $"; instead: {otherwise()}")}"
+                );
             }
 
             // A long wait asks less often: each answer takes the processor from what is waited for.

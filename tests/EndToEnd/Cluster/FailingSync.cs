@@ -4,8 +4,8 @@ using RaftCluster.Chaos.Faults;
 namespace RaftCluster.Tests.EndToEnd.Cluster;
 
 /// <summary>
-/// A disk that from a moment on fails to bring anything to rest: in one node's process every fdatasync ends with EIO then,
-/// by a filter in the kernel, while writes go on to succeed.
+/// A disk that from a moment on fails to bring anything to rest: in one node's process every fdatasync ends with EIO
+/// then, by a filter in the kernel, while writes go on to succeed.
 /// </summary>
 internal sealed class FailingSync
 {

@@ -15,13 +15,15 @@ internal sealed class NodeClient : IDisposable
 
     public NodeClient(Uri url)
     {
-        _http = new HttpClient(new SocketsHttpHandler
-        {
-            AllowAutoRedirect = false,
-            UseCookies = false,
-            UseProxy = false,
-            ConnectTimeout = TimeSpan.FromSeconds(60),
-        })
+        _http = new HttpClient(
+            new SocketsHttpHandler
+            {
+                AllowAutoRedirect = false,
+                UseCookies = false,
+                UseProxy = false,
+                ConnectTimeout = TimeSpan.FromSeconds(60),
+            }
+        )
         {
             BaseAddress = url,
             Timeout = Hang,
@@ -39,7 +41,12 @@ internal sealed class NodeClient : IDisposable
     /// <summary>Sends any request.</summary>
     /// <exception cref="HttpRequestException">There was no answer, or not a whole one.</exception>
     /// <exception cref="TaskCanceledException">It hung.</exception>
-    public async Task<Answer> SendAsync(HttpMethod method, string target, string? body, params (string Name, string Value)[] headers)
+    public async Task<Answer> SendAsync(
+        HttpMethod method,
+        string target,
+        string? body,
+        params (string Name, string Value)[] headers
+    )
     {
         using var request = new HttpRequestMessage(method, target);
         foreach (var (name, value) in headers)
@@ -50,9 +57,11 @@ internal sealed class NodeClient : IDisposable
         if (body is not null)
         {
             request.Content = new StringContent(body);
-            if (target is "/v1/txn" or "/v1/compact" or "/v1/batch"
+            if (
+                target is "/v1/txn" or "/v1/compact" or "/v1/batch"
                 || target.StartsWith("/v1/tables/", StringComparison.Ordinal)
-                || target.StartsWith("/v1/sites/", StringComparison.Ordinal))
+                || target.StartsWith("/v1/sites/", StringComparison.Ordinal)
+            )
             {
                 request.Content.Headers.ContentType = new("application/json");
             }
@@ -62,9 +71,15 @@ internal sealed class NodeClient : IDisposable
         var bytes = await response.Content.ReadAsByteArrayAsync(TestContext.Current.CancellationToken);
         return new Answer(
             (int)response.StatusCode,
-            response.Headers.Concat(response.Content.Headers)
-                .ToDictionary(header => header.Key, header => string.Join(", ", header.Value), StringComparer.OrdinalIgnoreCase),
-            bytes);
+            response
+                .Headers.Concat(response.Content.Headers)
+                .ToDictionary(
+                    header => header.Key,
+                    header => string.Join(", ", header.Value),
+                    StringComparer.OrdinalIgnoreCase
+                ),
+            bytes
+        );
     }
 
     public void Dispose() => _http.Dispose();

@@ -59,7 +59,8 @@ internal sealed class NodeLog
     }
 
     /// <summary>The one line in which the node said why it ended.</summary>
-    public string LastWords() => Assert.Single(Errors, line => line.StartsWith("raftcluster-node: ", StringComparison.Ordinal));
+    public string LastWords() =>
+        Assert.Single(Errors, line => line.StartsWith("raftcluster-node: ", StringComparison.Ordinal));
 
     /// <summary>The last lines.</summary>
     public string Tail(int count)

@@ -18,9 +18,15 @@ internal sealed class NodeProcess(NodeSettings settings) : IAsyncDisposable
 
     static NodeProcess()
     {
-        // When the tests are stopped from outside, nobody disposes anything; and a signal ends a process without a word.
+        // When the tests are stopped from outside, nobody disposes anything; and a signal ends a process without a
+        // word.
         AppDomain.CurrentDomain.ProcessExit += (_, _) => KillAll();
-        _ends = [.. new[] { PosixSignal.SIGTERM, PosixSignal.SIGHUP, PosixSignal.SIGINT }.Select(signal => PosixSignalRegistration.Create(signal, _ => KillAll()))];
+        _ends =
+        [
+            .. new[] { PosixSignal.SIGTERM, PosixSignal.SIGHUP, PosixSignal.SIGINT }.Select(signal =>
+                PosixSignalRegistration.Create(signal, _ => KillAll())
+            ),
+        ];
     }
 
     /// <summary>How it is started.</summary>
@@ -62,7 +68,11 @@ internal sealed class NodeProcess(NodeSettings settings) : IAsyncDisposable
         Assert.False(IsUp, $"{Id} runs already");
         _log.Mark("started");
         var start = Program.With(settings.Arguments);
-        foreach (var name in start.Environment.Keys.Where(name => name.StartsWith("RAFT_", StringComparison.Ordinal)).ToList())
+        foreach (
+            var name in start
+                .Environment.Keys.Where(name => name.StartsWith("RAFT_", StringComparison.Ordinal))
+                .ToList()
+        )
         {
             start.Environment.Remove(name);
         }
@@ -124,12 +134,16 @@ internal sealed class NodeProcess(NodeSettings settings) : IAsyncDisposable
     /// <summary>Has it log in more detail, or as before.</summary>
     public void SwitchDetail() => Send(Signal.User1, "told to log in another detail");
 
-    /// <summary>Waits until it has written this: an answer may be here before the lines that were written first.</summary>
-    public Task SaysAsync(string what) => Eventually.HoldsAsync(
-        $"{Id} writes '{what}'",
-        TestCluster.StartBound,
-        () => Task.FromResult(_log.Tail(int.MaxValue).Contains(what, StringComparison.Ordinal)),
-        () => _log.Tail(50));
+    /// <summary>
+    /// Waits until it has written this: an answer may be here before the lines that were written first.
+    /// </summary>
+    public Task SaysAsync(string what) =>
+        Eventually.HoldsAsync(
+            $"{Id} writes '{what}'",
+            TestCluster.StartBound,
+            () => Task.FromResult(_log.Tail(int.MaxValue).Contains(what, StringComparison.Ordinal)),
+            () => _log.Tail(50)
+        );
 
     /// <summary>Waits for its end.</summary>
     /// <returns>Its exit code.</returns>
@@ -173,8 +187,10 @@ internal sealed class NodeProcess(NodeSettings settings) : IAsyncDisposable
     }
 
     /// <summary>The node of this build, or another one: deploy/package makes some.</summary>
-    public static NodeProgram Program { get; } = NodeProgram.Find(
-        Environment.GetEnvironmentVariable("RAFTCLUSTER_TEST_NODE") is { Length: > 0 } other ? other : null);
+    public static NodeProgram Program { get; } =
+        NodeProgram.Find(
+            Environment.GetEnvironmentVariable("RAFTCLUSTER_TEST_NODE") is { Length: > 0 } other ? other : null
+        );
 
     private static void KillAll()
     {

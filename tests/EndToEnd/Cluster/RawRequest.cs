@@ -12,12 +12,18 @@ internal sealed class RawRequest : IDisposable
     private readonly Socket _socket = new(SocketType.Stream, ProtocolType.Tcp);
 
     /// <summary>Sends a request without waiting for the answer.</summary>
-    public static async Task<RawRequest> SendAsync(NodeProcess node, string target, params (string Name, string Value)[] headers)
+    public static async Task<RawRequest> SendAsync(
+        NodeProcess node,
+        string target,
+        params (string Name, string Value)[] headers
+    )
     {
         var request = new RawRequest();
         var url = node.Settings.Http;
         var lines = string.Concat(headers.Select(header => $"{header.Name}: {header.Value}\r\n"));
-        var bytes = Encoding.ASCII.GetBytes($"GET {target} HTTP/1.1\r\nHost: {url.Authority}\r\nConnection: close\r\n{lines}\r\n");
+        var bytes = Encoding.ASCII.GetBytes(
+            $"GET {target} HTTP/1.1\r\nHost: {url.Authority}\r\nConnection: close\r\n{lines}\r\n"
+        );
         await request._socket.ConnectAsync(url.Host, url.Port, TestContext.Current.CancellationToken);
         await request._socket.SendAsync(bytes, TestContext.Current.CancellationToken);
         return request;

@@ -53,7 +53,8 @@ internal static class Readiness
                     return false;
                 }
             },
-            () => last);
+            () => last
+        );
     }
 }
 

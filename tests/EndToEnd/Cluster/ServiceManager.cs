@@ -19,13 +19,17 @@ internal sealed class ServiceManager : IDisposable
     }
 
     /// <summary>What a service is started with.</summary>
-    /// <param name="watchdog">The time without a heartbeat after which it would be ended; null for no such time.</param>
+    /// <param name="watchdog">
+    /// The time without a heartbeat after which it would be ended; null for no such time.
+    /// </param>
     public Dictionary<string, string> Environment(TimeSpan? watchdog = null)
     {
         var variables = new Dictionary<string, string> { ["NOTIFY_SOCKET"] = _path };
         if (watchdog is { } timeLimit)
         {
-            variables["WATCHDOG_USEC"] = ((long)timeLimit.TotalMicroseconds).ToString(System.Globalization.CultureInfo.InvariantCulture);
+            variables["WATCHDOG_USEC"] = ((long)timeLimit.TotalMicroseconds).ToString(
+                System.Globalization.CultureInfo.InvariantCulture
+            );
         }
 
         return variables;

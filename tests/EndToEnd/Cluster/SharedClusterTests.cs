@@ -1,14 +1,15 @@
 namespace RaftCluster.Tests.EndToEnd.Cluster;
 
 /// <summary>
-/// Tests that share the cluster of their class, one after the other: a start costs more than most tests. Each takes names of its own for
-/// rows and locks, and may kill, pause and restart nodes; nobody joins, and nobody loses data.
+/// Tests that share the cluster of their class, one after the other: a start costs more than most tests. Each takes
+/// names of its own for rows and locks, and may kill, pause and restart nodes; nobody joins, and nobody loses data.
 /// </summary>
 public abstract class SharedClusterTests(SharedCluster shared) : ClusterTests, IClassFixture<SharedCluster>
 {
     private protected override Task<TestCluster> StartClusterAsync() => shared.OpenAsync(Count, Options);
 
-    private protected override ValueTask EndClusterAsync(TestCluster cluster, bool failed) => failed ? shared.DisposeAsync() : ValueTask.CompletedTask;
+    private protected override ValueTask EndClusterAsync(TestCluster cluster, bool failed) =>
+        failed ? shared.DisposeAsync() : ValueTask.CompletedTask;
 }
 
 /// <summary>The cluster of a class. After a test that failed, the next one gets a new one.</summary>

@@ -2,10 +2,14 @@ using RaftCluster.Tests.EndToEnd.Writing;
 
 namespace RaftCluster.Tests.EndToEnd.Cluster;
 
-/// <summary>Nodes as processes of their own, on free loopback ports, with data below one folder that goes with them.</summary>
+/// <summary>
+/// Nodes as processes of their own, on free loopback ports, with data below one folder that goes with them.
+/// </summary>
 internal sealed class TestCluster : IAsyncDisposable
 {
-    /// <summary>How long a node may take to serve after its start, on a machine that is busy with other things.</summary>
+    /// <summary>
+    /// How long a node may take to serve after its start, on a machine that is busy with other things.
+    /// </summary>
     public static readonly TimeSpan StartBound = TimeSpan.FromMinutes(4);
 
     private const int Attempts = 5;
@@ -78,7 +82,12 @@ internal sealed class TestCluster : IAsyncDisposable
         {
             // A port that another process takes is no reason to give the name to two nodes.
             var id = $"n{_made += 1}";
-            var node = new NodeProcess(NewSettings(id, Path.Combine(Folder, id), options) with { Join = through.Settings.Http });
+            var node = new NodeProcess(
+                NewSettings(id, Path.Combine(Folder, id), options) with
+                {
+                    Join = through.Settings.Http,
+                }
+            );
             node.Start();
             try
             {
@@ -98,7 +107,14 @@ internal sealed class TestCluster : IAsyncDisposable
     public static NodeSettings NewSettings(string id, string data, IReadOnlyList<string> options)
     {
         var ports = FreePorts.Find(2);
-        return new NodeSettings(id, data, new Uri($"http://127.0.0.1:{ports[0]}"), $"127.0.0.1:{ports[1]}", Members: null, options);
+        return new NodeSettings(
+            id,
+            data,
+            new Uri($"http://127.0.0.1:{ports[0]}"),
+            $"127.0.0.1:{ports[1]}",
+            Members: null,
+            options
+        );
     }
 
     /// <summary>From now on this node is none of the cluster's; its process has ended.</summary>
@@ -147,37 +163,45 @@ internal sealed class TestCluster : IAsyncDisposable
     public Task ReadyAsync() => _ready = EachReadyAsync();
 
     /// <summary>
-    /// A client in the background calls this between its requests. It then trickles while the test waits in <see cref="ReadyAsync"/>, and
-    /// leaves the processors to the nodes that start. Kills and elections meet its full speed.
+    /// A client in the background calls this between its requests. It then trickles while the test waits in
+    /// <see cref="ReadyAsync"/>, and leaves the processors to the nodes that start. Kills and elections meet its full
+    /// speed.
     /// </summary>
-    public Task GiveWayAsync() => _ready.IsCompleted ? Task.CompletedTask : Task.WhenAny(_ready, Task.Delay(250, CancellationToken.None));
+    public Task GiveWayAsync() =>
+        _ready.IsCompleted ? Task.CompletedTask : Task.WhenAny(_ready, Task.Delay(250, CancellationToken.None));
 
     /// <summary>Waits until a node leads, and a majority follows it in its term.</summary>
-    public Task<NodeProcess> LeaderAsync() => Eventually.HasAsync(
-        "a leader that a majority knows",
-        StartBound,
-        async () =>
-        {
-            var views = new List<View>();
-            foreach (var node in Awake)
+    public Task<NodeProcess> LeaderAsync() =>
+        Eventually.HasAsync(
+            "a leader that a majority knows",
+            StartBound,
+            async () =>
             {
-                if (await node.ViewAsync() is { } view)
+                var views = new List<View>();
+                foreach (var node in Awake)
                 {
-                    views.Add(view);
+                    if (await node.ViewAsync() is { } view)
+                    {
+                        views.Add(view);
+                    }
                 }
-            }
 
-            var leader = views.Where(view => view.Role == "leader").MaxBy(view => view.Term);
-            return leader is not null
-                && views.Count(view => view.Term == leader.Term && view.Leader == leader.Node) > Nodes.Count / 2
+                var leader = views.Where(view => view.Role == "leader").MaxBy(view => view.Term);
+                return
+                    leader is not null
+                    && views.Count(view => view.Term == leader.Term && view.Leader == leader.Node) > Nodes.Count / 2
                     ? Nodes.Single(node => node.Id == leader.Node)
                     : null;
-        });
+            }
+        );
 
     /// <summary>The nodes other than one.</summary>
     public IEnumerable<NodeProcess> Others(NodeProcess one) => Nodes.Where(node => node != one);
 
-    /// <summary>Waits until all nodes stand at one revision, at least <paramref name="least"/>, and holds them to one state hash there.</summary>
+    /// <summary>
+    /// Waits until all nodes stand at one revision, at least <paramref name="least"/>, and holds them to one state hash
+    /// there.
+    /// </summary>
     /// <returns>The revision.</returns>
     public async Task<long> SameStateAsync(long least, TimeSpan within)
     {
@@ -188,12 +212,16 @@ internal sealed class TestCluster : IAsyncDisposable
             async () =>
             {
                 views = await Task.WhenAll(Nodes.Select(node => node.ViewAsync()));
-                return views.All(view => view is not null && view.Revision >= least && view.Revision == views[0]!.Revision);
+                return views.All(view =>
+                    view is not null && view.Revision >= least && view.Revision == views[0]!.Revision
+                );
             },
-            () => string.Join("; ", views.Select(view => view?.ToString() ?? "no answer")));
+            () => string.Join("; ", views.Select(view => view?.ToString() ?? "no answer"))
+        );
         Assert.True(
             views.Select(view => view!.StateHash).Distinct().Count() == 1,
-            $"state hashes differ at one revision: {string.Join("; ", views.Select(view => view!.ToString()))}");
+            $"state hashes differ at one revision: {string.Join("; ", views.Select(view => view!.ToString()))}"
+        );
         return views[0]!.Revision;
     }
 
@@ -227,13 +255,19 @@ internal sealed class TestCluster : IAsyncDisposable
         var names = Enumerable.Range(0, count).Select(i => $"n{i + 1}").ToArray();
         var urls = Enumerable.Range(0, count).Select(i => new Uri($"http://127.0.0.1:{ports[i]}")).ToArray();
         var peers = Enumerable.Range(0, count).Select(i => $"127.0.0.1:{ports[count + i]}").ToArray();
-        var members = string.Join(',', Enumerable.Range(0, count)
-            .Select(i => $"{names[i]}={urls[i].GetLeftPart(UriPartial.Authority)}/{peers[i]}"));
+        var members = string.Join(
+            ',',
+            Enumerable.Range(0, count).Select(i => $"{names[i]}={urls[i].GetLeftPart(UriPartial.Authority)}/{peers[i]}")
+        );
         return new TestCluster(
             folder,
             [
-                .. Enumerable.Range(0, count).Select(i => new NodeProcess(new NodeSettings(
-                    names[i], Path.Combine(folder, names[i]), urls[i], peers[i], members, options))),
-            ]);
+                .. Enumerable
+                    .Range(0, count)
+                    .Select(i => new NodeProcess(
+                        new NodeSettings(names[i], Path.Combine(folder, names[i]), urls[i], peers[i], members, options)
+                    )),
+            ]
+        );
     }
 }

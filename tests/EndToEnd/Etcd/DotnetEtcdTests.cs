@@ -15,16 +15,40 @@ public sealed class DotnetEtcdTests(SharedCluster shared) : SharedClusterTests(s
     [Fact]
     public async Task Rows_transactions_leases_and_watches_work()
     {
-        using var client = new EtcdClient(Cluster.Endpoints, configureChannelOptions: static options => options.Credentials = ChannelCredentials.Insecure);
+        using var client = new EtcdClient(
+            Cluster.Endpoints,
+            configureChannelOptions: static options => options.Credentials = ChannelCredentials.Insecure
+        );
         await client.PutAsync("key", "one");
         Assert.Equal("one", await client.GetValAsync("key"));
 
         var lease = await client.LeaseGrantAsync(new LeaseGrantRequest { TTL = 60 });
-        var done = await client.TransactionAsync(new TxnRequest
-        {
-            Compare = { new Compare { Key = Text("key"), Target = Compare.Types.CompareTarget.Value, Value = Text("one") } },
-            Success = { new RequestOp { RequestPut = new PutRequest { Key = Text("leased"), Value = Text("1"), Lease = lease.ID } } },
-        });
+        var done = await client.TransactionAsync(
+            new TxnRequest
+            {
+                Compare =
+                {
+                    new Compare
+                    {
+                        Key = Text("key"),
+                        Target = Compare.Types.CompareTarget.Value,
+                        Value = Text("one"),
+                    },
+                },
+                Success =
+                {
+                    new RequestOp
+                    {
+                        RequestPut = new PutRequest
+                        {
+                            Key = Text("leased"),
+                            Value = Text("1"),
+                            Lease = lease.ID,
+                        },
+                    },
+                },
+            }
+        );
         Assert.True(done.Succeeded);
         await client.LeaseRevokeAsync(new LeaseRevokeRequest { ID = lease.ID });
         Assert.Equal("", await client.GetValAsync("leased"));
@@ -32,16 +56,25 @@ public sealed class DotnetEtcdTests(SharedCluster shared) : SharedClusterTests(s
         // From a revision on, so that nothing depends on when the watch begins.
         var seen = new TaskCompletionSource<Mvccpb.Event>(TaskCreationOptions.RunContinuationsAsynchronously);
         var watch = await client.WatchAsync(
-            new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Text("watched"), StartRevision = done.Header.Revision } },
-            (Action<WatchResponse>)(answer =>
+            new WatchRequest
             {
-                if (answer.Events.Count > 0)
+                CreateRequest = new WatchCreateRequest { Key = Text("watched"), StartRevision = done.Header.Revision },
+            },
+            (Action<WatchResponse>)(
+                answer =>
                 {
-                    seen.TrySetResult(answer.Events[0]);
+                    if (answer.Events.Count > 0)
+                    {
+                        seen.TrySetResult(answer.Events[0]);
+                    }
                 }
-            }));
+            )
+        );
         await client.PutAsync("watched", "now");
-        Assert.Equal("now", (await seen.Task.WaitAsync(_bound, TestContext.Current.CancellationToken)).Kv.Value.ToStringUtf8());
+        Assert.Equal(
+            "now",
+            (await seen.Task.WaitAsync(_bound, TestContext.Current.CancellationToken)).Kv.Value.ToStringUtf8()
+        );
         client.CancelWatch(watch);
         Assert.Equal(1, (await client.DeleteAsync("watched")).Deleted);
     }

@@ -16,7 +16,10 @@ public sealed class FollowerTests(SharedCluster shared) : SharedClusterTests(sha
         for (var time = 0; time < 5; time++)
         {
             var put = await client.CallAsync<PutResponse>("KV/Put", new PutRequest { Key = key });
-            var read = await client.CallAsync<RangeResponse>("KV/Range", new RangeRequest { Key = key, Serializable = true });
+            var read = await client.CallAsync<RangeResponse>(
+                "KV/Range",
+                new RangeRequest { Key = key, Serializable = true }
+            );
 
             Assert.Equal(put.Header.Revision, Assert.Single(read.Kvs).ModRevision);
         }

@@ -2,7 +2,9 @@ using RaftCluster.Tests.EndToEnd.Cluster;
 
 namespace RaftCluster.Tests.EndToEnd.Etcd;
 
-/// <summary>Clients of other languages do with a cluster what they do with etcd; their programs check each step themselves.</summary>
+/// <summary>
+/// Clients of other languages do with a cluster what they do with etcd; their programs check each step themselves.
+/// </summary>
 [Long]
 public sealed class LibraryTests(SharedCluster shared) : SharedClusterTests(shared)
 {
@@ -17,7 +19,10 @@ public sealed class LibraryTests(SharedCluster shared) : SharedClusterTests(shar
     [Fact]
     public async Task That_of_JavaScript_works()
     {
-        Tool.Require(Tool.File("node_modules/etcd3/package.json"), "'npm ci' in tests/EndToEnd/Etcd/Programs, as .ci/etcd does it");
+        Tool.Require(
+            Tool.File("node_modules/etcd3/package.json"),
+            "'npm ci' in tests/EndToEnd/Etcd/Programs, as .ci/etcd does it"
+        );
         Assert.Equal("done\n", await Tool.RunAsync("node", [Tool.File("client.mjs"), Cluster.Endpoints]));
     }
 }

@@ -16,22 +16,43 @@ public sealed class MemberChangeTests : ClusterTests
     public async Task A_learner_is_promoted_and_removed_by_a_client_of_etcd()
     {
         var learner = await Cluster.JoinAsync(Cluster.Nodes[0], "--promote", "manual");
-        using HttpClient toFirst = EtcdClient.Connect(Cluster.Nodes[0].Settings.Http), toLearner = EtcdClient.Connect(learner.Settings.Http);
+        using HttpClient toFirst = EtcdClient.Connect(Cluster.Nodes[0].Settings.Http),
+            toLearner = EtcdClient.Connect(learner.Settings.Http);
         var (first, second, id) = (new EtcdClient(toFirst), new EtcdClient(toLearner), EtcdHeaders.IdOf(learner.Id));
-        var members = (await first.CallAsync<MemberListResponse>("Cluster/MemberList", new MemberListRequest())).Members;
+        var members = (
+            await first.CallAsync<MemberListResponse>("Cluster/MemberList", new MemberListRequest())
+        ).Members;
 
         await AnswersAsync(second, "Remove", new MemberRemoveRequest { ID = 7 }, EtcdStatus.MemberNotFound);
         await AnswersAsync(second, "Promote", new MemberPromoteRequest { ID = members[0].ID }, EtcdStatus.NotLearner);
-        await AnswersAsync(second, "Update", new MemberUpdateRequest { ID = id, PeerURLs = { "127.0.0.1" } }, EtcdStatus.BadMemberUrls);
-        await AnswersAsync(second, "Update", new MemberUpdateRequest { ID = id, PeerURLs = { members[0].PeerURLs } }, EtcdStatus.PeerUrlExists);
-        await AnswersAsync(second, "Update", new MemberUpdateRequest { ID = id, PeerURLs = { members[1].PeerURLs } }, EtcdStatus.Ok);
+        await AnswersAsync(
+            second,
+            "Update",
+            new MemberUpdateRequest { ID = id, PeerURLs = { "127.0.0.1" } },
+            EtcdStatus.BadMemberUrls
+        );
+        await AnswersAsync(
+            second,
+            "Update",
+            new MemberUpdateRequest { ID = id, PeerURLs = { members[0].PeerURLs } },
+            EtcdStatus.PeerUrlExists
+        );
+        await AnswersAsync(
+            second,
+            "Update",
+            new MemberUpdateRequest { ID = id, PeerURLs = { members[1].PeerURLs } },
+            EtcdStatus.Ok
+        );
 
         // Each is asked until the answer says that it has happened.
         await AnswersAsync(second, "Promote", new MemberPromoteRequest { ID = id }, EtcdStatus.NotLearner);
         await AnswersAsync(first, "Remove", new MemberRemoveRequest { ID = id }, EtcdStatus.MemberNotFound);
 
         Assert.True(members[1].IsLearner);
-        Assert.Equal([members[0]], (await first.CallAsync<MemberListResponse>("Cluster/MemberList", new MemberListRequest())).Members);
+        Assert.Equal(
+            [members[0]],
+            (await first.CallAsync<MemberListResponse>("Cluster/MemberList", new MemberListRequest())).Members
+        );
         Cluster.Forget(learner);
     }
 
@@ -42,14 +63,22 @@ public sealed class MemberChangeTests : ClusterTests
     {
         using var http = EtcdClient.Connect(Cluster.Nodes[0].Settings.Http);
         var client = new EtcdClient(http);
-        var settings = TestCluster.NewSettings(
-            "new", Path.Combine(Cluster.Folder, "new"), []) with
-        { Join = Cluster.Nodes[0].Settings.Http };
+        var settings = TestCluster.NewSettings("new", Path.Combine(Cluster.Folder, "new"), []) with
+        {
+            Join = Cluster.Nodes[0].Settings.Http,
+        };
         var request = new MemberAddRequest { PeerURLs = { $"http://{settings.Peer}" }, IsLearner = isLearner };
 
         var added = await client.CallAsync<MemberAddResponse>("Cluster/MemberAdd", request);
         Assert.Equal(
-            new Member { ID = added.Member.ID, PeerURLs = { request.PeerURLs }, IsLearner = isLearner }, added.Member);
+            new Member
+            {
+                ID = added.Member.ID,
+                PeerURLs = { request.PeerURLs },
+                IsLearner = isLearner,
+            },
+            added.Member
+        );
         Assert.Contains(added.Member, added.Members);
         Assert.Equal(EtcdStatus.PeerUrlExists, await client.FailAsync("Cluster/MemberAdd", request));
         var promote = new MemberPromoteRequest { ID = added.Member.ID };
@@ -63,11 +92,19 @@ public sealed class MemberChangeTests : ClusterTests
             await AnswersAsync(client, "Promote", promote, EtcdStatus.Ok);
         }
 
-        await Eventually.HoldsAsync("it has a vote under its own name", TimeSpan.FromMinutes(1), async () =>
-            (await client.CallAsync<MemberListResponse>("Cluster/MemberList", new MemberListRequest())).Members
-                is [_, { Name: "new", IsLearner: false }]);
+        await Eventually.HoldsAsync(
+            "it has a vote under its own name",
+            TimeSpan.FromMinutes(1),
+            async () =>
+                (await client.CallAsync<MemberListResponse>("Cluster/MemberList", new MemberListRequest())).Members
+                    is [_, { Name: "new", IsLearner: false }]
+        );
         await AnswersAsync(
-            client, "Remove", new MemberRemoveRequest { ID = added.Member.ID }, EtcdStatus.MemberNotFound);
+            client,
+            "Remove",
+            new MemberRemoveRequest { ID = added.Member.ID },
+            EtcdStatus.MemberNotFound
+        );
     }
 
     private static Task AnswersAsync(EtcdClient client, string change, IMessage request, EtcdStatus expected)
@@ -77,6 +114,7 @@ public sealed class MemberChangeTests : ClusterTests
             $"{change} is answered with {expected}",
             TimeSpan.FromMinutes(1),
             async () => (last = (await client.AskAsync($"Cluster/Member{change}", request)).Status) == expected,
-            () => $"{last}");
+            () => $"{last}"
+        );
     }
 }

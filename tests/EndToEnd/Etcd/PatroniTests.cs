@@ -20,39 +20,63 @@ public sealed class PatroniTests : ClusterTests
         PatroniNode[] both = [one, other];
         var primary = await PrimaryAsync(both);
         var replica = primary == one ? other : one;
-        await Eventually.HoldsAsync("the replica follows", _bound, async () => await replica.StateAsync() is ("replica", "running", 1), replica.Tail);
+        await Eventually.HoldsAsync(
+            "the replica follows",
+            _bound,
+            async () => await replica.StateAsync() is ("replica", "running", 1),
+            replica.Tail
+        );
         await primary.QueryAsync("CREATE TABLE written (what text); INSERT INTO written VALUES ('before')");
 
         var leader = await Cluster.LeaderAsync();
         await leader.KillAsync();
         await Cluster.LeaderAsync();
         await primary.QueryAsync("INSERT INTO written VALUES ('without our leader')");
-        await Eventually.HoldsAsync("the replica has the table", _bound, async () => await replica.QueryAsync("SELECT to_regclass('written')") == "written", replica.Tail);
-        await Eventually.HoldsAsync("the replica has both rows", _bound, async () => await replica.QueryAsync("SELECT count(*) FROM written") == "2");
+        await Eventually.HoldsAsync(
+            "the replica has the table",
+            _bound,
+            async () => await replica.QueryAsync("SELECT to_regclass('written')") == "written",
+            replica.Tail
+        );
+        await Eventually.HoldsAsync(
+            "the replica has both rows",
+            _bound,
+            async () => await replica.QueryAsync("SELECT count(*) FROM written") == "2"
+        );
 
         await primary.KillAsync();
         // A promotion begins a new timeline: there was none before, when our leader was killed.
-        await Eventually.HoldsAsync("the replica is promoted", _bound, async () => await replica.StateAsync() is ("master" or "primary", "running", 2), replica.Tail);
+        await Eventually.HoldsAsync(
+            "the replica is promoted",
+            _bound,
+            async () => await replica.StateAsync() is ("master" or "primary", "running", 2),
+            replica.Tail
+        );
         await replica.QueryAsync("INSERT INTO written VALUES ('after')");
-        Assert.Equal("before,without our leader,after", await replica.QueryAsync("SELECT string_agg(what, ',') FROM written"));
+        Assert.Equal(
+            "before,without our leader,after",
+            await replica.QueryAsync("SELECT string_agg(what, ',') FROM written")
+        );
     }
 
-    private static Task<PatroniNode> PrimaryAsync(PatroniNode[] nodes) => Eventually.HasAsync(
-        "PostgreSQL has a primary",
-        _bound,
-        async () =>
-        {
-            foreach (var node in nodes)
+    private static Task<PatroniNode> PrimaryAsync(PatroniNode[] nodes) =>
+        Eventually.HasAsync(
+            "PostgreSQL has a primary",
+            _bound,
+            async () =>
             {
-                if (await node.StateAsync() is ("master" or "primary", "running", _))
+                foreach (var node in nodes)
                 {
-                    return node;
+                    if (await node.StateAsync() is ("master" or "primary", "running", _))
+                    {
+                        return node;
+                    }
                 }
-            }
 
-            return null;
-        },
-        () => string.Join("\n\n", nodes.Select(static node => node.Tail())));
+                return null;
+            },
+            () => string.Join("\n\n", nodes.Select(static node => node.Tail()))
+        );
 }
 
 /// <summary>A PostgreSQL, and the Patroni that looks after it.</summary>
@@ -87,7 +111,9 @@ internal sealed class PatroniNode : IAsyncDisposable
         var folder = Directory.CreateTempSubdirectory("raft-patroni-");
         var own = folder.CreateSubdirectory("own").FullName;
         var settings = Path.Combine(folder.FullName, "patroni.yml");
-        await File.WriteAllTextAsync(settings, $$"""
+        await File.WriteAllTextAsync(
+            settings,
+            $$"""
             scope: test
             name: {{name}}
             restapi: {listen: "127.0.0.1:{{ports[1]}}", connect_address: "127.0.0.1:{{ports[1]}}"}
@@ -101,10 +127,13 @@ internal sealed class PatroniNode : IAsyncDisposable
               connect_address: 127.0.0.1:{{ports[0]}}
               data_dir: {{own}}/data
               pgpass: {{own}}/pgpass
-              bin_dir: {{Path.GetDirectoryName(Directory.GetFiles("/usr/lib/postgresql", "postgres", SearchOption.AllDirectories)[0])}}
+              bin_dir: {{Path.GetDirectoryName(
+                Directory.GetFiles("/usr/lib/postgresql", "postgres", SearchOption.AllDirectories)[0]
+            )}}
               authentication: {superuser: {username: postgres}, replication: {username: postgres} }
               parameters: {unix_socket_directories: {{own}}, fsync: "off"}
-            """);
+            """
+        );
         if (Environment.IsPrivilegedProcess)
         {
             // PostgreSQL does not run as root.
@@ -112,9 +141,14 @@ internal sealed class PatroniNode : IAsyncDisposable
             await Tool.RunAsync("chown", ["postgres", own]);
         }
 
-        return new PatroniNode(folder, ports[0], ports[1], Environment.IsPrivilegedProcess
-            ? ["runuser", "-u", "postgres", "--", Program, settings]
-            : [Program, settings]);
+        return new PatroniNode(
+            folder,
+            ports[0],
+            ports[1],
+            Environment.IsPrivilegedProcess
+                ? ["runuser", "-u", "postgres", "--", Program, settings]
+                : [Program, settings]
+        );
     }
 
     /// <summary>What it is, how it is, and how often there was a promotion; null while it does not answer.</summary>
@@ -123,11 +157,16 @@ internal sealed class PatroniNode : IAsyncDisposable
         try
         {
             using var answer = await _http.GetAsync("/patroni", TestContext.Current.CancellationToken);
-            var state = JsonDocument.Parse(await answer.Content.ReadAsStringAsync(TestContext.Current.CancellationToken)).RootElement;
+            var state = JsonDocument
+                .Parse(await answer.Content.ReadAsStringAsync(TestContext.Current.CancellationToken))
+                .RootElement;
             return (
                 state.TryGetProperty("role", out var role) ? $"{role}" : "",
                 state.GetProperty("state").GetString()!,
-                state.TryGetProperty("timeline", out var timeline) && timeline.ValueKind == JsonValueKind.Number ? timeline.GetInt32() : 1);
+                state.TryGetProperty("timeline", out var timeline) && timeline.ValueKind == JsonValueKind.Number
+                    ? timeline.GetInt32()
+                    : 1
+            );
         }
         catch (HttpRequestException)
         {
@@ -136,8 +175,8 @@ internal sealed class PatroniNode : IAsyncDisposable
     }
 
     /// <summary>Asks PostgreSQL.</summary>
-    public async Task<string> QueryAsync(string command) => (await Tool.RunAsync(
-        "psql", ["-h", "127.0.0.1", "-p", $"{_port}", "-U", "postgres", "-qtAc", command])).Trim();
+    public async Task<string> QueryAsync(string command) =>
+        (await Tool.RunAsync("psql", ["-h", "127.0.0.1", "-p", $"{_port}", "-U", "postgres", "-qtAc", command])).Trim();
 
     /// <summary>Sends SIGKILL to PostgreSQL and to its Patroni, which would start it again.</summary>
     public async Task KillAsync()
@@ -168,18 +207,22 @@ internal sealed class PatroniNode : IAsyncDisposable
         await KillAsync();
         _process.Dispose();
         _http.Dispose();
-        await Eventually.HoldsAsync("its folder is gone", TimeSpan.FromMinutes(1), () =>
-        {
-            try
+        await Eventually.HoldsAsync(
+            "its folder is gone",
+            TimeSpan.FromMinutes(1),
+            () =>
             {
-                _folder.Delete(recursive: true);
-                return Task.FromResult(true);
+                try
+                {
+                    _folder.Delete(recursive: true);
+                    return Task.FromResult(true);
+                }
+                catch (IOException)
+                {
+                    // PostgreSQL's other processes end a little later.
+                    return Task.FromResult(false);
+                }
             }
-            catch (IOException)
-            {
-                // PostgreSQL's other processes end a little later.
-                return Task.FromResult(false);
-            }
-        });
+        );
     }
 }

@@ -17,7 +17,8 @@ internal static class Tool
     /// <summary>Skips the test where something is not installed.</summary>
     /// <param name="path">A file of it.</param>
     /// <param name="what">What it is, and how one gets it.</param>
-    public static void Require(string path, string what) => Assert.SkipUnless(System.IO.File.Exists(path), $"needs {what}");
+    public static void Require(string path, string what) =>
+        Assert.SkipUnless(System.IO.File.Exists(path), $"needs {what}");
 
     /// <summary>Runs a program to its end, which must be a good one.</summary>
     /// <returns>What it said.</returns>
@@ -26,13 +27,19 @@ internal static class Tool
         using var process = Start(program, arguments);
         using var bound = CancellationTokenSource.CreateLinkedTokenSource(TestContext.Current.CancellationToken);
         bound.CancelAfter(_bound);
-        var (said, wrong) = (process.StandardOutput.ReadToEndAsync(bound.Token), process.StandardError.ReadToEndAsync(bound.Token));
+        var (said, wrong) = (
+            process.StandardOutput.ReadToEndAsync(bound.Token),
+            process.StandardError.ReadToEndAsync(bound.Token)
+        );
         try
         {
             await process.StandardInput.WriteAsync(input);
             process.StandardInput.Close();
             await process.WaitForExitAsync(bound.Token);
-            Assert.True(process.ExitCode == 0, $"{program} {string.Join(' ', arguments)}: {process.ExitCode}\n{await said}\n{await wrong}");
+            Assert.True(
+                process.ExitCode == 0,
+                $"{program} {string.Join(' ', arguments)}: {process.ExitCode}\n{await said}\n{await wrong}"
+            );
             return await said;
         }
         finally
@@ -57,8 +64,11 @@ internal static class Tool
             var heard = new string[lines];
             for (var at = 0; at < lines; at++)
             {
-                heard[at] = await process.StandardOutput.ReadLineAsync(bound.Token)
-                    ?? throw new InvalidOperationException($"{program} {string.Join(' ', arguments)} ended: {await wrong}");
+                heard[at] =
+                    await process.StandardOutput.ReadLineAsync(bound.Token)
+                    ?? throw new InvalidOperationException(
+                        $"{program} {string.Join(' ', arguments)} ended: {await wrong}"
+                    );
             }
 
             return heard;

@@ -31,24 +31,31 @@ internal sealed class ControlPlane : IAsyncDisposable
         (_programs, _folder) = (programs, folder);
         var token = Guid.NewGuid().ToString("n");
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
-        var (request, names) =
-            (new CertificateRequest("CN=api", key, HashAlgorithmName.SHA256), new SubjectAlternativeNameBuilder());
+        var (request, names) = (
+            new CertificateRequest("CN=api", key, HashAlgorithmName.SHA256),
+            new SubjectAlternativeNameBuilder()
+        );
         names.AddIpAddress(IPAddress.Loopback);
         request.CertificateExtensions.Add(names.Build());
         request.CertificateExtensions.Add(X509BasicConstraintsExtension.CreateForCertificateAuthority());
         using var certificate = request.CreateSelfSigned(
-            DateTimeOffset.UtcNow.AddDays(-1), DateTimeOffset.UtcNow.AddDays(1));
+            DateTimeOffset.UtcNow.AddDays(-1),
+            DateTimeOffset.UtcNow.AddDays(1)
+        );
         File.WriteAllText($"{folder}/api.crt", certificate.ExportCertificatePem());
         File.WriteAllText($"{folder}/api.key", key.ExportECPrivateKeyPem());
         File.WriteAllText($"{folder}/tokens", $"{token},admin,1,system:masters\n");
-        File.WriteAllText($"{folder}/kubeconfig", $$$"""
+        File.WriteAllText(
+            $"{folder}/kubeconfig",
+            $$$"""
             apiVersion: v1
             kind: Config
             current-context: test
             contexts: [{name: test, context: {cluster: test, user: admin}}]
             clusters: [{name: test, cluster: {server: "https://127.0.0.1:{{{_port}}}", certificate-authority: "{{{folder}}}/api.crt"}}]
             users: [{name: admin, user: {token: "{{{token}}}"}}]
-            """);
+            """
+        );
         _http = new HttpClient(Trusting($"{folder}/api.crt")) { BaseAddress = new Uri($"https://127.0.0.1:{_port}") };
         _http.DefaultRequestHeaders.Authorization = new AuthenticationHeaderValue("Bearer", token);
     }
@@ -68,15 +75,29 @@ internal sealed class ControlPlane : IAsyncDisposable
     /// <summary>Starts the API server over a store, and waits until it is ready.</summary>
     public async Task StartApiAsync(params string[] store)
     {
-        Start(Api, [
-            .. store, $"--secure-port={_port}", "--advertise-address=127.0.0.1", "--endpoint-reconciler-type=none",
-            $"--tls-cert-file={_folder}/api.crt", $"--tls-private-key-file={_folder}/api.key", $"--cert-dir={_folder}",
-            $"--token-auth-file={_folder}/tokens", "--authorization-mode=RBAC",
-            "--service-cluster-ip-range=10.96.0.0/16",
-            $"--service-account-key-file={_folder}/api.key", $"--service-account-signing-key-file={_folder}/api.key",
-            "--service-account-issuer=https://127.0.0.1", "--etcd-compaction-interval=10s"]);
+        Start(
+            Api,
+            [
+                .. store,
+                $"--secure-port={_port}",
+                "--advertise-address=127.0.0.1",
+                "--endpoint-reconciler-type=none",
+                $"--tls-cert-file={_folder}/api.crt",
+                $"--tls-private-key-file={_folder}/api.key",
+                $"--cert-dir={_folder}",
+                $"--token-auth-file={_folder}/tokens",
+                "--authorization-mode=RBAC",
+                "--service-cluster-ip-range=10.96.0.0/16",
+                $"--service-account-key-file={_folder}/api.key",
+                $"--service-account-signing-key-file={_folder}/api.key",
+                "--service-account-issuer=https://127.0.0.1",
+                "--etcd-compaction-interval=10s",
+            ]
+        );
         await UntilAsync(
-            "the API server is ready", async () => (await SendAsync(HttpMethod.Get, "/readyz")).Status == 200);
+            "the API server is ready",
+            async () => (await SendAsync(HttpMethod.Get, "/readyz")).Status == 200
+        );
     }
 
     /// <summary>
@@ -86,13 +107,19 @@ internal sealed class ControlPlane : IAsyncDisposable
     {
         string[] common =
         [
-            $"--kubeconfig={_folder}/kubeconfig", "--secure-port=0", "--kube-api-qps=200", "--kube-api-burst=200",
-            "--leader-elect-lease-duration=30m", "--leader-elect-renew-deadline=20m",
+            $"--kubeconfig={_folder}/kubeconfig",
+            "--secure-port=0",
+            "--kube-api-qps=200",
+            "--kube-api-burst=200",
+            "--leader-elect-lease-duration=30m",
+            "--leader-elect-renew-deadline=20m",
         ];
 
         // No kubelet reports for the test's node, so its pods would be evicted.
-        Start("controller-manager",
-            [.. common, $"--flex-volume-plugin-dir={_folder}/flex", "--controllers=*,-node-lifecycle-controller"]);
+        Start(
+            "controller-manager",
+            [.. common, $"--flex-volume-plugin-dir={_folder}/flex", "--controllers=*,-node-lifecycle-controller"]
+        );
         Start("scheduler", common);
     }
 
@@ -102,7 +129,11 @@ internal sealed class ControlPlane : IAsyncDisposable
     /// <summary>Asks once.</summary>
     /// <returns>The status, 0 for no answer, and the body.</returns>
     public async Task<(int Status, string Body)> SendAsync(
-        HttpMethod verb, string path, string? body = null, string type = "application/yaml")
+        HttpMethod verb,
+        string path,
+        string? body = null,
+        string type = "application/yaml"
+    )
     {
         try
         {
@@ -120,21 +151,30 @@ internal sealed class ControlPlane : IAsyncDisposable
     /// <summary>
     /// Makes or changes an object, as <c>kubectl apply --server-side</c> does. It tries again while the store is away.
     /// </summary>
-    public Task ApplyAsync(string path, string yaml) => UntilAsync($"{path} is applied", async () =>
-    {
-        var (status, body) = await SendAsync(
-            HttpMethod.Patch, $"{path}?fieldManager=test&force=true&fieldValidation=Strict", yaml,
-            "application/apply-patch+yaml");
-        Assert.True(status is 0 or 200 or 201 or 409 or 429 or >= 500, $"{path}: {status} {body}");
-        return status is 200 or 201;
-    });
+    public Task ApplyAsync(string path, string yaml) =>
+        UntilAsync(
+            $"{path} is applied",
+            async () =>
+            {
+                var (status, body) = await SendAsync(
+                    HttpMethod.Patch,
+                    $"{path}?fieldManager=test&force=true&fieldValidation=Strict",
+                    yaml,
+                    "application/apply-patch+yaml"
+                );
+                Assert.True(status is 0 or 200 or 201 or 409 or 429 or >= 500, $"{path}: {status} {body}");
+                return status is 200 or 201;
+            }
+        );
 
     /// <summary>Lists objects, as soon as the API server can.</summary>
     public async Task<List<JsonNode>> ListAsync(string path)
     {
         var answer = (Status: 0, Body: "");
         await UntilAsync(
-            $"{path} is listed", async () => (answer = await SendAsync(HttpMethod.Get, path)).Status == 200);
+            $"{path} is listed",
+            async () => (answer = await SendAsync(HttpMethod.Get, path)).Status == 200
+        );
         return [.. JsonNode.Parse(answer.Body)!["items"]!.AsArray().Select(item => item!)];
     }
 
@@ -142,26 +182,28 @@ internal sealed class ControlPlane : IAsyncDisposable
     public async Task<StreamReader> WatchAsync(string path) => new(await _http.GetStreamAsync(path));
 
     /// <summary>Waits for a condition. It fails at once when one of the programs has ended.</summary>
-    public Task UntilAsync(string what, Func<Task<bool>> holds) => Eventually.HoldsAsync(
-        what,
-        Bound,
-        async () =>
-        {
-            if (_running.FirstOrDefault(program => program.Value.HasExited).Key is { } ended)
+    public Task UntilAsync(string what, Func<Task<bool>> holds) =>
+        Eventually.HoldsAsync(
+            what,
+            Bound,
+            async () =>
             {
-                Assert.Fail($"kube-{ended} has ended\n{Logs()}");
-            }
+                if (_running.FirstOrDefault(program => program.Value.HasExited).Key is { } ended)
+                {
+                    Assert.Fail($"kube-{ended} has ended\n{Logs()}");
+                }
 
-            if (await holds())
-            {
-                return true;
-            }
+                if (await holds())
+                {
+                    return true;
+                }
 
-            // Each question costs the API server much more than it costs a node.
-            await Task.Delay(200, TestContext.Current.CancellationToken);
-            return false;
-        },
-        Logs);
+                // Each question costs the API server much more than it costs a node.
+                await Task.Delay(200, TestContext.Current.CancellationToken);
+                return false;
+            },
+            Logs
+        );
 
     public async ValueTask DisposeAsync()
     {
@@ -179,7 +221,9 @@ internal sealed class ControlPlane : IAsyncDisposable
     private void Start(string name, string[] words)
     {
         var start = new ProcessStartInfo(
-            Path.Combine(_programs, $"kube-{name}"), ["--bind-address=127.0.0.1", .. words])
+            Path.Combine(_programs, $"kube-{name}"),
+            ["--bind-address=127.0.0.1", .. words]
+        )
         {
             RedirectStandardError = true,
         };

@@ -18,15 +18,25 @@ internal sealed class ExternalStore : IAsyncDisposable
         _pki = pki;
         var handler = ControlPlane.Trusting(pki.Authority);
         handler.SslOptions.ClientCertificateContext = SslStreamCertificateContext.Create(
-            X509Certificate2.CreateFromPemFile($"{pki.Client}.crt", $"{pki.Client}.key"), additionalCertificates: null,
-            offline: true);
+            X509Certificate2.CreateFromPemFile($"{pki.Client}.crt", $"{pki.Client}.key"),
+            additionalCertificates: null,
+            offline: true
+        );
         _http = new HttpClient(handler);
         string[] options =
         [
-            "--tls-cert", $"{pki.Server}.crt", "--tls-key", $"{pki.Server}.key", "--tls-ca", pki.Authority,
-            "--tls-client-ca", pki.Authority, "--tls-client-required",
+            "--tls-cert",
+            $"{pki.Server}.crt",
+            "--tls-key",
+            $"{pki.Server}.key",
+            "--tls-ca",
+            pki.Authority,
+            "--tls-client-ca",
+            pki.Authority,
+            "--tls-client-required",
         ];
-        var all = Enumerable.Range(1, 3)
+        var all = Enumerable
+            .Range(1, 3)
             .Select(number => TestCluster.NewSettings($"n{number}", $"{folder}/n{number}", options))
             .Select(plain => plain with { Http = new Uri($"https://{plain.Http.Authority}") })
             .ToList();
@@ -46,13 +56,21 @@ internal sealed class ExternalStore : IAsyncDisposable
         ["--ca", _pki.Authority, "--cert", $"{_pki.Client}.crt", "--cert-key", $"{_pki.Client}.key", "--timeout", "2m"];
 
     /// <summary>Waits until all three are healthy voters.</summary>
-    public Task ReadyAsync() => Eventually.HoldsAsync(
-        "three voters are healthy",
-        ControlPlane.Bound,
-        async () => (await Task.WhenAll(_nodes.Select(async node =>
-            await AskAsync(node, "/health") is not null && await AskAsync(node, "/readyz/non_learner") is not null)))
-                .All(isWell => isWell),
-        () => string.Join('\n', _nodes.Select(node => node.Log.Tail(20))));
+    public Task ReadyAsync() =>
+        Eventually.HoldsAsync(
+            "three voters are healthy",
+            ControlPlane.Bound,
+            async () =>
+                (
+                    await Task.WhenAll(
+                        _nodes.Select(async node =>
+                            await AskAsync(node, "/health") is not null
+                            && await AskAsync(node, "/readyz/non_learner") is not null
+                        )
+                    )
+                ).All(isWell => isWell),
+            () => string.Join('\n', _nodes.Select(node => node.Log.Tail(20)))
+        );
 
     /// <summary>Lists the members as etcd's clients see them.</summary>
     public async Task<JsonArray> MembersAsync() =>
@@ -62,18 +80,23 @@ internal sealed class ExternalStore : IAsyncDisposable
     public async Task<NodeProcess> LeaderAsync()
     {
         NodeProcess? leader = null;
-        await Eventually.HoldsAsync("a node leads", ControlPlane.Bound, async () =>
-        {
-            foreach (var node in _nodes)
+        await Eventually.HoldsAsync(
+            "a node leads",
+            ControlPlane.Bound,
+            async () =>
             {
-                var status = JsonNode.Parse(await AskAsync(node, "/v3/maintenance/status", "{}") ?? "{}")!;
-                leader = (string?)status["leader"] is { } id && id == (string?)status["header"]!["member_id"]
-                    ? node
-                    : leader;
-            }
+                foreach (var node in _nodes)
+                {
+                    var status = JsonNode.Parse(await AskAsync(node, "/v3/maintenance/status", "{}") ?? "{}")!;
+                    leader =
+                        (string?)status["leader"] is { } id && id == (string?)status["header"]!["member_id"]
+                            ? node
+                            : leader;
+                }
 
-            return leader is not null;
-        });
+                return leader is not null;
+            }
+        );
         return leader!;
     }
 
@@ -82,16 +105,34 @@ internal sealed class ExternalStore : IAsyncDisposable
     {
         await TestCluster.KillAsync(_nodes);
         var first = _nodes[0].Settings;
-        _ = (await RaftctlRun.OfAsync(
-            _nodes, "backup", "restore", backup, "--data", $"{first.Data}-restored", "--node", first.Id, "--http",
-            first.Url, "--peer", first.Peer))
-            .Succeeds();
+        _ = (
+            await RaftctlRun.OfAsync(
+                _nodes,
+                "backup",
+                "restore",
+                backup,
+                "--data",
+                $"{first.Data}-restored",
+                "--node",
+                first.Id,
+                "--http",
+                first.Url,
+                "--peer",
+                first.Peer
+            )
+        ).Succeeds();
         for (var at = 0; at < _nodes.Length; at++)
         {
             var old = _nodes[at].Settings;
             await _nodes[at].DisposeAsync();
             _nodes[at] = new NodeProcess(
-                old with { Data = $"{old.Data}-restored", Members = null, Join = at == 0 ? null : first.Http });
+                old with
+                {
+                    Data = $"{old.Data}-restored",
+                    Members = null,
+                    Join = at == 0 ? null : first.Http,
+                }
+            );
             _nodes[at].Start();
         }
 
@@ -114,7 +155,9 @@ internal sealed class ExternalStore : IAsyncDisposable
         try
         {
             using var request = new HttpRequestMessage(
-                body is null ? HttpMethod.Get : HttpMethod.Post, node.Settings.Url + path);
+                body is null ? HttpMethod.Get : HttpMethod.Post,
+                node.Settings.Url + path
+            );
             request.Content = body is null ? null : new StringContent(body);
             using var answer = await _http.SendAsync(request);
             return answer.IsSuccessStatusCode ? await answer.Content.ReadAsStringAsync() : null;

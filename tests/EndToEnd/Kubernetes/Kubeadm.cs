@@ -28,24 +28,30 @@ internal sealed class Kubeadm(string programs, string folder)
 
     /// <summary>Runs the checks before <c>init</c>. Those about the machine fail, since it has no kubelet.</summary>
     /// <returns>What it printed.</returns>
-    public async Task<string> PreflightAsync(string endpoints) => (await RunAsync(
-        $"""
-        etcd:
-          external:
-            endpoints: ["{endpoints.Replace(",", "\", \"", StringComparison.Ordinal)}"]
-            caFile: {Authority}
-            certFile: {Client}.crt
-            keyFile: {Client}.key
-        """,
-        "preflight",
-        "-v=1",
-        "--ignore-preflight-errors=IsPrivilegedUser")).Said;
+    public async Task<string> PreflightAsync(string endpoints) =>
+        (
+            await RunAsync(
+                $"""
+                etcd:
+                  external:
+                    endpoints: ["{endpoints.Replace(",", "\", \"", StringComparison.Ordinal)}"]
+                    caFile: {Authority}
+                    certFile: {Client}.crt
+                    keyFile: {Client}.key
+                """,
+                "preflight",
+                "-v=1",
+                "--ignore-preflight-errors=IsPrivilegedUser"
+            )
+        ).Said;
 
     private async Task<(int Code, string Said)> RunAsync(string etcd, params string[] phase)
     {
         // kubeadm refuses to advertise a loopback address. These phases only write this one, of RFC 5737, into
         // certificates.
-        await File.WriteAllTextAsync($"{folder}/kubeadm.yaml", $"""
+        await File.WriteAllTextAsync(
+            $"{folder}/kubeadm.yaml",
+            $"""
             apiVersion: kubeadm.k8s.io/v1beta4
             kind: InitConfiguration
             localAPIEndpoint:
@@ -60,9 +66,12 @@ internal sealed class Kubeadm(string programs, string folder)
             kubernetesVersion: v1.34.3
             certificatesDir: {folder}/pki
             {etcd}
-            """);
+            """
+        );
         var start = new ProcessStartInfo(
-            Path.Combine(programs, "kubeadm"), ["init", "phase", .. phase, "--config", $"{folder}/kubeadm.yaml"])
+            Path.Combine(programs, "kubeadm"),
+            ["init", "phase", .. phase, "--config", $"{folder}/kubeadm.yaml"]
+        )
         {
             RedirectStandardOutput = true,
             RedirectStandardError = true,

@@ -44,8 +44,10 @@ public sealed partial class KubernetesTests
         var said = await kubeadm.PreflightAsync(store.Endpoints);
         Assert.True(said.Contains("validating the external etcd version", StringComparison.Ordinal), said);
         Assert.DoesNotMatch(@"\[(ERROR|WARNING) \w*Etcd", said);
-        Assert.All(await store.MembersAsync(),
-            member => Assert.StartsWith("https://", (string?)member!["peerURLs"]![0], StringComparison.Ordinal));
+        Assert.All(
+            await store.MembersAsync(),
+            member => Assert.StartsWith("https://", (string?)member!["peerURLs"]![0], StringComparison.Ordinal)
+        );
     }
 
     private static async Task MoveInAsync(ControlPlane kube, Kubeadm kubeadm, ExternalStore store)
@@ -56,9 +58,20 @@ public sealed partial class KubernetesTests
             await kube.StartApiAsync($"--etcd-servers={etcd.Url}");
             kube.StartControllers();
             await kube.UntilAsync(
-                "there is a node", async () => (await kube.SendAsync(HttpMethod.Post, "/api/v1/nodes", """
-                {apiVersion: v1, kind: Node, metadata: {name: node}, status: {allocatable: {pods: "100", cpu: "64", memory: 256Gi}}}
-                """)).Status is 201 or 409);
+                "there is a node",
+                async () =>
+                    (
+                        await kube.SendAsync(
+                            HttpMethod.Post,
+                            "/api/v1/nodes",
+                            """
+                            {apiVersion: v1, kind: Node, metadata: {name: node}, status: {allocatable: {pods: "100", cpu: "64", memory: 256Gi}}}
+                            """
+                        )
+                    ).Status
+                        is 201
+                            or 409
+            );
             await ScaleAsync(kube, 3);
 
             using var import = RaftctlRun.Start(store.Nodes, ["import", "--from-etcd", etcd.Url, .. store.Login]);
@@ -84,7 +97,8 @@ public sealed partial class KubernetesTests
             $"--etcd-servers={store.Endpoints}",
             $"--etcd-cafile={kubeadm.Authority}",
             $"--etcd-certfile={kubeadm.Client}.crt",
-            $"--etcd-keyfile={kubeadm.Client}.key");
+            $"--etcd-keyfile={kubeadm.Client}.key"
+        );
         Assert.Equal(before, await IdsAsync(kube));
         await ScaleAsync(kube, 5);
     }
@@ -97,7 +111,9 @@ public sealed partial class KubernetesTests
         foreach (var name in names)
         {
             await Task.WhenAll(
-                ApplyMapAsync(kube, name, "failover"), name == names[10] ? leader.KillAsync() : Task.CompletedTask);
+                ApplyMapAsync(kube, name, "failover"),
+                name == names[10] ? leader.KillAsync() : Task.CompletedTask
+            );
         }
 
         // The watch that was open all the time has each object once, and in order.
@@ -116,10 +132,14 @@ public sealed partial class KubernetesTests
     private static async Task DeployAsync(ControlPlane kube)
     {
         const string Space = "namespaces/raftcluster";
-        await kube.ApplyAsync($"/api/v1/{Space}", """
+        await kube.ApplyAsync(
+            $"/api/v1/{Space}",
+            """
             {apiVersion: v1, kind: Namespace, metadata: {name: raftcluster, labels: {pod-security.kubernetes.io/enforce: restricted}}}
-            """);
-        var manifests = Directory.GetFiles(Path.Combine(Repository.Root, "deploy", "kubernetes"), "*.yaml")
+            """
+        );
+        var manifests = Directory
+            .GetFiles(Path.Combine(Repository.Root, "deploy", "kubernetes"), "*.yaml")
             .Where(file => Path.GetFileName(file) != "kustomization.yaml")
             .SelectMany(file => File.ReadAllText(file).Split("\n---\n"));
         foreach (var manifest in manifests)
@@ -128,18 +148,25 @@ public sealed partial class KubernetesTests
             var (version, kind) = (head["version"].Value, head["kind"].Value.ToLowerInvariant());
             var plural = kind.EndsWith('y') ? $"{kind[..^1]}ies" : $"{kind}s";
             await kube.ApplyAsync(
-                $"/{(version == "v1" ? "api" : "apis")}/{version}/{Space}/{plural}/{head["name"].Value}", manifest);
+                $"/{(version == "v1" ? "api" : "apis")}/{version}/{Space}/{plural}/{head["name"].Value}",
+                manifest
+            );
         }
 
         await kube.UntilAsync(
-            "the stateful set has made a pod", async () => (await kube.ListAsync($"/api/v1/{Space}/pods")).Count > 0);
+            "the stateful set has made a pod",
+            async () => (await kube.ListAsync($"/api/v1/{Space}/pods")).Count > 0
+        );
     }
 
     private static async Task RestoreAsync(ControlPlane kube, ExternalStore store, string backup)
     {
         // The API server panics if a restore takes away the key that its first compaction wrote.
-        await kube.UntilAsync("the API server has compacted", async () =>
-            (await RaftctlRun.OfAsync(store.Nodes, ["get", "compact_rev_key", .. store.Login])).ExitCode == 0);
+        await kube.UntilAsync(
+            "the API server has compacted",
+            async () =>
+                (await RaftctlRun.OfAsync(store.Nodes, ["get", "compact_rev_key", .. store.Login])).ExitCode == 0
+        );
         await ApplyMapAsync(kube, "saved", "restore");
         _ = (await RaftctlRun.OfAsync(store.Nodes, ["backup", "save", backup, .. store.Login])).Succeeds();
         await ApplyMapAsync(kube, "lost", "restore");
@@ -151,9 +178,12 @@ public sealed partial class KubernetesTests
         // Version 0 asks for the API server's cache, from which the controllers read.
         foreach (var from in (string[])["&resourceVersion=0", ""])
         {
-            await kube.UntilAsync("the list has what the store has", async () =>
-                (await kube.ListAsync($"{Maps}?labelSelector=step%3Drestore{from}")).Select(
-                    NameOf).Order().ToList() is ["new", "saved"]);
+            await kube.UntilAsync(
+                "the list has what the store has",
+                async () =>
+                    (await kube.ListAsync($"{Maps}?labelSelector=step%3Drestore{from}")).Select(NameOf).Order().ToList()
+                        is ["new", "saved"]
+            );
         }
 
         Assert.Equal(404, (await kube.SendAsync(HttpMethod.Get, $"{Maps}/lost")).Status);
@@ -165,7 +195,9 @@ public sealed partial class KubernetesTests
     /// </summary>
     private static async Task ScaleAsync(ControlPlane kube, int pods)
     {
-        await kube.ApplyAsync("/apis/apps/v1/namespaces/default/deployments/web", $$"""
+        await kube.ApplyAsync(
+            "/apis/apps/v1/namespaces/default/deployments/web",
+            $$"""
             apiVersion: apps/v1
             kind: Deployment
             metadata: {name: web}
@@ -180,29 +212,42 @@ public sealed partial class KubernetesTests
                   terminationGracePeriodSeconds: 0
                   tolerations: [{operator: Exists}]
                   containers: [{name: web, image: none}]
-            """);
-        await kube.UntilAsync($"{pods} pods are placed", async () =>
-            await kube.ListAsync($"{Default}/pods") is var all && all.Count == pods
-                && all.All(pod => pod["spec"]!["nodeName"] is not null));
+            """
+        );
+        await kube.UntilAsync(
+            $"{pods} pods are placed",
+            async () =>
+                await kube.ListAsync($"{Default}/pods") is var all
+                && all.Count == pods
+                && all.All(pod => pod["spec"]!["nodeName"] is not null)
+        );
     }
 
     private static Task ApplyMapAsync(ControlPlane kube, string name, string step = "move") =>
-        kube.ApplyAsync($"{Maps}/{name}", $$"""
-        apiVersion: v1
-        kind: ConfigMap
-        metadata:
-          name: {{name}}
-          labels: {step: {{step}} }
-        """);
+        kube.ApplyAsync(
+            $"{Maps}/{name}",
+            $$"""
+            apiVersion: v1
+            kind: ConfigMap
+            metadata:
+              name: {{name}}
+              labels: {step: {{step}} }
+            """
+        );
 
     private static async Task<List<string>> IdsAsync(ControlPlane kube) =>
-        [.. (await kube.ListAsync($"{Default}/pods")).Concat(await kube.ListAsync($"{Maps}?labelSelector=step"))
-            .Select(item => $"{NameOf(item)} {item["metadata"]!["uid"]}")];
+        [
+            .. (await kube.ListAsync($"{Default}/pods"))
+                .Concat(await kube.ListAsync($"{Maps}?labelSelector=step"))
+                .Select(item => $"{NameOf(item)} {item["metadata"]!["uid"]}"),
+        ];
 
     private static string? NameOf(JsonNode item) => (string?)item["metadata"]!["name"];
 
-    [GeneratedRegex(@"^apiVersion: (?<version>\S+)\s+^kind: (?<kind>\S+).*?^  name: (?<name>\S+)",
-        RegexOptions.Multiline | RegexOptions.Singleline)]
+    [GeneratedRegex(
+        @"^apiVersion: (?<version>\S+)\s+^kind: (?<kind>\S+).*?^  name: (?<name>\S+)",
+        RegexOptions.Multiline | RegexOptions.Singleline
+    )]
     private static partial Regex Head();
 
     private async Task StepAsync(string name, Task step)

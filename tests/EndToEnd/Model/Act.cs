@@ -68,6 +68,7 @@ internal abstract record Act(int Node)
             (3, Gen.Select(node, owner).Select((n, o) => (Act)new Release(n, o))),
             (5, Gen.Select(node, leased, backOrNone).Select((n, k, f) => (Act)new PutGuarded(n, $"g/{k}", f))),
             (3, Gen.Select(node, Gen.Int[0, 20]).Select((n, w) => (Act)new Repeat(n, w))),
-            (1, Gen.Select(node, Gen.Int[0, 20]).Select((n, w) => (Act)new Reuse(n, w))));
+            (1, Gen.Select(node, Gen.Int[0, 20]).Select((n, w) => (Act)new Reuse(n, w)))
+        );
     }
 }

@@ -19,7 +19,21 @@ internal abstract record Operation(int Node)
 {
     /// <summary>Keys that are easily mistaken for one another on their way through a URL.</summary>
     public static readonly string[] Keys =
-        ["a", "a/b", "a/b c", "a%2Fb", "a?b=c&d", "a#b", "ä", "日本", "b", "b/1", "b/2", "b+2", "z"];
+    [
+        "a",
+        "a/b",
+        "a/b c",
+        "a%2Fb",
+        "a?b=c&d",
+        "a#b",
+        "ä",
+        "日本",
+        "b",
+        "b/1",
+        "b/2",
+        "b+2",
+        "z",
+    ];
 
     public sealed record Put(int Node, string Key, string Value, When When) : Operation(Node);
 
@@ -41,7 +55,8 @@ internal abstract record Operation(int Node)
     /// <param name="Descending">From the last key to the first.</param>
     /// <param name="Back">How many revisions ago; 0 for now.</param>
     /// <param name="Session">Whether by the token of the last answer rather than linearizable.</param>
-    public sealed record Range(int Node, string Start, string? End, int Limit, bool Descending, int Back, bool Session) : Operation(Node);
+    public sealed record Range(int Node, string Start, string? End, int Limit, bool Descending, int Back, bool Session)
+        : Operation(Node);
 
     public sealed record Count(int Node, string Prefix) : Operation(Node);
 
@@ -62,11 +77,22 @@ internal abstract record Operation(int Node)
             (10, Gen.Select(node, key, value, when).Select((n, k, v, w) => (Operation)new Put(n, k, v, w))),
             (4, Gen.Select(node, key, whenDelete).Select((n, k, w) => (Operation)new Delete(n, k, w))),
             (1, Gen.Select(node, prefix).Select((n, p) => (Operation)new DeletePrefix(n, p))),
-            (8, Gen.Select(node, key, back, Gen.Bool, whenGet).Select((n, k, b, s, w) => (Operation)new Get(n, k, b, s, w))),
-            (3, Gen.Select(node, prefix, Gen.Int[0, 4], Gen.Bool, back, Gen.Bool)
-                .Select((n, p, l, d, b, s) => (Operation)new Range(n, p, null, l, d, b, s))),
-            (2, Gen.Select(node, key, key, Gen.Int[0, 4], Gen.Bool, back, Gen.Bool)
-                .Select((n, k, e, l, d, b, s) => (Operation)new Range(n, k, e, l, d, b, s))),
-            (1, Gen.Select(node, prefix).Select((n, p) => (Operation)new Count(n, p))));
+            (
+                8,
+                Gen.Select(node, key, back, Gen.Bool, whenGet)
+                    .Select((n, k, b, s, w) => (Operation)new Get(n, k, b, s, w))
+            ),
+            (
+                3,
+                Gen.Select(node, prefix, Gen.Int[0, 4], Gen.Bool, back, Gen.Bool)
+                    .Select((n, p, l, d, b, s) => (Operation)new Range(n, p, null, l, d, b, s))
+            ),
+            (
+                2,
+                Gen.Select(node, key, key, Gen.Int[0, 4], Gen.Bool, back, Gen.Bool)
+                    .Select((n, k, e, l, d, b, s) => (Operation)new Range(n, k, e, l, d, b, s))
+            ),
+            (1, Gen.Select(node, prefix).Select((n, p) => (Operation)new Count(n, p)))
+        );
     }
 }

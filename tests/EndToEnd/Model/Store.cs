@@ -3,12 +3,19 @@ using System.Text;
 
 namespace RaftCluster.Tests.EndToEnd.Model;
 
-/// <summary>What the product is meant to be, in the fewest words: rows by key, one revision a change, and all history.</summary>
+/// <summary>
+/// What the product is meant to be, in the fewest words: rows by key, one revision a change, and all history.
+/// </summary>
 internal sealed class Store
 {
-    private static readonly ImmutableSortedDictionary<string, ModelRow> Empty =
-        ImmutableSortedDictionary.Create<string, ModelRow>(Comparer<string>.Create(
-            static (a, b) => Encoding.UTF8.GetBytes(a).AsSpan().SequenceCompareTo(Encoding.UTF8.GetBytes(b))));
+    private static readonly ImmutableSortedDictionary<string, ModelRow> Empty = ImmutableSortedDictionary.Create<
+        string,
+        ModelRow
+    >(
+        Comparer<string>.Create(
+            static (a, b) => Encoding.UTF8.GetBytes(a).AsSpan().SequenceCompareTo(Encoding.UTF8.GetBytes(b))
+        )
+    );
 
     private readonly List<ImmutableSortedDictionary<string, ModelRow>> _history = [Empty];
 

@@ -4,7 +4,15 @@ namespace RaftCluster.Tests.EndToEnd.Model;
 internal sealed record WorldRow(string Value, long Revision, long Created, long Version, long Lease);
 
 /// <summary>A request as it is sent, and what the model says is answered.</summary>
-internal sealed record Exchange(HttpMethod Method, string Target, string? Body, string? Fence, int Status, string? Code, long Revision)
+internal sealed record Exchange(
+    HttpMethod Method,
+    string Target,
+    string? Body,
+    string? Fence,
+    int Status,
+    string? Code,
+    long Revision
+)
 {
     /// <summary>Under which it is sent.</summary>
     public string Key { get; init; } = "";
@@ -14,16 +22,24 @@ internal sealed record Exchange(HttpMethod Method, string Target, string? Body, 
 }
 
 /// <summary>
-/// What the product is meant to do with tables, transactions, leases and locks, in the fewest words: one thing after the other,
-/// in memory, and no time that passes.
+/// What the product is meant to do with tables, transactions, leases and locks, in the fewest words: one thing after
+/// the other, in memory, and no time that passes.
 /// </summary>
 internal sealed class World
 {
     private const string Lock = "l";
     private const string Guard = "g/";
 
-    private readonly SortedDictionary<(string Table, string Key), WorldRow> _rows = new(Comparer<(string Table, string Key)>.Create(
-        static (a, b) => (string.CompareOrdinal(a.Table, b.Table), string.CompareOrdinal(a.Key, b.Key)) switch { (0, var keys) => keys, (var tables, _) => tables }));
+    private readonly SortedDictionary<(string Table, string Key), WorldRow> _rows = new(
+        Comparer<(string Table, string Key)>.Create(
+            static (a, b) =>
+                (string.CompareOrdinal(a.Table, b.Table), string.CompareOrdinal(a.Key, b.Key)) switch
+                {
+                    (0, var keys) => keys,
+                    (var tables, _) => tables,
+                }
+        )
+    );
 
     private readonly List<long> _leases = [];
     private readonly HashSet<long> _alive = [];
@@ -35,12 +51,16 @@ internal sealed class World
     /// <summary>The revision; the tables were made before.</summary>
     public long Revision { get; private set; }
 
-    /// <summary>What each revision did to rows of users, in order; nothing when it was about leases and locks alone.</summary>
+    /// <summary>
+    /// What each revision did to rows of users, in order; nothing when it was about leases and locks alone.
+    /// </summary>
     public List<string> Log { get; } = [];
 
     /// <summary>All rows of users.</summary>
-    public IEnumerable<string> Rows => _rows.Select(row =>
-        $"{row.Key.Table} {row.Key.Key} = {row.Value.Value} @{row.Value.Revision} c{row.Value.Created} v{row.Value.Version} l{row.Value.Lease}");
+    public IEnumerable<string> Rows =>
+        _rows.Select(row =>
+            $"{row.Key.Table} {row.Key.Key} = {row.Value.Value} @{row.Value.Revision} c{row.Value.Created} v{row.Value.Version} l{row.Value.Lease}"
+        );
 
     /// <summary>The leases that live, those of locks left out.</summary>
     public IEnumerable<long> Leases => _alive.Order();
@@ -52,29 +72,57 @@ internal sealed class World
     public void Define() => Commit();
 
     /// <summary>What an act is as a request, and does.</summary>
-    public Exchange Do(Act act) => act switch
-    {
-        Act.PutRow put => Written(HttpMethod.Put, $"/v1/tables/t/rows/{Escape(put.Key)}", $$"""{"s":"{{put.Text}}"}""", "t", put.Key, $$"""{"s":"{{put.Text}}","n":0}"""),
-        Act.PatchRow patch => Patch(patch),
-        Act.DeleteRow delete => Delete(delete),
-        Act.AppendRow append => Written(
-            HttpMethod.Post, "/v1/tables/log/rows", $$"""{"s":"{{append.Text}}"}""", "log", $"{Revision + 1:d19}", $$"""{"s":"{{append.Text}}"}"""),
-        Act.Transact transact => Transact(transact),
-        Act.Grant => Grant(),
-        Act.PutLeased put => PutLeased(put),
-        Act.EndLease end => End(end),
-        Act.Acquire acquire => Acquire(acquire.Owner),
-        Act.Release release => Release(release.Owner),
-        Act.PutGuarded put => PutGuarded(put),
-        _ => throw new ArgumentOutOfRangeException(nameof(act)),
-    };
+    public Exchange Do(Act act) =>
+        act switch
+        {
+            Act.PutRow put => Written(
+                HttpMethod.Put,
+                $"/v1/tables/t/rows/{Escape(put.Key)}",
+                $$"""{"s":"{{put.Text}}"}""",
+                "t",
+                put.Key,
+                $$"""{"s":"{{put.Text}}","n":0}"""
+            ),
+            Act.PatchRow patch => Patch(patch),
+            Act.DeleteRow delete => Delete(delete),
+            Act.AppendRow append => Written(
+                HttpMethod.Post,
+                "/v1/tables/log/rows",
+                $$"""{"s":"{{append.Text}}"}""",
+                "log",
+                $"{Revision + 1:d19}",
+                $$"""{"s":"{{append.Text}}"}"""
+            ),
+            Act.Transact transact => Transact(transact),
+            Act.Grant => Grant(),
+            Act.PutLeased put => PutLeased(put),
+            Act.EndLease end => End(end),
+            Act.Acquire acquire => Acquire(acquire.Owner),
+            Act.Release release => Release(release.Owner),
+            Act.PutGuarded put => PutGuarded(put),
+            _ => throw new ArgumentOutOfRangeException(nameof(act)),
+        };
 
     private static string Escape(string key) => Uri.EscapeDataString(key);
 
-    private static Exchange Of(HttpMethod method, string target, string? body, int status, string? code, long revision) =>
-        new(method, target, body, Fence: null, status, code, revision);
+    private static Exchange Of(
+        HttpMethod method,
+        string target,
+        string? body,
+        int status,
+        string? code,
+        long revision
+    ) => new(method, target, body, Fence: null, status, code, revision);
 
-    private Exchange Written(HttpMethod method, string target, string body, string table, string key, string value, long lease = 0)
+    private Exchange Written(
+        HttpMethod method,
+        string target,
+        string body,
+        string table,
+        string key,
+        string value,
+        long lease = 0
+    )
     {
         var isNew = Put(table, key, value, lease).Version == 1;
         Commit();
@@ -115,7 +163,9 @@ internal sealed class World
             """;
         if (_rows.ContainsKey(("t", key)))
         {
-            var count = _rows.TryGetValue(("kv", "count"), out var counter) ? int.Parse(counter.Value, System.Globalization.CultureInfo.InvariantCulture) : 0;
+            var count = _rows.TryGetValue(("kv", "count"), out var counter)
+                ? int.Parse(counter.Value, System.Globalization.CultureInfo.InvariantCulture)
+                : 0;
             Put("kv", "count", $"{count + 2}", counter?.Lease ?? 0);
             Patch(key, number);
             Put("kv", "seen", key, lease: 0);
@@ -199,9 +249,10 @@ internal sealed class World
     {
         var fence = put.Fence < 0 || _fences.Count == 0 ? 0 : Back(_fences, put.Fence);
         var target = $"/v1/kv/{Escape(put.Key)}";
-        var exchange = (fence == 0 && _isGuarded) || (fence > 0 && _holder?.Fence != fence)
-            ? Of(HttpMethod.Put, target, "guarded", 412, "fenced", Revision)
-            : Written(HttpMethod.Put, target, "guarded", "kv", put.Key, "guarded");
+        var exchange =
+            (fence == 0 && _isGuarded) || (fence > 0 && _holder?.Fence != fence)
+                ? Of(HttpMethod.Put, target, "guarded", 412, "fenced", Revision)
+                : Written(HttpMethod.Put, target, "guarded", "kv", put.Key, "guarded");
         return fence > 0 ? exchange with { Fence = $"{Lock};{fence}" } : exchange;
     }
 
@@ -223,7 +274,13 @@ internal sealed class World
         var revision = Revision + 1;
         var before = _rows.GetValueOrDefault((table, key));
         _changes.Add($"{(before is null ? "insert" : "update")} {table} {key}");
-        return _rows[(table, key)] = new WorldRow(value, revision, before?.Created ?? revision, (before?.Version ?? 0) + 1, lease);
+        return _rows[(table, key)] = new WorldRow(
+            value,
+            revision,
+            before?.Created ?? revision,
+            (before?.Version ?? 0) + 1,
+            lease
+        );
     }
 
     private bool Remove(string table, string key)

@@ -2,7 +2,9 @@ using RaftCluster.Tests.EndToEnd.Cluster;
 
 namespace RaftCluster.Tests.EndToEnd.Monitoring;
 
-/// <summary>Faults put into a real cluster make the alerts fire that are meant for them, and mended they clear.</summary>
+/// <summary>
+/// Faults put into a real cluster make the alerts fire that are meant for them, and mended they clear.
+/// </summary>
 [Long]
 public sealed class AlertTests : PrometheusTests
 {
@@ -35,14 +37,18 @@ public sealed class AlertTests : PrometheusTests
         await prometheus.ClearsAsync("RaftClusterFrequentLeaderChanges", "RaftClusterHighErrorRate");
 
         // Prometheus sees a change only where a scrape comes before the next one.
-        await Eventually.HoldsAsync("so many changes are told", TestCluster.StartBound, async () =>
-        {
-            var now = await Cluster.LeaderAsync();
-            var to = Cluster.Nodes.First(node => node != now);
-            await now.Client.SendAsync(HttpMethod.Post, "/v1/cluster/leader", $$"""{"to":"{{to.Id}}"}""");
-            await Task.Delay(TimeSpan.FromSeconds(1.5), Cancellation);
-            return (await prometheus.FiringAsync()).Contains("RaftClusterFrequentLeaderChanges");
-        });
+        await Eventually.HoldsAsync(
+            "so many changes are told",
+            TestCluster.StartBound,
+            async () =>
+            {
+                var now = await Cluster.LeaderAsync();
+                var to = Cluster.Nodes.First(node => node != now);
+                await now.Client.SendAsync(HttpMethod.Post, "/v1/cluster/leader", $$"""{"to":"{{to.Id}}"}""");
+                await Task.Delay(TimeSpan.FromSeconds(1.5), Cancellation);
+                return (await prometheus.FiringAsync()).Contains("RaftClusterFrequentLeaderChanges");
+            }
+        );
     }
 }
 
@@ -53,12 +59,16 @@ public sealed class DiskAndBackupAlertTests : PrometheusTests
     private protected override int Count => 1;
 
     // As much as may be stated; and what stands at a file's place can't be a folder.
-    private protected override string[] Options => ["--disk-reserve", "1024GiB", "--backup-folder", "/dev/null/backups", "--backup-every", "1h"];
+    private protected override string[] Options =>
+        ["--disk-reserve", "1024GiB", "--backup-folder", "/dev/null/backups", "--backup-every", "1h"];
 
     [Fact]
     public async Task Disk_and_backup_alerts_are_told()
     {
-        Assert.SkipUnless(new DriveInfo(Cluster.Folder).AvailableFreeSpace < 1L << 40, "needs a disk with less than 1 TiB free");
+        Assert.SkipUnless(
+            new DriveInfo(Cluster.Folder).AvailableFreeSpace < 1L << 40,
+            "needs a disk with less than 1 TiB free"
+        );
         await using var prometheus = await PrometheusServer.StartAsync(Cluster.Authorities);
 
         await prometheus.FiresAsync("RaftClusterDiskLow", "RaftClusterBackupFailed", "RaftClusterBackupTooOld");

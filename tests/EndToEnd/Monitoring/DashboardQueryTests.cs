@@ -3,7 +3,9 @@ using RaftCluster.Tests.EndToEnd.Cluster;
 
 namespace RaftCluster.Tests.EndToEnd.Monitoring;
 
-/// <summary>Every query of every dashboard, asked of a real Prometheus about a real cluster that does a bit of everything.</summary>
+/// <summary>
+/// Every query of every dashboard, asked of a real Prometheus about a real cluster that does a bit of everything.
+/// </summary>
 [Long]
 public sealed class DashboardQueryTests : PrometheusTests
 {
@@ -52,7 +54,10 @@ public sealed class DashboardQueryTests : PrometheusTests
                     without = [];
                     foreach (var query in Dashboards.Queries())
                     {
-                        if (await prometheus.QueryAsync(query.In("15s")) is not { Count: > 0 } && !_empty.ContainsKey(query.Panel))
+                        if (
+                            await prometheus.QueryAsync(query.In("15s")) is not { Count: > 0 }
+                            && !_empty.ContainsKey(query.Panel)
+                        )
                         {
                             without.Add(query);
                         }
@@ -60,7 +65,8 @@ public sealed class DashboardQueryTests : PrometheusTests
 
                     return without.Count == 0;
                 },
-                () => "without: " + string.Join("; ", without));
+                () => "without: " + string.Join("; ", without)
+            );
         }
         finally
         {
@@ -72,25 +78,37 @@ public sealed class DashboardQueryTests : PrometheusTests
         TestContext.Current.TestOutputHelper?.WriteLine($"{Dashboards.Queries().Count()} queries");
     }
 
-    /// <summary>Writes, reads at every level from every node, and follows; leaves a lease and a lock; misses and is refused.</summary>
+    /// <summary>
+    /// Writes, reads at every level from every node, and follows; leaves a lease and a lock; misses and is refused.
+    /// </summary>
     private async Task WorkAsync(CancellationToken stop)
     {
         var clients = Cluster.Nodes.Select(node => node.Client).ToList();
         for (var at = 0; !stop.IsCancellationRequested; at++)
         {
             var client = clients[at % clients.Count];
-            // Many in flight at once make few entries; one after the other they reach the first that all tell their hash of.
+            // Many in flight at once make few entries; one after the other they reach the first that all tell their
+            // hash of.
             await client.PutAsync($"k{at % 100}", $"{at}", ("Idempotency-Key", $"key{at}"));
             foreach (var level in new[] { "linearizable", "session", "bounded", "local" })
             {
-                await client.SendAsync(HttpMethod.Get, $"/v1/kv/k{at % 100}?consistency={level}{(level == "bounded" ? "&max-staleness=10s" : "")}", body: null);
+                await client.SendAsync(
+                    HttpMethod.Get,
+                    $"/v1/kv/k{at % 100}?consistency={level}{(level == "bounded" ? "&max-staleness=10s" : "")}",
+                    body: null
+                );
             }
 
             if (at % 50 == 0)
             {
                 await client.SendAsync(HttpMethod.Put, "/v1/kv/leased?ttl=1h", "x");
                 await client.SendAsync(HttpMethod.Put, $"/v1/locks/l{at}?ttl=1h&owner=me", body: null);
-                await client.SendAsync(HttpMethod.Get, "/v1/changes?from=1&wait=10ms", body: null, ("Accept", "application/json"));
+                await client.SendAsync(
+                    HttpMethod.Get,
+                    "/v1/changes?from=1&wait=10ms",
+                    body: null,
+                    ("Accept", "application/json")
+                );
                 await client.SendAsync(HttpMethod.Get, "/v1/kv/none", body: null);
                 await client.SendAsync(HttpMethod.Post, "/v3/kv/range", """{"key":"YQ=="}""");
                 await client.SendAsync(HttpMethod.Post, "/v3/kv/put", "{}");

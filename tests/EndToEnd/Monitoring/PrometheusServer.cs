@@ -8,7 +8,10 @@ using RaftCluster.Tests.Node.Operations.Metrics;
 
 namespace RaftCluster.Tests.EndToEnd.Monitoring;
 
-/// <summary>A real Prometheus that scrapes a real cluster each second, with the rules as they are shipped but for shorter patience.</summary>
+/// <summary>
+/// A real Prometheus that scrapes a real cluster each second, with the rules as they are shipped but for shorter
+/// patience.
+/// </summary>
 internal sealed partial class PrometheusServer : IAsyncDisposable
 {
     private static readonly TimeSpan _bound = TimeSpan.FromSeconds(90);
@@ -24,30 +27,44 @@ internal sealed partial class PrometheusServer : IAsyncDisposable
         _http.BaseAddress = new Uri($"http://127.0.0.1:{port}");
         foreach (var rules in Directory.GetFiles(Path.Combine(Repository.Root, "deploy/prometheus/rules")))
         {
-            // An alert waits for minutes, so as not to wake anybody in vain; a test need not, but where somebody else on this machine
-            // who fills the disk for a moment would be taken for what it is about.
-            File.WriteAllText(Path.Combine(_folder.FullName, Path.GetFileName(rules)), Patience().Replace(File.ReadAllText(rules), "for: 2s"));
+            // An alert waits for minutes, so as not to wake anybody in vain; a test need not, but where somebody else
+            // on this machine who fills the disk for a moment would be taken for what it is about.
+            File.WriteAllText(
+                Path.Combine(_folder.FullName, Path.GetFileName(rules)),
+                Patience().Replace(File.ReadAllText(rules), "for: 2s")
+            );
         }
 
         var targets = string.Join(", ", nodes.Select(node => $"'{node}'"));
-        File.WriteAllText(Path.Combine(_folder.FullName, "prometheus.yml"), $$"""
+        File.WriteAllText(
+            Path.Combine(_folder.FullName, "prometheus.yml"),
+            $$"""
             global: {scrape_interval: 1s, scrape_timeout: 1s, evaluation_interval: 1s}
             rule_files: [alerts.yml, recording.yml]
             scrape_configs:
               - job_name: raftcluster
                 static_configs:
                   - targets: [{{targets}}]
-            """);
-        _process = Process.Start(new ProcessStartInfo("prometheus",
-        [
-            "--config.file", Path.Combine(_folder.FullName, "prometheus.yml"),
-            "--storage.tsdb.path", Path.Combine(_folder.FullName, "data"),
-            "--web.listen-address", $"127.0.0.1:{port}",
-            "--enable-feature", "exemplar-storage",
-        ])
-        {
-            RedirectStandardError = true,
-        })!;
+            """
+        );
+        _process = Process.Start(
+            new ProcessStartInfo(
+                "prometheus",
+                [
+                    "--config.file",
+                    Path.Combine(_folder.FullName, "prometheus.yml"),
+                    "--storage.tsdb.path",
+                    Path.Combine(_folder.FullName, "data"),
+                    "--web.listen-address",
+                    $"127.0.0.1:{port}",
+                    "--enable-feature",
+                    "exemplar-storage",
+                ]
+            )
+            {
+                RedirectStandardError = true,
+            }
+        )!;
         _said = _process.StandardError.ReadToEndAsync();
     }
 
@@ -55,7 +72,8 @@ internal sealed partial class PrometheusServer : IAsyncDisposable
     public Uri Url => _http.BaseAddress!;
 
     /// <summary>Skips the test where none is installed.</summary>
-    public static void Require() => Assert.SkipUnless(PrometheusTools.Has("prometheus"), "needs Prometheus, of Debian's package prometheus");
+    public static void Require() =>
+        Assert.SkipUnless(PrometheusTools.Has("prometheus"), "needs Prometheus, of Debian's package prometheus");
 
     /// <summary>Starts it, and waits until it has scraped every node; skips the test where none is installed.</summary>
     /// <param name="nodes">Where each answers: host and port.</param>
@@ -67,7 +85,8 @@ internal sealed partial class PrometheusServer : IAsyncDisposable
             "Prometheus has scraped every node",
             _bound,
             async () => (await server.QueryAsync("sum(up)")) is [{ Value: var up }] && up == nodes.Count,
-            () => server._process.HasExited ? server._said.Result : "it has not");
+            () => server._process.HasExited ? server._said.Result : "it has not"
+        );
         return server;
     }
 
@@ -77,8 +96,13 @@ internal sealed partial class PrometheusServer : IAsyncDisposable
     {
         try
         {
-            using var answer = await _http.GetAsync($"/api/v1/query?query={Uri.EscapeDataString(expression)}", TestContext.Current.CancellationToken);
-            var json = JsonDocument.Parse(await answer.Content.ReadAsStringAsync(TestContext.Current.CancellationToken)).RootElement;
+            using var answer = await _http.GetAsync(
+                $"/api/v1/query?query={Uri.EscapeDataString(expression)}",
+                TestContext.Current.CancellationToken
+            );
+            var json = JsonDocument
+                .Parse(await answer.Content.ReadAsStringAsync(TestContext.Current.CancellationToken))
+                .RootElement;
             Assert.True(answer.IsSuccessStatusCode, $"{expression}: {json}");
             var data = json.GetProperty("data");
             return data.GetProperty("resultType").GetString() == "vector"
@@ -94,13 +118,18 @@ internal sealed partial class PrometheusServer : IAsyncDisposable
     /// <summary>The alerts that fire now, by name, in order.</summary>
     public async Task<string[]> FiringAsync()
     {
-        var json = JsonDocument.Parse(await _http.GetStringAsync("/api/v1/alerts", TestContext.Current.CancellationToken)).RootElement;
+        var json = JsonDocument
+            .Parse(await _http.GetStringAsync("/api/v1/alerts", TestContext.Current.CancellationToken))
+            .RootElement;
         return
         [
-            .. json.GetProperty("data").GetProperty("alerts").EnumerateArray()
+            .. json.GetProperty("data")
+                .GetProperty("alerts")
+                .EnumerateArray()
                 .Where(alert => alert.GetProperty("state").GetString() == "firing")
                 .Select(alert => alert.GetProperty("labels").GetProperty("alertname").GetString()!)
-                .Distinct().Order(StringComparer.Ordinal),
+                .Distinct()
+                .Order(StringComparer.Ordinal),
         ];
     }
 
@@ -112,7 +141,8 @@ internal sealed partial class PrometheusServer : IAsyncDisposable
             $"{string.Join(", ", alerts)} fire",
             _bound,
             async () => alerts.Except(firing = await FiringAsync()).ToArray() is [],
-            () => $"these fire: {string.Join(", ", firing)}");
+            () => $"these fire: {string.Join(", ", firing)}"
+        );
         TestContext.Current.TestOutputHelper?.WriteLine($"fired: {string.Join(", ", firing)}");
     }
 
@@ -124,9 +154,12 @@ internal sealed partial class PrometheusServer : IAsyncDisposable
         await Eventually.HoldsAsync(
             "the alerts clear",
             _bound,
-            async () => (firing = await FiringAsync()).Except(but)
-                .All(alert => alert.StartsWith("RaftClusterSlow", StringComparison.Ordinal)),
-            () => string.Join(", ", firing));
+            async () =>
+                (firing = await FiringAsync())
+                    .Except(but)
+                    .All(alert => alert.StartsWith("RaftClusterSlow", StringComparison.Ordinal)),
+            () => string.Join(", ", firing)
+        );
     }
 
     public async ValueTask DisposeAsync()
@@ -148,13 +181,15 @@ internal sealed partial class PrometheusServer : IAsyncDisposable
 /// <param name="Value">Its value; no number where there is none.</param>
 internal sealed record Sample(string Labels, double Value)
 {
-    public static Sample Read(JsonElement series) => new(series.GetProperty("metric").GetRawText(), Number(series.GetProperty("value")));
+    public static Sample Read(JsonElement series) =>
+        new(series.GetProperty("metric").GetRawText(), Number(series.GetProperty("value")));
 
-    public static double Number(JsonElement pair) => pair[1].GetString() switch
-    {
-        "NaN" => double.NaN,
-        "+Inf" => double.PositiveInfinity,
-        "-Inf" => double.NegativeInfinity,
-        var number => double.Parse(number!, CultureInfo.InvariantCulture),
-    };
+    public static double Number(JsonElement pair) =>
+        pair[1].GetString() switch
+        {
+            "NaN" => double.NaN,
+            "+Inf" => double.PositiveInfinity,
+            "-Inf" => double.NegativeInfinity,
+            var number => double.Parse(number!, CultureInfo.InvariantCulture),
+        };
 }

@@ -20,7 +20,8 @@ public sealed class SampleServiceTests
         var options = new TestClusterOptions { FirstPort = FreePorts.FindRow(6), Timeout = TimeSpan.FromMinutes(5) };
         await using var cluster = await TestCluster.StartAsync(nodes: 3, options, Cancellation);
         using var client = new RaftClusterClient(
-            new RaftClusterOptions { Endpoints = [.. cluster.Endpoints], Patience = options.Timeout });
+            new RaftClusterOptions { Endpoints = [.. cluster.Endpoints], Patience = options.Timeout }
+        );
         using var service = new Service(cluster.ConnectionString);
         await service.ShowsAsync("/", "Hello");
         await service.SendAsync(HttpMethod.Put, "/carts/ada?items=tea");
@@ -28,7 +29,8 @@ public sealed class SampleServiceTests
         await service.SendAsync(HttpMethod.Delete, "/carts/ben");
 
         var invoices = Task.WhenAll(
-            Enumerable.Range(0, 12).Select(_ => service.SendAsync(HttpMethod.Post, "/invoices")));
+            Enumerable.Range(0, 12).Select(_ => service.SendAsync(HttpMethod.Post, "/invoices"))
+        );
         var killed = await cluster.KillLeaderAsync(Cancellation);
 
         var numbers = (await invoices).Select(number => int.Parse(number, CultureInfo.InvariantCulture));
@@ -36,8 +38,12 @@ public sealed class SampleServiceTests
         Assert.NotSame(killed, await cluster.GetLeaderAsync(Cancellation));
         await client.PutAsync("config/shop/Greeting", "Welcome"u8.ToArray(), cancellation: Cancellation);
         await service.ShowsAsync("/", "Welcome");
-        await Eventually.HoldsAsync("the report", TimeSpan.Zero, async () =>
-            (await client.GetAsync("shop/report", cancellation: Cancellation)).Row?.Text.Split(' ')[0] == "12");
+        await Eventually.HoldsAsync(
+            "the report",
+            TimeSpan.Zero,
+            async () =>
+                (await client.GetAsync("shop/report", cancellation: Cancellation)).Row?.Text.Split(' ')[0] == "12"
+        );
         await killed.RestartAsync(Cancellation);
         Assert.Equal("tea", await service.SendAsync(HttpMethod.Get, "/carts/ada"));
         Assert.Equal("", await service.SendAsync(HttpMethod.Get, "/carts/ben"));
@@ -53,8 +59,9 @@ public sealed class SampleServiceTests
             Timeout = TimeSpan.FromMinutes(5),
         };
 
-        var failed = await Assert.ThrowsAsync<InvalidOperationException>(
-            () => TestCluster.StartAsync(nodes: 1, options, Cancellation));
+        var failed = await Assert.ThrowsAsync<InvalidOperationException>(() =>
+            TestCluster.StartAsync(nodes: 1, options, Cancellation)
+        );
 
         Assert.Contains("--election-timeout", failed.Message, StringComparison.Ordinal);
     }
@@ -73,15 +80,20 @@ public sealed class SampleServiceTests
             var folder = Path.Combine(Repository.Root, "samples/service", built);
             string[] arguments =
             [
-                "RaftCluster.Samples.Service.dll", "--urls", url,
-                "--ConnectionStrings:raft", $"{connectionString};Timeout=00:05:00",
+                "RaftCluster.Samples.Service.dll",
+                "--urls",
+                url,
+                "--ConnectionStrings:raft",
+                $"{connectionString};Timeout=00:05:00",
             ];
-            _process = Process.Start(new ProcessStartInfo(NodeCommand.Find().FileName, arguments)
-            {
-                WorkingDirectory = folder,
-                RedirectStandardOutput = true,
-                Environment = { ["XDG_DATA_HOME"] = _home.FullName },
-            })!;
+            _process = Process.Start(
+                new ProcessStartInfo(NodeCommand.Find().FileName, arguments)
+                {
+                    WorkingDirectory = folder,
+                    RedirectStandardOutput = true,
+                    Environment = { ["XDG_DATA_HOME"] = _home.FullName },
+                }
+            )!;
             _process.OutputDataReceived += (_, line) => _log.Enqueue(line.Data);
             _process.BeginOutputReadLine();
             _http = new HttpClient(new SocketsHttpHandler { UseProxy = false })
@@ -110,22 +122,29 @@ public sealed class SampleServiceTests
                 if (answer.StatusCode != HttpStatusCode.Conflict)
                 {
                     Assert.True(
-                        answer.StatusCode is HttpStatusCode.OK or HttpStatusCode.NotFound, string.Join('\n', _log));
+                        answer.StatusCode is HttpStatusCode.OK or HttpStatusCode.NotFound,
+                        string.Join('\n', _log)
+                    );
                     return await answer.Content.ReadAsStringAsync(Cancellation);
                 }
             }
         }
 
-        internal Task ShowsAsync(string path, string text) => Eventually.HoldsAsync(text, TimeSpan.Zero, async () =>
-        {
-            try
-            {
-                return await SendAsync(HttpMethod.Get, path) == text;
-            }
-            catch (HttpRequestException) when (!_process.HasExited)
-            {
-                return false;
-            }
-        });
+        internal Task ShowsAsync(string path, string text) =>
+            Eventually.HoldsAsync(
+                text,
+                TimeSpan.Zero,
+                async () =>
+                {
+                    try
+                    {
+                        return await SendAsync(HttpMethod.Get, path) == text;
+                    }
+                    catch (HttpRequestException) when (!_process.HasExited)
+                    {
+                        return false;
+                    }
+                }
+            );
     }
 }

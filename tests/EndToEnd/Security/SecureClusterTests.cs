@@ -47,14 +47,39 @@ public sealed class SecureClusterTests : IAsyncLifetime
         foreach (var node in _nodes)
         {
             using var through = Client(token, node);
-            Assert.IsType<PutResult.Written>(await through.PutAsync($"app/{node.Id}", "1"u8.ToArray(), cancellation: Cancellation));
+            Assert.IsType<PutResult.Written>(
+                await through.PutAsync($"app/{node.Id}", "1"u8.ToArray(), cancellation: Cancellation)
+            );
         }
 
-        Assert.Equal("forbidden", (await Assert.ThrowsAsync<RaftClusterException>(() => app.PutAsync("other", "1"u8.ToArray(), cancellation: Cancellation))).Code);
+        Assert.Equal(
+            "forbidden",
+            (
+                await Assert.ThrowsAsync<RaftClusterException>(() =>
+                    app.PutAsync("other", "1"u8.ToArray(), cancellation: Cancellation)
+                )
+            ).Code
+        );
         using var nobody = Client(token: null);
-        Assert.Equal("unauthenticated", (await Assert.ThrowsAsync<RaftClusterException>(() => nobody.GetAsync("app/n1", cancellation: Cancellation))).Code);
-        using var doubter = new RaftClusterClient(new RaftClusterOptions { Endpoints = [_nodes[0].Settings.Http], Token = token, Patience = TimeSpan.FromSeconds(2) });
-        await Assert.ThrowsAsync<ClusterUnavailableException>(() => doubter.GetAsync("app/n1", cancellation: Cancellation));
+        Assert.Equal(
+            "unauthenticated",
+            (
+                await Assert.ThrowsAsync<RaftClusterException>(() =>
+                    nobody.GetAsync("app/n1", cancellation: Cancellation)
+                )
+            ).Code
+        );
+        using var doubter = new RaftClusterClient(
+            new RaftClusterOptions
+            {
+                Endpoints = [_nodes[0].Settings.Http],
+                Token = token,
+                Patience = TimeSpan.FromSeconds(2),
+            }
+        );
+        await Assert.ThrowsAsync<ClusterUnavailableException>(() =>
+            doubter.GetAsync("app/n1", cancellation: Cancellation)
+        );
 
         var leads = (await admin.GetStatusAsync(Cancellation)).Leader!.Id;
         var leader = _nodes.Single(node => node.Id == leads);
@@ -68,7 +93,9 @@ public sealed class SecureClusterTests : IAsyncLifetime
         await ReadyAsync(admin);
         using var late = Client(token, joining);
         Assert.Equal(
-            "1", (await late.GetAsync("app/after", new() { Consistency = Consistency.Linearizable }, Cancellation)).Row!.Text);
+            "1",
+            (await late.GetAsync("app/after", new() { Consistency = Consistency.Linearizable }, Cancellation)).Row!.Text
+        );
         var nodes = (await admin.GetStatusAsync(Cancellation)).Members.Select(member => member.Url!.Scheme);
         Assert.Equal(["https", "https", "https", "https"], nodes);
     }
@@ -87,12 +114,20 @@ public sealed class SecureClusterTests : IAsyncLifetime
 
         _nodes.ForEach(node => node.Start());
         using var admin = Client(Admin, _nodes[0], _nodes[1]);
-        Assert.IsType<PutResult.Written>(await admin.PutAsync("a", "1"u8.ToArray(), new() { Patience = TestCluster.StartBound }, Cancellation));
+        Assert.IsType<PutResult.Written>(
+            await admin.PutAsync("a", "1"u8.ToArray(), new() { Patience = TestCluster.StartBound }, Cancellation)
+        );
 
         var third = (await admin.GetStatusAsync(Cancellation)).Members.Single(member => member.Id == "n3");
         Assert.Equal((0, null), (third.MatchIndex, third.LastContactMs));
         await Eventually.HoldsAsync(
-            "somebody says so", () => (_nodes[0].Log.Tail(1000) + _nodes[1].Log.Tail(1000)).Contains("is not to be trusted", StringComparison.Ordinal));
+            "somebody says so",
+            () =>
+                (_nodes[0].Log.Tail(1000) + _nodes[1].Log.Tail(1000)).Contains(
+                    "is not to be trusted",
+                    StringComparison.Ordinal
+                )
+        );
     }
 
     [Fact, Long]
@@ -146,7 +181,11 @@ public sealed class SecureClusterTests : IAsyncLifetime
         var written = await writing;
         Assert.True(written > 0);
         Assert.Equal(written, (await now.GetAsync("n", cancellation: Cancellation)).Row!.Version);
-        Assert.DoesNotContain("speaks in clear", string.Concat(_nodes.Select(node => node.Log.Tail(1000))), StringComparison.Ordinal);
+        Assert.DoesNotContain(
+            "speaks in clear",
+            string.Concat(_nodes.Select(node => node.Log.Tail(1000))),
+            StringComparison.Ordinal
+        );
     }
 
     private async Task<RaftClusterClient> StartInClearAsync()
@@ -158,18 +197,32 @@ public sealed class SecureClusterTests : IAsyncLifetime
         return clear;
     }
 
-    private static Task KnownAtHttpsAsync(RaftClusterClient admin) => Eventually.HoldsAsync(
-        "the members are known at https",
-        TestCluster.StartBound,
-        async () => (await admin.GetStatusAsync(Cancellation)).Members.All(member => member.Url!.Scheme == "https"));
+    private static Task KnownAtHttpsAsync(RaftClusterClient admin) =>
+        Eventually.HoldsAsync(
+            "the members are known at https",
+            TestCluster.StartBound,
+            async () => (await admin.GetStatusAsync(Cancellation)).Members.All(member => member.Url!.Scheme == "https")
+        );
 
-    /// <summary>Writes one version after the other, each by whichever node takes it, in clear or not, until it is done.</summary>
+    /// <summary>
+    /// Writes one version after the other, each by whichever node takes it, in clear or not, until it is done.
+    /// </summary>
     private async Task<long> WriteAsync(CancellationToken stop)
     {
-        var trust = new X509ChainPolicy { TrustMode = X509ChainTrustMode.CustomRootTrust, RevocationMode = X509RevocationMode.NoCheck };
+        var trust = new X509ChainPolicy
+        {
+            TrustMode = X509ChainTrustMode.CustomRootTrust,
+            RevocationMode = X509RevocationMode.NoCheck,
+        };
         trust.CustomTrustStore.ImportFromPemFile(Path.Combine(Certificates, "ca.crt"));
         using var http = new HttpClient(new SocketsHttpHandler { SslOptions = { CertificateChainPolicy = trust } });
-        Uri[] ways = [.. _ports.Values.SelectMany(ports => (string[])["http", "https"], (ports, scheme) => new Uri($"{scheme}://127.0.0.1:{ports.Http}/v1/kv/n"))];
+        Uri[] ways =
+        [
+            .. _ports.Values.SelectMany(
+                ports => (string[])["http", "https"],
+                (ports, scheme) => new Uri($"{scheme}://127.0.0.1:{ports.Http}/v1/kv/n")
+            ),
+        ];
         var way = 0;
         var written = 0L;
         for (; !stop.IsCancellationRequested; written++)
@@ -177,7 +230,10 @@ public sealed class SecureClusterTests : IAsyncLifetime
             // Until it is done: what was tried may be there already.
             for (var done = false; !done; way++)
             {
-                using var request = new HttpRequestMessage(HttpMethod.Put, ways[way % ways.Length]) { Content = new StringContent("x") };
+                using var request = new HttpRequestMessage(HttpMethod.Put, ways[way % ways.Length])
+                {
+                    Content = new StringContent("x"),
+                };
                 request.Headers.Authorization = new("Bearer", Admin);
                 request.Headers.Add("Idempotency-Key", $"write-{written}");
                 try
@@ -204,7 +260,10 @@ public sealed class SecureClusterTests : IAsyncLifetime
     {
         var ids = Enumerable.Range(1, count).Select(at => $"n{at}").ToArray();
         var scheme = secure ? "https" : "http";
-        var members = string.Join(',', ids.Select(id => $"{id}={scheme}://127.0.0.1:{PortsOf(id).Http}/127.0.0.1:{PortsOf(id).Peer}"));
+        var members = string.Join(
+            ',',
+            ids.Select(id => $"{id}={scheme}://127.0.0.1:{PortsOf(id).Http}/127.0.0.1:{PortsOf(id).Peer}")
+        );
         foreach (var id in ids)
         {
             _ = Node(id, members, secure);
@@ -232,10 +291,30 @@ public sealed class SecureClusterTests : IAsyncLifetime
 
         var (http, peer) = PortsOf(id);
         string[] options = secure
-            ? ["--tls-cert", File($"{id}.crt"), "--tls-key", File($"{id}.key"), "--tls-ca", File("ca.crt"), "--admin-token-file", Path.Combine(_folder, "admin"), .. isOptional ? (string[])["--tls-optional"] : []]
+            ?
+            [
+                "--tls-cert",
+                File($"{id}.crt"),
+                "--tls-key",
+                File($"{id}.key"),
+                "--tls-ca",
+                File("ca.crt"),
+                "--admin-token-file",
+                Path.Combine(_folder, "admin"),
+                .. isOptional ? (string[])["--tls-optional"] : [],
+            ]
             : [];
-        var node = new NodeProcess(new NodeSettings(
-            id, Path.Combine(_folder, id), new Uri($"{(secure && !isOptional ? "https" : "http")}://127.0.0.1:{http}"), $"127.0.0.1:{peer}", members, options, join));
+        var node = new NodeProcess(
+            new NodeSettings(
+                id,
+                Path.Combine(_folder, id),
+                new Uri($"{(secure && !isOptional ? "https" : "http")}://127.0.0.1:{http}"),
+                $"127.0.0.1:{peer}",
+                members,
+                options,
+                join
+            )
+        );
         _nodes.Add(node);
         return node;
     }
@@ -244,37 +323,45 @@ public sealed class SecureClusterTests : IAsyncLifetime
     {
         var authorities = new X509Certificate2Collection();
         authorities.ImportFromPemFile(Path.Combine(Certificates, "ca.crt"));
-        return new RaftClusterClient(new RaftClusterOptions
-        {
-            Endpoints = [.. (nodes.Length == 0 ? [.. _nodes] : nodes).Select(node => node.Settings.Http)],
-            Authorities = authorities,
-            Token = token,
-            Patience = TestCluster.StartBound,
-        });
+        return new RaftClusterClient(
+            new RaftClusterOptions
+            {
+                Endpoints = [.. (nodes.Length == 0 ? [.. _nodes] : nodes).Select(node => node.Settings.Http)],
+                Authorities = authorities,
+                Token = token,
+                Patience = TestCluster.StartBound,
+            }
+        );
     }
 
-    private Task ReadyAsync(RaftClusterClient client) => Eventually.HoldsAsync(
-        "all nodes are ready",
-        TestCluster.StartBound,
-        async () =>
-        {
-            foreach (var node in _nodes)
+    private Task ReadyAsync(RaftClusterClient client) =>
+        Eventually.HoldsAsync(
+            "all nodes are ready",
+            TestCluster.StartBound,
+            async () =>
             {
-                Assert.True(node.IsUp, $"{node.Id} ended:\n{node.Log.Tail(20)}");
-                try
+                foreach (var node in _nodes)
                 {
-                    if (!(await client.GetHealthAsync(node.Settings.Http, TimeSpan.FromSeconds(5), Cancellation)).Ready)
+                    Assert.True(node.IsUp, $"{node.Id} ended:\n{node.Log.Tail(20)}");
+                    try
+                    {
+                        if (
+                            !(
+                                await client.GetHealthAsync(node.Settings.Http, TimeSpan.FromSeconds(5), Cancellation)
+                            ).Ready
+                        )
+                        {
+                            return false;
+                        }
+                    }
+                    catch (RaftClusterException)
                     {
                         return false;
                     }
                 }
-                catch (RaftClusterException)
-                {
-                    return false;
-                }
-            }
 
-            return true;
-        },
-        () => string.Join('\n', _nodes.Select(node => $"{node.Id}:\n{node.Log.Tail(10)}")));
+                return true;
+            },
+            () => string.Join('\n', _nodes.Select(node => $"{node.Id}:\n{node.Log.Tail(10)}"))
+        );
 }

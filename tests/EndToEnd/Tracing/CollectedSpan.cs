@@ -13,8 +13,16 @@ namespace RaftCluster.Tests.EndToEnd.Tracing;
 /// <param name="Attributes">Its attributes, numbers and truth values as text.</param>
 /// <param name="Resource">Those of the program that tells of it.</param>
 internal sealed record CollectedSpan(
-    string Trace, string Id, string Parent, string Name, int Kind, ulong Begun, ulong Ended,
-    IReadOnlyDictionary<string, string> Attributes, IReadOnlyDictionary<string, string> Resource)
+    string Trace,
+    string Id,
+    string Parent,
+    string Name,
+    int Kind,
+    ulong Begun,
+    ulong Ended,
+    IReadOnlyDictionary<string, string> Attributes,
+    IReadOnlyDictionary<string, string> Resource
+)
 {
     /// <summary>The node that tells of it.</summary>
     public string Node => Resource["service.instance.id"];
@@ -23,28 +31,37 @@ internal sealed record CollectedSpan(
     public static IReadOnlyList<CollectedSpan> Read(byte[] request)
     {
         var spans = new List<CollectedSpan>();
-        Each(request, (field, resourceSpans) =>
-        {
-            Assert.Equal(1, field);
-            var resource = new Dictionary<string, string>(StringComparer.Ordinal);
-            Each(resourceSpans, (part, content) =>
+        Each(
+            request,
+            (field, resourceSpans) =>
             {
-                if (part == 1)
-                {
-                    Each(content, (member, attribute) => Add(resource, member == 1 ? attribute : null));
-                }
-                else if (part == 2)
-                {
-                    Each(content, (member, span) =>
+                Assert.Equal(1, field);
+                var resource = new Dictionary<string, string>(StringComparer.Ordinal);
+                Each(
+                    resourceSpans,
+                    (part, content) =>
                     {
-                        if (member == 2)
+                        if (part == 1)
                         {
-                            spans.Add(Span(span, resource));
+                            Each(content, (member, attribute) => Add(resource, member == 1 ? attribute : null));
                         }
-                    });
-                }
-            });
-        });
+                        else if (part == 2)
+                        {
+                            Each(
+                                content,
+                                (member, span) =>
+                                {
+                                    if (member == 2)
+                                    {
+                                        spans.Add(Span(span, resource));
+                                    }
+                                }
+                            );
+                        }
+                    }
+                );
+            }
+        );
         return spans;
     }
 

@@ -32,7 +32,9 @@ internal sealed class Collector : IAsyncDisposable
     {
         var builder = WebApplication.CreateSlimBuilder();
         builder.Logging.ClearProviders();
-        builder.Services.Configure<KestrelServerOptions>(kestrel => kestrel.Listen(IPAddress.Loopback, 0, at => at.Protocols = protocols));
+        builder.Services.Configure<KestrelServerOptions>(kestrel =>
+            kestrel.Listen(IPAddress.Loopback, 0, at => at.Protocols = protocols)
+        );
         var collector = new Collector(builder.Build());
         collector._app.Run(collector.TakeAsync);
         await collector._app.StartAsync();
@@ -40,11 +42,19 @@ internal sealed class Collector : IAsyncDisposable
     }
 
     /// <summary>Waits until it has so many spans of a trace.</summary>
-    public Task<CollectedSpan[]> HasAsync(string trace, int count) => Eventually.HasAsync(
-        $"{count} spans of {trace}",
-        TimeSpan.FromSeconds(30),
-        () => Task.FromResult(_spans.Where(span => span.Trace == trace).ToArray() is var spans && spans.Length >= count ? spans : null),
-        () => string.Join("; ", _spans.Where(span => span.Trace == trace).Select(span => $"{span.Node} {span.Name}")));
+    public Task<CollectedSpan[]> HasAsync(string trace, int count) =>
+        Eventually.HasAsync(
+            $"{count} spans of {trace}",
+            TimeSpan.FromSeconds(30),
+            () =>
+                Task.FromResult(
+                    _spans.Where(span => span.Trace == trace).ToArray() is var spans && spans.Length >= count
+                        ? spans
+                        : null
+                ),
+            () =>
+                string.Join("; ", _spans.Where(span => span.Trace == trace).Select(span => $"{span.Node} {span.Name}"))
+        );
 
     public ValueTask DisposeAsync() => _app.DisposeAsync();
 

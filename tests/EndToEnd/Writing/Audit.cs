@@ -10,8 +10,8 @@ internal static class Audit
     private static readonly TimeSpan CatchUpBound = TimeSpan.FromSeconds(120);
 
     /// <summary>
-    /// Every acknowledged write is there, once, with the revision it was acknowledged with; a refused one is not; an unknown
-    /// one is there once or not at all; there is nothing else; all nodes hold the same.
+    /// Every acknowledged write is there, once, with the revision it was acknowledged with; a refused one is not; an
+    /// unknown one is there once or not at all; there is nothing else; all nodes hold the same.
     /// </summary>
     /// <param name="cluster">The nodes, all running.</param>
     /// <param name="ledger">All writes the cluster ever got.</param>
@@ -54,19 +54,27 @@ internal static class Audit
                 HttpMethod.Get,
                 $"/v1/kv?prefix=&limit=5000{(next is null ? "" : $"&after={Uri.EscapeDataString(next)}")}",
                 body: null,
-                Own(session));
+                Own(session)
+            );
             Assert.True(answer.Status == 200, $"{node.Id}: {answer}");
             var page = answer.Json;
             foreach (var item in page.GetProperty("items").EnumerateArray())
             {
                 rows.Add(
                     item.GetProperty("key").GetString()!,
-                    new Row(item.GetProperty("value").GetString()!, item.GetProperty("revision").GetInt64(), item.GetProperty("version").GetInt64()));
+                    new Row(
+                        item.GetProperty("value").GetString()!,
+                        item.GetProperty("revision").GetInt64(),
+                        item.GetProperty("version").GetInt64()
+                    )
+                );
             }
 
-            next = page.TryGetProperty("next", out var token) && token.ValueKind == JsonValueKind.String ? token.GetString() : null;
-        }
-        while (next is not null);
+            next =
+                page.TryGetProperty("next", out var token) && token.ValueKind == JsonValueKind.String
+                    ? token.GetString()
+                    : null;
+        } while (next is not null);
         return rows;
     }
 
@@ -90,7 +98,10 @@ internal static class Audit
             }
         }
 
-        Assert.True(faults.Count == 0, $"{faults.Count} writes are not as answered:\n{string.Join('\n', faults.Take(20))}");
+        Assert.True(
+            faults.Count == 0,
+            $"{faults.Count} writes are not as answered:\n{string.Join('\n', faults.Take(20))}"
+        );
         Assert.Equal(expected, rows.Count);
     }
 
@@ -108,9 +119,7 @@ internal static class Audit
     }
 
     private static (string, string)[] Own(string session) =>
-    [
-        ("Raft-Consistency", "session"), ("Raft-Session", session), ("Raft-Fallback", "fail"), ("Raft-Wait", "10s"),
-    ];
+        [("Raft-Consistency", "session"), ("Raft-Session", session), ("Raft-Fallback", "fail"), ("Raft-Wait", "10s")];
 
     /// <summary>A row as a node shows it.</summary>
     internal sealed record Row(string Value, long Revision, long Version);

@@ -14,12 +14,18 @@ internal abstract record WriteResult
     /// <summary>Nobody said anything certain.</summary>
     public sealed record Unknown(string Why) : WriteResult;
 
-    /// <summary>An answer that no write may ever get: a hang, or an error that doesn't say what became of the write.</summary>
+    /// <summary>
+    /// An answer that no write may ever get: a hang, or an error that doesn't say what became of the write.
+    /// </summary>
     public sealed record Fault(string Why) : WriteResult;
 
     /// <summary>Writes a new row through a node and says what came of it.</summary>
     public static async Task<WriteResult> OfAsync(
-        NodeProcess node, string key, string value, params (string Name, string Value)[] headers)
+        NodeProcess node,
+        string key,
+        string value,
+        params (string Name, string Value)[] headers
+    )
     {
         try
         {
@@ -40,12 +46,16 @@ internal abstract record WriteResult
     }
 
     /// <summary>What an answer says of a write.</summary>
-    public static WriteResult Of(Answer answer) => answer switch
-    {
-        { Status: 200 or 201 } => new Acknowledged(
-            answer.Json.GetProperty("revision").GetInt64(), answer.Json.GetProperty("version").GetInt64(), answer.Session),
-        { Outcome: "not-applied" } => new Refused(answer.ToString()),
-        { Outcome: "unknown" } => new Unknown(answer.ToString()),
-        _ => new Fault(answer.ToString()),
-    };
+    public static WriteResult Of(Answer answer) =>
+        answer switch
+        {
+            { Status: 200 or 201 } => new Acknowledged(
+                answer.Json.GetProperty("revision").GetInt64(),
+                answer.Json.GetProperty("version").GetInt64(),
+                answer.Session
+            ),
+            { Outcome: "not-applied" } => new Refused(answer.ToString()),
+            { Outcome: "unknown" } => new Unknown(answer.ToString()),
+            _ => new Fault(answer.ToString()),
+        };
 }

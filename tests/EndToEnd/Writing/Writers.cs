@@ -3,18 +3,21 @@ using RaftCluster.Tests.EndToEnd.Cluster;
 namespace RaftCluster.Tests.EndToEnd.Writing;
 
 /// <summary>
-/// Clients that write new rows through all nodes in turn for as long as they are let. A write that wasn't acknowledged is
-/// never repeated: its key stands for that one attempt.
+/// Clients that write new rows through all nodes in turn for as long as they are let. A write that wasn't acknowledged
+/// is never repeated: its key stands for that one attempt.
 /// </summary>
 internal sealed class Writers : IAsyncDisposable
 {
     /// <summary>
-    /// So many writes go on at full speed after the progress that a test waited for, and meet the fault that it brings next. Later ones
-    /// trickle, and leave the processors to the node that starts.
+    /// So many writes go on at full speed after the progress that a test waited for, and meet the fault that it brings
+    /// next. Later ones trickle, and leave the processors to the node that starts.
     /// </summary>
     private const int Surplus = 150;
 
-    /// <summary>A client waits so much longer after each refusal in a row, so that a cluster without a leader isn't drowned in attempts.</summary>
+    /// <summary>
+    /// A client waits so much longer after each refusal in a row, so that a cluster without a leader isn't drowned in
+    /// attempts.
+    /// </summary>
     private static readonly TimeSpan AfterRefusal = TimeSpan.FromMilliseconds(20);
 
     private static readonly TimeSpan ProgressBound = TimeSpan.FromSeconds(60);
@@ -43,7 +46,8 @@ internal sealed class Writers : IAsyncDisposable
     /// <param name="ledger">Where they note it.</param>
     /// <param name="prefix">What all their keys begin with; never used before.</param>
     /// <param name="count">How many.</param>
-    public static Writers Start(TestCluster cluster, Ledger ledger, string prefix, int count) => new(cluster, ledger, prefix, count);
+    public static Writers Start(TestCluster cluster, Ledger ledger, string prefix, int count) =>
+        new(cluster, ledger, prefix, count);
 
     /// <summary>Waits until some more writes were acknowledged.</summary>
     public Task ProgressAsync(int more)
@@ -54,7 +58,8 @@ internal sealed class Writers : IAsyncDisposable
             $"{more} more acknowledged writes",
             ProgressBound,
             () => Task.FromResult(Ledger.Acknowledged >= wanted),
-            Ledger.ToString);
+            Ledger.ToString
+        );
     }
 
     /// <summary>Lets them finish what they are at.</summary>

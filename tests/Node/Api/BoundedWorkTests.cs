@@ -26,7 +26,8 @@ public sealed class BoundedWorkTests
         var body = kind switch
         {
             "comparisons" => $"{{'compare':[{Repeat(_compare, 128)}],'success':[{_put}]}}",
-            "nested" => $"{{'success':[{_put},{Repeat($"{{'request_txn':{{'compare':[{Repeat(_compare, 8)}]}}}}", 16)}]}}",
+            "nested" =>
+                $"{{'success':[{_put},{Repeat($"{{'request_txn':{{'compare':[{Repeat(_compare, 8)}]}}}}", 16)}]}}",
             _ => $"{{'success':[{Repeat($"{{'request_delete_range':{{{_range}}}}}", 128)}]}}",
         };
         var before = node.Node.Store.Applied.Revision;
@@ -73,7 +74,12 @@ public sealed class BoundedWorkTests
         var release = new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously);
         using var deadline = Deadline.Start(TimeSpan.FromMinutes(10), TimeProvider.System);
         var holding = services.WriteThrottle.RunAsync(
-            new InternalRequest(services), 16 << 20, () => release.Task, () => false, deadline);
+            new InternalRequest(services),
+            16 << 20,
+            () => release.Task,
+            () => false,
+            deadline
+        );
 
         var walking = node.DoAsync(request.Replace("RANGE", _range, StringComparison.Ordinal));
 
@@ -97,7 +103,12 @@ public sealed class BoundedWorkTests
         var release = new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously);
         using var deadline = Deadline.Start(TimeSpan.FromMinutes(10), TimeProvider.System);
         var holding = services.WriteThrottle.RunAsync(
-            new InternalRequest(services), 16 << 20, () => release.Task, () => false, deadline);
+            new InternalRequest(services),
+            16 << 20,
+            () => release.Task,
+            () => false,
+            deadline
+        );
 
         var reading = node.DoAsync(For("long"));
 
@@ -107,8 +118,10 @@ public sealed class BoundedWorkTests
         await holding;
         await reading;
 
-        string For(string key) => $"POST {body}".Replace("KEY", key, StringComparison.Ordinal)
-            .Replace("BASE64", ByteString.CopyFromUtf8(key).ToBase64(), StringComparison.Ordinal);
+        string For(string key) =>
+            $"POST {body}"
+                .Replace("KEY", key, StringComparison.Ordinal)
+                .Replace("BASE64", ByteString.CopyFromUtf8(key).ToBase64(), StringComparison.Ordinal);
     }
 
     [Fact]
@@ -120,7 +133,12 @@ public sealed class BoundedWorkTests
         var release = new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously);
         using var deadline = Deadline.Start(TimeSpan.FromMinutes(10), TimeProvider.System);
         var holding = services.WriteThrottle.RunAsync(
-            new InternalRequest(services), 16 << 20, () => release.Task, () => false, deadline);
+            new InternalRequest(services),
+            16 << 20,
+            () => release.Task,
+            () => false,
+            deadline
+        );
 
         var waiter = node.DoAsync("PUT /v1/locks/busy?owner=x&ttl=1h&wait=1m");
 
@@ -157,8 +175,11 @@ public sealed class BoundedWorkTests
         using var deadline = Deadline.Start(TimeSpan.FromMinutes(10), TimeProvider.System);
         using var sent = new ManualResetEventSlim();
         var entered = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        var holding = Task.Run(() => services.LeaderlessThrottle.RunAsync(
-            new InternalRequest(services), 16 << 20, Send, () => false, deadline).AsTask());
+        var holding = Task.Run(() =>
+            services
+                .LeaderlessThrottle.RunAsync(new InternalRequest(services), 16 << 20, Send, () => false, deadline)
+                .AsTask()
+        );
         await entered.Task;
 
         var large = node.DoAsync($"PUT /v1/tables/free/rows/large {{'v':'{new string('v', 100_000)}'}}");
@@ -251,8 +272,9 @@ public sealed class BoundedWorkTests
         var pace = new Pace(node.Node.Services.LongReads);
         await pace.YieldAsync(CancellationToken.None);
 
-        await Assert.ThrowsAsync<OperationCanceledException>(
-            async () => await TransactionPath.FindAsync(rows, request, pace, new CancellationToken(canceled: true)));
+        await Assert.ThrowsAsync<OperationCanceledException>(async () =>
+            await TransactionPath.FindAsync(rows, request, pace, new CancellationToken(canceled: true))
+        );
         await pace.EndAsync();
     }
 
@@ -268,13 +290,19 @@ public sealed class BoundedWorkTests
         await node.DoAsync($"PUT /v1/kv/log {text}");
         using var deadline = Deadline.Start(TimeSpan.FromMinutes(10), TimeProvider.System);
         var holding = services.WriteThrottle.RunAsync(
-            new InternalRequest(services), 16 << 20, () => slow.Task, () => false, deadline);
+            new InternalRequest(services),
+            16 << 20,
+            () => slow.Task,
+            () => false,
+            deadline
+        );
         var large = Task.WhenAll(
             node.DoAsync($"PUT /v1/kv/a {text}"),
             node.DoAsync("PATCH /v1/tables/t/rows/long {'n':1}"),
             node.DoAsync("POST /v1/txn {'then':[{'op':'patch','table':'t','key':'long','value':{'n':2}}]}"),
             node.DoAsync("POST /v1/txn {'then':[{'op':'append','key':'log','value':'x'}]}"),
-            node.DoAsync($"POST /v1/batch {{'items':[{{'op':'put','key':'b','value':'{text}'}}]}}"));
+            node.DoAsync($"POST /v1/batch {{'items':[{{'op':'put','key':'b','value':'{text}'}}]}}")
+        );
         await Eventually.HoldsAsync("the large writes wait", () => services.WriteThrottle.Waiting == 5);
 
         await node.DoAsync("PUT /v1/kv/small x");

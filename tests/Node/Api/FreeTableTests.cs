@@ -14,7 +14,8 @@ public sealed class FreeTableTests
         await node.DoAsync("PUT /v1/tables/t {}");
 
         var response = await node.SendAsync(
-            $"PUT /v1/tables/t {{'columns':[{{'name':'d','type':'string',{option}}}]}}");
+            $"PUT /v1/tables/t {{'columns':[{{'name':'d','type':'string',{option}}}]}}"
+        );
 
         Assert.Equal(409, response.Status);
     }

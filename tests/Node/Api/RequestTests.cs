@@ -16,7 +16,11 @@ public sealed class RequestTests
     public async Task Write_repeated_under_its_key_is_done_once_and_can_be_read()
     {
         await using var node = await TestNode.LeaderAsync();
-        var (first, second, reader) = (new Request(node.Services), new Request(node.Services), new Request(node.Services));
+        var (first, second, reader) = (
+            new Request(node.Services),
+            new Request(node.Services),
+            new Request(node.Services)
+        );
 
         Result[] results = [await AppendAsync(first), await AppendAsync(second)];
 
@@ -45,7 +49,10 @@ public sealed class RequestTests
 
         var result = await AppendAsync(request);
 
-        Assert.Equal((leader, ProblemOutcome.Unknown), (request.SentTo, Assert.IsType<Result.Refused>(result).Problem.Outcome));
+        Assert.Equal(
+            (leader, ProblemOutcome.Unknown),
+            (request.SentTo, Assert.IsType<Result.Refused>(result).Problem.Outcome)
+        );
     }
 
     [Fact]
@@ -54,7 +61,11 @@ public sealed class RequestTests
         await using var node = await TestNode.LeaderAsync();
         var request = new Request(node.Services);
 
-        await LockRequests.AcquireAsync(request, new Operation.AcquireLock("jobs", "me", 3_600_000, Queue: false, []), TimeSpan.Zero);
+        await LockRequests.AcquireAsync(
+            request,
+            new Operation.AcquireLock("jobs", "me", 3_600_000, Queue: false, []),
+            TimeSpan.Zero
+        );
         await LeaseRequests.KeepAliveAsync(request, Assert.IsType<Result.LockHeld>(request.Result).Holding.Lease);
         Assert.Equal(TimeSpan.FromHours(1), Assert.IsType<Result.LeaseKept>(request.Result).Ttl);
 
@@ -63,21 +74,25 @@ public sealed class RequestTests
     }
 
     [Fact]
-    public void Every_operation_touches_the_keys_that_it_names_as_its_form_says() => Assert.All(OperationForm.All, form =>
-    {
-        var members = form.Name switch
-        {
-            "range" or "deleteRange" => "\"prefix\":\"a\"",
-            "get" or "delete" or "add" => "\"key\":\"a\"",
-            _ => "\"key\":\"a\",\"value\":\"1\"",
-        };
+    public void Every_operation_touches_the_keys_that_it_names_as_its_form_says() =>
+        Assert.All(
+            OperationForm.All,
+            form =>
+            {
+                var members = form.Name switch
+                {
+                    "range" or "deleteRange" => "\"prefix\":\"a\"",
+                    "get" or "delete" or "add" => "\"key\":\"a\"",
+                    _ => "\"key\":\"a\",\"value\":\"1\"",
+                };
 
-        var keys = Assert.Single(Parse($$"""{"else":[{"op":"{{form.Name}}",{{members}}}]}""").Touches());
+                var keys = Assert.Single(Parse($$"""{"else":[{"op":"{{form.Name}}",{{members}}}]}""").Touches());
 
-        Assert.Equal(form.Effect != OperationEffect.Reads, keys.Writes);
-        Assert.Null(new Caller("own", Right.Write, [new Scope("kv", "a")]).Require(keys));
-        Assert.NotNull(new Caller("other", Right.Write, [new Scope("kv", "b")]).Require(keys));
-    });
+                Assert.Equal(form.Effect != OperationEffect.Reads, keys.Writes);
+                Assert.Null(new Caller("own", Right.Write, [new Scope("kv", "a")]).Require(keys));
+                Assert.NotNull(new Caller("other", Right.Write, [new Scope("kv", "b")]).Require(keys));
+            }
+        );
 
     [Theory]
     [InlineData("write", "", true, true)]
@@ -85,14 +100,25 @@ public sealed class RequestTests
     [InlineData("write", "ab", false, false)]
     [InlineData("read", "a", true, false)]
     [InlineData("monitor", "", false, false)]
-    public async Task Request_without_http_is_held_to_the_role_and_keys_of_its_token(string role, string prefix, bool mayRead, bool mayWrite)
+    public async Task Request_without_http_is_held_to_the_role_and_keys_of_its_token(
+        string role,
+        string prefix,
+        bool mayRead,
+        bool mayWrite
+    )
     {
         await using var node = await TestNode.LeaderAsync();
         await node.SendAsync("PUT", "/v1/tables/carts", """{"leaderless":{}}""");
-        var (key, row, carts) = ("a"u8.ToArray(), JsonElement.Parse("{}"), RequestRouter.Leaderless(node.Services, "carts")!);
+        var (key, row, carts) = (
+            "a"u8.ToArray(),
+            JsonElement.Parse("{}"),
+            RequestRouter.Leaderless(node.Services, "carts")!
+        );
         string[] tables = prefix == "" ? [] : ["kv", "users", "carts", SystemTables.Locks];
         var caller = new Caller("app", Rights.Read(role)!.Value, [.. tables.Select(table => new Scope(table, prefix))]);
-        Assert.Null(BatchWrite.Read(JsonElement.Parse("""{"items":[{"op":"delete","key":"a"}]}"""), 100, out var items));
+        Assert.Null(
+            BatchWrite.Read(JsonElement.Parse("""{"items":[{"op":"delete","key":"a"}]}"""), 100, out var items)
+        );
         Write[] writes =
         [
             TableRowDelete.Of("kv", key, Precondition.None),
@@ -105,15 +131,28 @@ public sealed class RequestTests
             new LockRelease(new Operation.ReleaseLock("a", "me", 0, false, false)),
         ];
 
-        await Assert.AllAsync(writes, write => ExpectAsync(mayWrite, request => WritePath.RunAsync(request, write, body: default)));
+        await Assert.AllAsync(
+            writes,
+            write => ExpectAsync(mayWrite, request => WritePath.RunAsync(request, write, body: default))
+        );
         await ExpectAsync(mayWrite, request => BatchWrite.RunAsync(request, items, []));
-        await ExpectAsync(mayWrite, request => LockRequests.AcquireAsync(request, new("a", "me", 60_000, Queue: false, []), TimeSpan.Zero));
-        await ExpectAsync(mayWrite,
-            request => ReplicaRowRequests.PutAsync(request, carts, key, row, ttlMs: null, retry: null, default));
-        await ExpectAsync(mayRead, request => ReplicaRowRequests.ReadAsync(request, carts, key, default, allVersions: false));
+        await ExpectAsync(
+            mayWrite,
+            request => LockRequests.AcquireAsync(request, new("a", "me", 60_000, Queue: false, []), TimeSpan.Zero)
+        );
+        await ExpectAsync(
+            mayWrite,
+            request => ReplicaRowRequests.PutAsync(request, carts, key, row, ttlMs: null, retry: null, default)
+        );
+        await ExpectAsync(
+            mayRead,
+            request => ReplicaRowRequests.ReadAsync(request, carts, key, default, allVersions: false)
+        );
         await ExpectAsync(mayRead, request => ReadPath.RunAsync(request, new LockLookup("a")));
         await ExpectAsync(
-            mayRead && prefix == "", request => ConflictRequests.ListAsync(request, "carts", [], null, 1));
+            mayRead && prefix == "",
+            request => ConflictRequests.ListAsync(request, "carts", [], null, 1)
+        );
         var others = (await node.PutAsync("z?ttl=1h", "x")).Json.GetProperty("lease").GetInt64();
         await ExpectAsync(mayRead && prefix == "", request => LeaseRequests.ReadAsync(request, others));
         await ExpectAsync(mayRead && prefix == "", request => ReplicaTableRequests.SurveyAsync(request, "carts"));
@@ -123,13 +162,19 @@ public sealed class RequestTests
         await ExpectAsync(false, request => LeadershipRequests.DrainAsync(request, id: null, drained: true, []));
         await ExpectAsync(false, request => BackupRequest.RunAsync(request, since: null));
         await ExpectAsync(false, request => ReadPath.RunAsync(request, new TokenListing()));
-        await ExpectAsync(false, request => WritePath.RunAsync(request, new TableDrop("carts", Precondition.None), body: default));
+        await ExpectAsync(
+            false,
+            request => WritePath.RunAsync(request, new TableDrop("carts", Precondition.None), body: default)
+        );
 
         async Task ExpectAsync(bool isAllowed, Func<Request, ValueTask> run)
         {
             var request = new Request(node.Services) { Caller = caller, Options = { IdempotencyKey = null } };
             await run(request);
-            Assert.Equal(isAllowed, request.Result is not (null or Result.Refused { Problem.Code: ProblemCode.Forbidden }));
+            Assert.Equal(
+                isAllowed,
+                request.Result is not (null or Result.Refused { Problem.Code: ProblemCode.Forbidden })
+            );
         }
     }
 
@@ -149,11 +194,8 @@ public sealed class RequestTests
     {
         public override NodeServices Node => node;
 
-        public override CallerOptions Options { get; } = new()
-        {
-            IdempotencyKey = "key",
-            Wait = TimeSpan.FromMinutes(5),
-        };
+        public override CallerOptions Options { get; } =
+            new() { IdempotencyKey = "key", Wait = TimeSpan.FromMinutes(5) };
 
         public Result? Result { get; private set; }
 

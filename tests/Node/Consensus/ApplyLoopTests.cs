@@ -25,7 +25,17 @@ public sealed class ApplyLoopTests
         var progress = new CommitProgress(0);
         var measures = new ConsensusMeasures();
         var states = new StateComparison(() => machine.Applied, measures, (_, why) => stops.Add(why));
-        var loop = new ApplyLoop(log, machine, progress, new ProgressGate(0), null!, states, measures, TimeProvider.System, (_, why) => stops.Add(why));
+        var loop = new ApplyLoop(
+            log,
+            machine,
+            progress,
+            new ProgressGate(0),
+            null!,
+            states,
+            measures,
+            TimeProvider.System,
+            (_, why) => stops.Add(why)
+        );
         progress.OnCommit(loop.Wake);
         progress.Commit(3);
         await machine.AtEntry;
@@ -96,15 +106,20 @@ public sealed class ApplyLoopTests
         await using var follower = new Follower(entries: 3000);
         follower.Machine.Go();
         var cancellation = TestContext.Current.CancellationToken;
-        var readers = Enumerable.Range(0, 3).Select(reader => Task.Run(
-            async () =>
-            {
-                for (var index = 1 + reader; index <= 3000; index += 7)
-                {
-                    await follower.Progress.Applied.WaitAsync(index, cancellation);
-                }
-            },
-            cancellation));
+        var readers = Enumerable
+            .Range(0, 3)
+            .Select(reader =>
+                Task.Run(
+                    async () =>
+                    {
+                        for (var index = 1 + reader; index <= 3000; index += 7)
+                        {
+                            await follower.Progress.Applied.WaitAsync(index, cancellation);
+                        }
+                    },
+                    cancellation
+                )
+            );
         var all = Task.WhenAll(readers.ToArray());
         for (var index = 1; index <= 3000; index++)
         {
@@ -138,7 +153,20 @@ public sealed class ApplyLoopTests
             var measures = new ConsensusMeasures();
             var states = new StateComparison(() => Machine.Applied, measures, Stop);
             var revisions = new ProgressGate(0);
-            _loop = new ApplyLoop(_log, Machine, Progress, revisions, null!, states, measures, TimeProvider.System, Stop) { Leads = () => false };
+            _loop = new ApplyLoop(
+                _log,
+                Machine,
+                Progress,
+                revisions,
+                null!,
+                states,
+                measures,
+                TimeProvider.System,
+                Stop
+            )
+            {
+                Leads = () => false,
+            };
             Progress.OnCommit(_loop.Wake);
             Progress.Applied.OnWait = revisions.OnWait = _loop.Hurry;
         }

@@ -29,7 +29,10 @@ public sealed class ClockJumpTests
             await WriteAsync(leader, $"{days} days");
             var applied = cluster.Rows(leader.Status.Self.Id).Applied;
             Assert.InRange(
-                DateTimeOffset.UtcNow - DateTimeOffset.UnixEpoch.AddMicroseconds(applied.Time), TimeSpan.FromSeconds(-1), TimeSpan.FromSeconds(30));
+                DateTimeOffset.UtcNow - DateTimeOffset.UnixEpoch.AddMicroseconds(applied.Time),
+                TimeSpan.FromSeconds(-1),
+                TimeSpan.FromSeconds(30)
+            );
         }
     }
 
@@ -55,7 +58,9 @@ public sealed class ClockJumpTests
     }
 
     private static async Task WriteAsync(ConsensusNode leader, string value) =>
-        Assert.IsType<Proposal.Done>(await leader.ProposeAsync(TestCluster.Put("a", value), Durability.Quorum, Cancellation));
+        Assert.IsType<Proposal.Done>(
+            await leader.ProposeAsync(TestCluster.Put("a", value), Durability.Quorum, Cancellation)
+        );
 
     private sealed class JumpingTime : TimeProvider
     {
@@ -66,6 +71,7 @@ public sealed class ClockJumpTests
             set => Interlocked.Exchange(ref _ahead, value.Ticks);
         }
 
-        public override DateTimeOffset GetUtcNow() => base.GetUtcNow() + TimeSpan.FromTicks(Interlocked.Read(ref _ahead));
+        public override DateTimeOffset GetUtcNow() =>
+            base.GetUtcNow() + TimeSpan.FromTicks(Interlocked.Read(ref _ahead));
     }
 }

@@ -40,7 +40,8 @@ public sealed class ClusterClockTests
         _own.Pass(TimeSpan.FromMinutes(1));
         Assert.Equal(Noon + TimeSpan.FromMinutes(1), clock.GetUtcNow());
 
-        // A virtual machine that was paused: its steady clock stood still, and the other one was set. Nobody can tell but by its staying so.
+        // A virtual machine that was paused: its steady clock stood still, and the other one was set. Nobody can tell
+        // but by its staying so.
         _own.Pass(ClusterClock.JumpHoldTime);
         Assert.Equal(_own.GetUtcNow(), clock.GetUtcNow());
     }

@@ -46,10 +46,13 @@ public sealed class ConsensusTests
         var leader = await cluster.LeaderAsync(Cancellation);
         await Done(leader, "a", "1");
         var follower = cluster.Nodes.First(node => node != leader);
-        Assert.IsType<Proposal.NotLeader>(await follower.ProposeAsync(TestCluster.Put("a", "2"), Durability.Quorum, Cancellation));
+        Assert.IsType<Proposal.NotLeader>(
+            await follower.ProposeAsync(TestCluster.Put("a", "2"), Durability.Quorum, Cancellation)
+        );
 
         var written = Assert.IsType<Proposal.Done>(
-            await leader.ProposeAsync(TestCluster.Put("b", "1"), Durability.Quorum, Cancellation));
+            await leader.ProposeAsync(TestCluster.Put("b", "1"), Durability.Quorum, Cancellation)
+        );
         var confirmation = await follower.ConfirmLeadershipAsync(Cancellation);
         Assert.True(confirmation!.Value.Index >= written.Index, "a proof covers what was acknowledged before it");
         await follower.WaitForAppliedAsync(confirmation.Value.Index, Cancellation);
@@ -131,7 +134,9 @@ public sealed class ConsensusTests
         var last = leader.Status.LastIndex;
         var write = leader.ProposeAsync(TestCluster.Put("a", "2"), Durability.Quorum, Cancellation).AsTask();
         await EndToEnd.Cluster.Eventually.HoldsAsync(
-            "the entry is appended", () => write.IsCompleted || leader.Status.LastIndex > last);
+            "the entry is appended",
+            () => write.IsCompleted || leader.Status.LastIndex > last
+        );
         leader.Core.Proposer.TermApplied(leader.Status.Term + 1);
 
         // A leader that has stepped down before the write has not appended it.
@@ -144,7 +149,8 @@ public sealed class ConsensusTests
         await using var cluster = await TestCluster.StartAsync(3);
         var leader = await cluster.LeaderAsync(Cancellation);
         var everywhere = Assert.IsType<Proposal.Done>(
-            await leader.ProposeAsync(TestCluster.Put("a", "1"), Durability.All, Cancellation));
+            await leader.ProposeAsync(TestCluster.Put("a", "1"), Durability.All, Cancellation)
+        );
         Assert.True(everywhere.OnEveryVoter);
         Assert.All(cluster.Nodes, node => Assert.True(node.Status.LastIndex >= everywhere.Index));
 
@@ -174,7 +180,8 @@ public sealed class ConsensusTests
         await leader.WaitForAppliedAsync(Assert.IsType<Proposal.Accepted>(answer).Index, Cancellation);
         Assert.Equal(proposals, cluster.Rows(leader.Status.Self.Id).Applied.Revision);
 
-        ValueTask<Proposal> ProposeAsync() => leader.ProposeAsync(TestCluster.Put("a", "1"), Durability.Leader, Cancellation);
+        ValueTask<Proposal> ProposeAsync() =>
+            leader.ProposeAsync(TestCluster.Put("a", "1"), Durability.Leader, Cancellation);
     }
 
     [Fact]

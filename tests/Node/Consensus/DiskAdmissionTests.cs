@@ -45,20 +45,28 @@ public sealed class DiskAdmissionTests : IDisposable
         {
             var (judged, before) = (room.Admit(waiting, isApplied: true), _store.Applied);
             Assert.All(waiting[..judged], static one => Assert.Null(one.Rejection));
-            _store.Apply(before.Index + 1, 1, EntryCodec.ComposeEntry(
-                RequestId.From(Guid.NewGuid()), 1, [.. waiting[..judged].Select(static one => one.Transaction)]));
+            _store.Apply(
+                before.Index + 1,
+                1,
+                EntryCodec.ComposeEntry(
+                    RequestId.From(Guid.NewGuid()),
+                    1,
+                    [.. waiting[..judged].Select(static one => one.Transaction)]
+                )
+            );
             Assert.InRange(WrittenSince(before.Revision), 0, 16 * MiB);
             waiting = waiting[judged..];
         }
 
         Assert.InRange(entries, 2, 200);
 
-        Operation Next(string key) => random.Next(20) switch
-        {
-            0 => new Operation.Put(Table, Bytes(key), new byte[random.Next(500_000)], null),
-            1 => new Operation.Delete(Table, Bytes(key)),
-            _ => Append(key, random.Next(2) * random.Next(20_000)),
-        };
+        Operation Next(string key) =>
+            random.Next(20) switch
+            {
+                0 => new Operation.Put(Table, Bytes(key), new byte[random.Next(500_000)], null),
+                1 => new Operation.Delete(Table, Bytes(key)),
+                _ => Append(key, random.Next(2) * random.Next(20_000)),
+            };
     }
 
     [Fact]
@@ -66,7 +74,10 @@ public sealed class DiskAdmissionTests : IDisposable
     {
         var waiting = Enumerable.Range(0, 1000).Select(static key => Pending(Append($"k{key}", 100))).ToArray();
 
-        Assert.Equal(1000, new DiskAdmission("n1", _store, _ => _small, static () => null).Admit(waiting, isApplied: true));
+        Assert.Equal(
+            1000,
+            new DiskAdmission("n1", _store, _ => _small, static () => null).Admit(waiting, isApplied: true)
+        );
         Assert.All(waiting, static one => Assert.Null(one.Rejection));
     }
 
@@ -75,7 +86,10 @@ public sealed class DiskAdmissionTests : IDisposable
     {
         var made = new Operation.Put(Table, default, new byte[MiB], null, KeyIsRevision: true);
         PendingProposal[] waiting =
-            [Pending(made), .. Enumerable.Range(0, 100).Select(static _ => Pending(Append($"{1:d19}", 1)))];
+        [
+            Pending(made),
+            .. Enumerable.Range(0, 100).Select(static _ => Pending(Append($"{1:d19}", 1))),
+        ];
 
         Assert.InRange(new DiskAdmission("n1", _store, _ => _small, static () => null).Admit(waiting, true), 1, 8);
     }
@@ -86,7 +100,10 @@ public sealed class DiskAdmissionTests : IDisposable
         var put = new Operation.Put(Table, Bytes("k"), new byte[MiB], null);
         PendingProposal[] waiting = [Pending([put, .. Enumerable.Repeat(Append("k", 1), 100)]), Pending(put)];
 
-        Assert.Equal(2, new DiskAdmission("n1", _store, _ => _small, static () => null).Admit(waiting, isApplied: true));
+        Assert.Equal(
+            2,
+            new DiskAdmission("n1", _store, _ => _small, static () => null).Admit(waiting, isApplied: true)
+        );
         Assert.Equal(("n1", _small.Free), (waiting[0].Rejection!.Node, waiting[0].Rejection!.Free));
         Assert.Null(waiting[1].Rejection);
     }
@@ -105,7 +122,8 @@ public sealed class DiskAdmissionTests : IDisposable
         Assert.Equal(3, room.Admit(waiting, isApplied: true));
         Assert.Equal(
             [new Proposal.NoRoom("n1", _small.Free, MaxCost: null), null, null],
-            waiting.Select(static one => one.Rejection));
+            waiting.Select(static one => one.Rejection)
+        );
     }
 
     [Fact]
@@ -128,7 +146,10 @@ public sealed class DiskAdmissionTests : IDisposable
     {
         var waiting = Enumerable.Range(0, 100).Select(static _ => Pending(Append("k", 1))).ToArray();
 
-        Assert.Equal(1, new DiskAdmission("n1", _store, _ => _small, static () => null).Admit(waiting, isApplied: false));
+        Assert.Equal(
+            1,
+            new DiskAdmission("n1", _store, _ => _small, static () => null).Admit(waiting, isApplied: false)
+        );
     }
 
     [Fact]
@@ -138,8 +159,11 @@ public sealed class DiskAdmissionTests : IDisposable
         var leader = await cluster.LeaderAsync(Cancellation);
         await leader.ProposeAsync(Encode(Append("k", 500_000)), Durability.Quorum, Cancellation);
 
-        var asked = Enumerable.Range(0, 60).Select(
-            _ => leader.ProposeAsync(Encode(Append("k", 1)), Durability.Quorum, Cancellation, deferred: true).AsTask())
+        var asked = Enumerable
+            .Range(0, 60)
+            .Select(_ =>
+                leader.ProposeAsync(Encode(Append("k", 1)), Durability.Quorum, Cancellation, deferred: true).AsTask()
+            )
             .ToArray();
         leader.ProposeDeferred();
 
@@ -155,7 +179,9 @@ public sealed class DiskAdmissionTests : IDisposable
     {
         string[] tight = [];
         await using var cluster = await TestCluster.StartAsync(
-            3, options => options with { DiskSpace = () => tight.Contains(options.Self.Id) ? _small : _ample });
+            3,
+            options => options with { DiskSpace = () => tight.Contains(options.Self.Id) ? _small : _ample }
+        );
         var leader = await cluster.LeaderAsync(Cancellation);
         var follower = cluster.Nodes.First(node => node != leader);
         tight = [.. cluster.Running.Except([leader.Status.Self.Id]).Take(small)];
@@ -166,7 +192,11 @@ public sealed class DiskAdmissionTests : IDisposable
         var answer = await leader.ProposeAsync(costly, Durability.Quorum, Cancellation);
         var alone = await follower.ProposeToAsync(leader.Status.Self, [costly], TimeSpan.FromMinutes(1), Cancellation);
         var mixed = await follower.ProposeToAsync(
-            leader.Status.Self, [costly, TestCluster.Put("a", "")], TimeSpan.FromMinutes(1), Cancellation);
+            leader.Status.Self,
+            [costly, TestCluster.Put("a", "")],
+            TimeSpan.FromMinutes(1),
+            Cancellation
+        );
 
         Assert.Equal(isRefused, answer is Proposal.NoRoom { Node: var node } && tight.Contains(node));
         Assert.Equal((isRefused, isRefused), (alone is null, mixed![0] is Proposal.Overloaded));
@@ -181,11 +211,15 @@ public sealed class DiskAdmissionTests : IDisposable
     {
         string[] low = [];
         await using var cluster = await TestCluster.StartAsync(
-            voters, options => options with { DiskSpace = () => _ample with { IsLow = low.Contains(options.Self.Id) } });
+            voters,
+            options => options with { DiskSpace = () => _ample with { IsLow = low.Contains(options.Self.Id) } }
+        );
         var leader = await cluster.LeaderAsync(Cancellation);
         low = [.. cluster.Running.Except([leader.Status.Self.Id]).Take(count).Order()];
         await Eventually.HoldsAsync(
-            "the leader has heard", () => leader.Status.Members.Count(one => one.DiskSpace is { IsLow: true }) == count);
+            "the leader has heard",
+            () => leader.Status.Members.Count(one => one.DiskSpace is { IsLow: true }) == count
+        );
 
         Assert.Equal(areNamed ? low : [], leader.VotersLowOnSpace.Select(static one => one.Member.Id).Order());
     }

@@ -12,7 +12,12 @@ public sealed class MovedClusterTests
     {
         await using var cluster = await TestCluster.StartAsync(3);
         var written = Assert.IsType<Proposal.Done>(
-            await (await cluster.LeaderAsync(Cancellation)).ProposeAsync(TestCluster.Put("a", "1"), Durability.All, Cancellation));
+            await (await cluster.LeaderAsync(Cancellation)).ProposeAsync(
+                TestCluster.Put("a", "1"),
+                Durability.All,
+                Cancellation
+            )
+        );
         foreach (var id in cluster.Running)
         {
             await cluster.StopAsync(id);
@@ -30,6 +35,8 @@ public sealed class MovedClusterTests
 
         var leader = await cluster.LeaderAsync(Cancellation);
         await leader.WaitForAppliedAsync(written.Index, Cancellation);
-        Assert.IsType<Proposal.Done>(await leader.ProposeAsync(TestCluster.Put("a", "2"), Durability.All, Cancellation));
+        Assert.IsType<Proposal.Done>(
+            await leader.ProposeAsync(TestCluster.Put("a", "2"), Durability.All, Cancellation)
+        );
     }
 }

@@ -6,7 +6,9 @@ using RaftCluster.Tests.Node.Core.Leases;
 
 namespace RaftCluster.Tests.Node.Consensus;
 
-/// <summary>Where a name leads, when that changes, when nobody can say, and when it leads to several addresses.</summary>
+/// <summary>
+/// Where a name leads, when that changes, when nobody can say, and when it leads to several addresses.
+/// </summary>
 public sealed class PeerHostTests : IDisposable
 {
     private static readonly IPAddress _first = IPAddress.Parse("127.0.0.1");
@@ -49,7 +51,10 @@ public sealed class PeerHostTests : IDisposable
     {
         Listen(_first);
         var host = Host();
-        Assert.Equal(SocketError.HostNotFound, (await Assert.ThrowsAsync<SocketException>(() => ConnectAsync(host))).SocketErrorCode);
+        Assert.Equal(
+            SocketError.HostNotFound,
+            (await Assert.ThrowsAsync<SocketException>(() => ConnectAsync(host))).SocketErrorCode
+        );
         _time.Advance(PeerHost.CacheTime);
         _answer = () => Task.FromResult<IPAddress[]>([_first]);
         Assert.Equal(_first, await ConnectAsync(host));
@@ -66,7 +71,11 @@ public sealed class PeerHostTests : IDisposable
         var silent = new TaskCompletionSource<IPAddress[]>();
         _answer = () => silent.Task;
         var connecting = ConnectAsync(host);
-        await EndToEnd.Cluster.Eventually.HoldsAsync("it asks", TimeSpan.FromSeconds(30), () => Task.FromResult(_asked == 5));
+        await EndToEnd.Cluster.Eventually.HoldsAsync(
+            "it asks",
+            TimeSpan.FromSeconds(30),
+            () => Task.FromResult(_asked == 5)
+        );
         while (!connecting.IsCompleted)
         {
             _time.Advance(PeerHost.LookupTimeout);
@@ -86,12 +95,18 @@ public sealed class PeerHostTests : IDisposable
         Assert.Equal(_second, await ConnectAsync(host));
 
         _listening[_second].Stop();
-        Assert.Equal(SocketError.ConnectionRefused, (await Assert.ThrowsAsync<SocketException>(() => ConnectAsync(host))).SocketErrorCode);
+        Assert.Equal(
+            SocketError.ConnectionRefused,
+            (await Assert.ThrowsAsync<SocketException>(() => ConnectAsync(host))).SocketErrorCode
+        );
 
         // One that can't be reached may have the node behind it.
         _answer = () => Task.FromResult<IPAddress[]>([_first, IPAddress.Broadcast, _second]);
         _time.Advance(PeerHost.CacheTime);
-        Assert.NotEqual(SocketError.ConnectionRefused, (await Assert.ThrowsAsync<SocketException>(() => ConnectAsync(host))).SocketErrorCode);
+        Assert.NotEqual(
+            SocketError.ConnectionRefused,
+            (await Assert.ThrowsAsync<SocketException>(() => ConnectAsync(host))).SocketErrorCode
+        );
     }
 
     [Fact]
@@ -102,7 +117,10 @@ public sealed class PeerHostTests : IDisposable
         for (var time = 0; time < 50; time++)
         {
             var host = Host();
-            Assert.Equal([_second, _second], await Task.WhenAll(Task.Run(() => ConnectAsync(host)), Task.Run(() => ConnectAsync(host))));
+            Assert.Equal(
+                [_second, _second],
+                await Task.WhenAll(Task.Run(() => ConnectAsync(host)), Task.Run(() => ConnectAsync(host)))
+            );
         }
     }
 
@@ -133,20 +151,23 @@ public sealed class PeerHostTests : IDisposable
         Assert.Equal(_first, await ConnectAsync(host));
     }
 
-    private PeerHost MovedHost() => new(new PeerAddress("old.raft", _port), _ => Task.FromResult<IPAddress[]>([_first]), _time)
-    {
-        Alternative = new(new PeerAddress("new.raft", _port), _ => Task.FromResult<IPAddress[]>([_second]), _time),
-    };
-
-    private PeerHost Host() => new(
-        new PeerAddress("n2.raft", _port),
-        name =>
+    private PeerHost MovedHost() =>
+        new(new PeerAddress("old.raft", _port), _ => Task.FromResult<IPAddress[]>([_first]), _time)
         {
-            Assert.Equal("n2.raft", name);
-            _asked++;
-            return _answer();
-        },
-        _time);
+            Alternative = new(new PeerAddress("new.raft", _port), _ => Task.FromResult<IPAddress[]>([_second]), _time),
+        };
+
+    private PeerHost Host() =>
+        new(
+            new PeerAddress("n2.raft", _port),
+            name =>
+            {
+                Assert.Equal("n2.raft", name);
+                _asked++;
+                return _answer();
+            },
+            _time
+        );
 
     private void Listen(IPAddress at)
     {

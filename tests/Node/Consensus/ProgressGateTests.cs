@@ -18,7 +18,11 @@ public sealed class ProgressGateTests
     public async Task Only_those_whose_number_is_reached_are_woken()
     {
         var gate = new ProgressGate(0);
-        var (third, first, second) = (gate.WaitAsync(3, Cancellation).AsTask(), gate.WaitAsync(1, Cancellation).AsTask(), gate.WaitAsync(2, Cancellation).AsTask());
+        var (third, first, second) = (
+            gate.WaitAsync(3, Cancellation).AsTask(),
+            gate.WaitAsync(1, Cancellation).AsTask(),
+            gate.WaitAsync(2, Cancellation).AsTask()
+        );
         gate.Advance(2);
         await Task.WhenAll(first, second);
         Assert.False(third.IsCompleted);
@@ -63,16 +67,21 @@ public sealed class ProgressGateTests
     public async Task Advancing_gate_wakes_all_of_many_waiters()
     {
         var gate = new ProgressGate(0);
-        var waits = Enumerable.Range(0, 8).Select(worker => Task.Run(
-            async () =>
-            {
-                for (var target = worker; target <= 20_000; target += 8)
-                {
-                    await gate.WaitAsync(target, Cancellation);
-                    Assert.True(gate.Reached >= target);
-                }
-            },
-            Cancellation));
+        var waits = Enumerable
+            .Range(0, 8)
+            .Select(worker =>
+                Task.Run(
+                    async () =>
+                    {
+                        for (var target = worker; target <= 20_000; target += 8)
+                        {
+                            await gate.WaitAsync(target, Cancellation);
+                            Assert.True(gate.Reached >= target);
+                        }
+                    },
+                    Cancellation
+                )
+            );
         var advance = Task.Run(
             () =>
             {
@@ -81,7 +90,8 @@ public sealed class ProgressGateTests
                     gate.Advance(to);
                 }
             },
-            Cancellation);
+            Cancellation
+        );
         await Task.WhenAll([.. waits, advance]).WaitAsync(TimeSpan.FromMinutes(1), Cancellation);
     }
 }

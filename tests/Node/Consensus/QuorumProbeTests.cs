@@ -25,8 +25,7 @@ public sealed class QuorumProbeTests
         do
         {
             probe = await ProbeAsync(cluster);
-        }
-        while (!probe.IsProven);
+        } while (!probe.IsProven);
 
         Assert.Equal((others, others), (probe.Asked.Count, probe.Asked.Distinct().Count()));
     }
@@ -39,13 +38,17 @@ public sealed class QuorumProbeTests
     public async Task Voter_that_may_follow_another_leader_proves_nothing(string voter)
     {
         await using var cluster = await ScriptedCluster.LeadAsync(3);
-        Answer(cluster, (peer, request) => voter switch
-        {
-            "later term" => peer.Reply(request, HeartbeatResult.Rejected, request.Term + 1),
-            "lost term" => peer.Take(request) with { Recovery = RecoveryStage.TermUnknown },
-            "lost log" => peer.Reply(request, HeartbeatResult.Rejected),
-            _ => throw new PeerUnavailableException("it is down"),
-        });
+        Answer(
+            cluster,
+            (peer, request) =>
+                voter switch
+                {
+                    "later term" => peer.Reply(request, HeartbeatResult.Rejected, request.Term + 1),
+                    "lost term" => peer.Take(request) with { Recovery = RecoveryStage.TermUnknown },
+                    "lost log" => peer.Reply(request, HeartbeatResult.Rejected),
+                    _ => throw new PeerUnavailableException("it is down"),
+                }
+        );
 
         Assert.False((await ProbeAsync(cluster)).IsProven);
     }
@@ -58,9 +61,10 @@ public sealed class QuorumProbeTests
         var hanging = 0;
         foreach (var peer in cluster.Peers.Values)
         {
-            peer.OnAppend = request => _asked.Value is not null && Interlocked.Exchange(ref hanging, 1) == 0
-                ? released.Task
-                : Task.FromResult(peer.Take(request));
+            peer.OnAppend = request =>
+                _asked.Value is not null && Interlocked.Exchange(ref hanging, 1) == 0
+                    ? released.Task
+                    : Task.FromResult(peer.Take(request));
         }
 
         _asked.Value = [];

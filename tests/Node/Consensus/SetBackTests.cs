@@ -31,7 +31,11 @@ public sealed class SetBackTests
         await cluster.StartAsync("n2");
         await Eventually.HoldsAsync("n2 notices", () => cluster["n2"].Status.RebuildReason is not null);
 
-        Assert.StartsWith("its folder is an old copy: n1 saw it", cluster["n2"].Status.RebuildReason, StringComparison.Ordinal);
+        Assert.StartsWith(
+            "its folder is an old copy: n1 saw it",
+            cluster["n2"].Status.RebuildReason,
+            StringComparison.Ordinal
+        );
         Assert.True(cluster["n2"].Leadership.IsRebuilding);
         await cluster.StopAsync("n2");
         cluster.ListenAt = member => member.Peer.ToEndPoint();
@@ -61,8 +65,10 @@ public sealed class SetBackTests
             await cluster.StartAsync(member.Id);
         }
 
-        await Eventually.HoldsAsync("n2 and n3 have met n1", () => cluster.Nodes.All(
-            node => node.Status.Members.All(member => member.StateVersion is not null)));
+        await Eventually.HoldsAsync(
+            "n2 and n3 have met n1",
+            () => cluster.Nodes.All(node => node.Status.Members.All(member => member.StateVersion is not null))
+        );
         using var limit = new CancellationTokenSource(TestCluster.ElectionTimeout);
 
         Assert.IsType<LeadershipResult.Refused>(await cluster["n2"].FailOverAsync(limit.Token));
@@ -103,8 +109,7 @@ public sealed class SetBackTests
             await cluster.StartAsync("n1");
             await cluster.StartAsync("n2");
             await ElectAsync(cluster, "n1");
-        }
-        while (cluster["n1"].Status.Term <= NotedTerm(survivor));
+        } while (cluster["n1"].Status.Term <= NotedTerm(survivor));
         await cluster.StartAsync("n3");
 
         var (code, why) = await cluster.Stopped("n3").WaitAsync(Token);
@@ -131,8 +136,11 @@ public sealed class SetBackTests
     [InlineData(2815, 27, 3174, false)]
     [InlineData(3174, 27, 3174, true)]
     public void Removal_counts_only_at_a_commit_of_the_leaders_term(
-        long reached, long termOfReached, long leaderCommit, bool counts) =>
-        Assert.Equal(counts, ConfigurationWatch.HasCaughtUp(reached, termOfReached, leaderCommit, term: 27));
+        long reached,
+        long termOfReached,
+        long leaderCommit,
+        bool counts
+    ) => Assert.Equal(counts, ConfigurationWatch.HasCaughtUp(reached, termOfReached, leaderCommit, term: 27));
 
     [Fact]
     public async Task Emptied_voter_passes_its_old_removal_when_it_catches_up()
@@ -147,8 +155,10 @@ public sealed class SetBackTests
         await cluster.StartAsync("n3");
         await Eventually.HoldsAsync(
             "n3 votes again, or gives up",
-            () => cluster["n3"].Removed.IsCompleted
-                || cluster["n1"].Status.Members.Count(member => member.Configured.IsVoter) == 3);
+            () =>
+                cluster["n3"].Removed.IsCompleted
+                || cluster["n1"].Status.Members.Count(member => member.Configured.IsVoter) == 3
+        );
 
         Assert.False(cluster["n3"].Removed.IsCompleted);
     }
@@ -168,17 +178,36 @@ public sealed class SetBackTests
     [InlineData(5, 3, 10, false)] // It may have voted in that term.
     [InlineData(6, 3, 9, false)]
     [InlineData(6, 2, 99, false)]
-    public void Floor_admits_later_terms_with_the_committed_entry(long term, long lastTerm, long lastIndex, bool admits) =>
+    public void Floor_admits_later_terms_with_the_committed_entry(
+        long term,
+        long lastTerm,
+        long lastIndex,
+        bool admits
+    ) =>
         Assert.Equal(
             admits,
-            new VoteFloor(new LogMark(3, 10), ForgottenTerm: 5).Admits(new VoteRequest(VoteKind.Vote, term, lastIndex, lastTerm)));
+            new VoteFloor(new LogMark(3, 10), ForgottenTerm: 5).Admits(
+                new VoteRequest(VoteKind.Vote, term, lastIndex, lastTerm)
+            )
+        );
 
     [Fact]
     public void Greetings_carry_the_history_id_and_the_testimony()
     {
         var lineage = new Lineage(1, 2, 3) { HistoryId = ulong.MaxValue };
         var testimony = new Testimony(new LogMark(4, 5), new LogMark(6, 7));
-        var hello = new Frame.HelloBody(ProtocolRange.Local, 77, PeerChannel.Votes, 8, "a", "b", 9, 6, lineage, testimony);
+        var hello = new Frame.HelloBody(
+            ProtocolRange.Local,
+            77,
+            PeerChannel.Votes,
+            8,
+            "a",
+            "b",
+            9,
+            6,
+            lineage,
+            testimony
+        );
         var welcome = new Frame.WelcomeBody(8, 8, 6, lineage, 9, testimony);
 
         Assert.Equal(hello, Frame.ReadHello(Frame.Hello(hello).AsSpan(Frame.HeadLength)));
@@ -188,7 +217,9 @@ public sealed class SetBackTests
     private static async Task<TestCluster> StartManualAsync(Func<ConsensusOptions, ConsensusOptions>? tune = null)
     {
         var cluster = await TestCluster.StartAsync(
-            3, options => (tune?.Invoke(options) ?? options) with { Failover = FailoverMode.Manual });
+            3,
+            options => (tune?.Invoke(options) ?? options) with { Failover = FailoverMode.Manual }
+        );
         await cluster.ElectFirstAsync("n1", Token);
         return cluster;
     }
@@ -200,8 +231,10 @@ public sealed class SetBackTests
     private static async Task<long> WriteAsync(TestCluster cluster, string key)
     {
         Proposal proposal;
-        while ((proposal = await cluster["n1"].ProposeAsync(TestCluster.Put(key, "1"), Durability.All, Token))
-            is not Proposal.Done)
+        while (
+            (proposal = await cluster["n1"].ProposeAsync(TestCluster.Put(key, "1"), Durability.All, Token))
+                is not Proposal.Done
+        )
         {
             // A machine that stands still makes the leader step down.
             await ElectAsync(cluster, "n1");

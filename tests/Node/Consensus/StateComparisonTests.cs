@@ -12,7 +12,8 @@ public sealed class StateComparisonTests
     private readonly StateComparison _states;
     private AppliedPosition _applied;
 
-    public StateComparisonTests() => _states = new StateComparison(() => _applied, new ConsensusMeasures(), (code, why) => _stops.Add((code, why)));
+    public StateComparisonTests() =>
+        _states = new StateComparison(() => _applied, new ConsensusMeasures(), (code, why) => _stops.Add((code, why)));
 
     [Fact]
     public void Equal_states_go_on()
@@ -73,13 +74,25 @@ public sealed class StateComparisonTests
         await leader.ProposeAsync(TestCluster.Put("a", "1"), Durability.All, cancellation);
         var wrong = cluster.Members.First(member => member != leader.Status.Self).Id;
         await cluster.StopAsync(wrong);
-        var entry = Assert.IsType<Proposal.Done>(await leader.ProposeAsync(TestCluster.Put("a", "2"), Durability.Quorum, cancellation));
+        var entry = Assert.IsType<Proposal.Done>(
+            await leader.ProposeAsync(TestCluster.Put("a", "2"), Durability.Quorum, cancellation)
+        );
 
         // The same entry of the log, but the rows say something else.
-        await using (var storage = await RaftCluster.Node.Consensus.Snapshots.NodeStorage.OpenAsync(cluster.FolderOf(wrong), cluster.Members))
+        await using (
+            var storage = await RaftCluster.Node.Consensus.Snapshots.NodeStorage.OpenAsync(
+                cluster.FolderOf(wrong),
+                cluster.Members
+            )
+        )
         {
             var payload = EntryCodec.ComposeEntry(RequestId.From(Guid.NewGuid()), 1, TestCluster.Put("a", "3"));
-            var other = new RaftCluster.Node.Consensus.Log.LogEntry(entry.Index, entry.Term, RaftCluster.Node.Consensus.Log.LogEntryKind.Command, payload);
+            var other = new RaftCluster.Node.Consensus.Log.LogEntry(
+                entry.Index,
+                entry.Term,
+                RaftCluster.Node.Consensus.Log.LogEntryKind.Command,
+                payload
+            );
             Assert.True(await storage.Log.StoreAsync([other], entry.Index, entry.Index - 1));
         }
 

@@ -20,18 +20,15 @@ namespace RaftCluster.Tests.Node.Consensus;
 internal sealed class TestCluster : IAsyncDisposable
 {
     /// <summary>
-    /// Nodes that start together wait for none, and neither does who hears that the leader is gone: so it is longer than this machine may
-    /// stand still.
+    /// Nodes that start together wait for none, and neither does who hears that the leader is gone: so it is longer
+    /// than this machine may stand still.
     /// </summary>
     public static readonly TimeSpan ElectionTimeout = TimeSpan.FromSeconds(2);
 
     private readonly DirectoryInfo _folder = MemoryFolders.Create("raft-consensus-");
     private readonly ConcurrentDictionary<string, RunningNode> _running = [];
 
-    private TestCluster(int nodes) => Members =
-    [
-        .. Enumerable.Range(1, nodes).Select(at => NewMember($"n{at}")),
-    ];
+    private TestCluster(int nodes) => Members = [.. Enumerable.Range(1, nodes).Select(at => NewMember($"n{at}"))];
 
     /// <summary>Those it began with, and those that were added.</summary>
     public ImmutableArray<Member> Members { get; private set; }
@@ -74,7 +71,10 @@ internal sealed class TestCluster : IAsyncDisposable
         return cluster;
     }
 
-    /// <summary>Waits until all nodes count. A new one gives no vote before it has caught up: what a test takes away then must not be what the others need.</summary>
+    /// <summary>
+    /// Waits until all nodes count. A new one gives no vote before it has caught up: what a test takes away then must
+    /// not be what the others need.
+    /// </summary>
     public async Task CountAsync()
     {
         while (Nodes.Any(node => node.Status is { IsNew: true, Failover: FailoverMode.Automatic }))
@@ -83,11 +83,16 @@ internal sealed class TestCluster : IAsyncDisposable
         }
     }
 
-    /// <summary>Gives a cluster with manual failover its first leader. An election needs only a majority, so this also waits until all nodes count.</summary>
+    /// <summary>
+    /// Gives a cluster with manual failover its first leader. An election needs only a majority, so this also waits
+    /// until all nodes count.
+    /// </summary>
     public async Task ElectFirstAsync(string id, CancellationToken cancellation)
     {
         Assert.IsType<LeadershipResult.Done>(await this[id].FailOverAsync(cancellation));
-        while (Nodes.Any(node => node.Status.IsNew) || this[id].Status.Members.Any(member => member.MatchIndex is not > 0))
+        while (
+            Nodes.Any(node => node.Status.IsNew) || this[id].Status.Members.Any(member => member.MatchIndex is not > 0)
+        )
         {
             await Task.Delay(5, cancellation);
         }
@@ -98,7 +103,11 @@ internal sealed class TestCluster : IAsyncDisposable
     /// <param name="members">The members as it knows them, where that is not as they are.</param>
     /// <param name="with">Changes its options.</param>
     public async Task StartAsync(
-        string id, ulong clusterId = 77, ImmutableArray<Member>? members = null, Func<ConsensusOptions, ConsensusOptions>? with = null)
+        string id,
+        ulong clusterId = 77,
+        ImmutableArray<Member>? members = null,
+        Func<ConsensusOptions, ConsensusOptions>? with = null
+    )
     {
         var self = (members ?? Members).Single(member => member.Id == id);
         var stopped = new TaskCompletionSource<(int, string)>(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -116,12 +125,20 @@ internal sealed class TestCluster : IAsyncDisposable
             FolderOf(id),
             members ?? Members,
             segmentBytes: options.SegmentBytes,
-            stop: (code, why) => stopped.TrySetResult((code, why)));
+            stop: (code, why) => stopped.TrySetResult((code, why))
+        );
         var node = ConsensusNode.Open(
-            options, storage, NullLoggerFactory.Instance, Time, stop: (code, why) => stopped.TrySetResult((code, why)));
+            options,
+            storage,
+            NullLoggerFactory.Instance,
+            Time,
+            stop: (code, why) => stopped.TrySetResult((code, why))
+        );
         var builder = WebApplication.CreateSlimBuilder();
         builder.Logging.ClearProviders();
-        builder.WebHost.ConfigureKestrel(kestrel => kestrel.Listen(ListenAt(self), peers => peers.Run(node.ServePeerAsync)));
+        builder.WebHost.ConfigureKestrel(kestrel =>
+            kestrel.Listen(ListenAt(self), peers => peers.Run(node.ServePeerAsync))
+        );
         var host = builder.Build();
         await host.StartAsync();
         var running = new RunningNode(node, storage, host, stopped.Task);
@@ -159,7 +176,11 @@ internal sealed class TestCluster : IAsyncDisposable
 
     /// <summary>Makes a new node a member, and starts it with nothing but what it is told when it joins.</summary>
     public async Task JoinAsync(
-        string id, Promotion promotion, CancellationToken cancellation, Func<ConsensusOptions, ConsensusOptions>? with = null)
+        string id,
+        Promotion promotion,
+        CancellationToken cancellation,
+        Func<ConsensusOptions, ConsensusOptions>? with = null
+    )
     {
         var member = NewMember(id);
         var joined = await ChangeAsync(new MemberChange.Add(member, promotion), cancellation);
@@ -178,7 +199,10 @@ internal sealed class TestCluster : IAsyncDisposable
             {
                 case MembershipAnswer.Done done:
                     return done.Now;
-                case MembershipAnswer.Refused { Reason: not (MembershipRejection.ChangeInProgress or MembershipRejection.LearnerBehind) } refused:
+                case MembershipAnswer.Refused
+                {
+                    Reason: not (MembershipRejection.ChangeInProgress or MembershipRejection.LearnerBehind)
+                } refused:
                     throw new InvalidOperationException($"{change}: {refused}");
                 case MembershipAnswer.Unknown unknown:
                     throw new InvalidOperationException($"{change}: {unknown}");
@@ -189,8 +213,11 @@ internal sealed class TestCluster : IAsyncDisposable
         }
     }
 
-    /// <summary>Completes when the node that was started last ended itself, also when it did so before it ran.</summary>
+    /// <summary>
+    /// Completes when the node that was started last ended itself, also when it did so before it ran.
+    /// </summary>
     public Task<(int Code, string Why)> LastStop { get; private set; } = Task.FromResult((0, ""));
+
     /// <summary>A node's term and vote.</summary>
     public IVoteStore Votes(string id) => _running[id].Storage.Votes;
 
@@ -205,9 +232,11 @@ internal sealed class TestCluster : IAsyncDisposable
             foreach (var node in Nodes.ToArray())
             {
                 var seen = await node.WaitForLeaderAsync(cancellation);
-                if (_running.TryGetValue(seen.Id, out var leader)
+                if (
+                    _running.TryGetValue(seen.Id, out var leader)
                     && (await leader.Consensus.WaitForLeaderAsync(cancellation)).Id == seen.Id
-                    && leader.Consensus.Status.Role == Role.Leader)
+                    && leader.Consensus.Status.Role == Role.Leader
+                )
                 {
                     return leader.Consensus;
                 }
@@ -241,13 +270,17 @@ internal sealed class TestCluster : IAsyncDisposable
         using var expiry = CancellationTokenSource.CreateLinkedTokenSource(TestContext.Current.CancellationToken);
         var proposal = leader.ProposeAsync(transaction, Durability.All, expiry.Token).AsTask();
         // Proposals are answered in order: when this one is, the other one waits for nothing but the voters.
-        Assert.IsType<Proposal.Done>(await leader.ProposeAsync(Put("behind", "it"), Durability.Quorum, TestContext.Current.CancellationToken));
+        Assert.IsType<Proposal.Done>(
+            await leader.ProposeAsync(Put("behind", "it"), Durability.Quorum, TestContext.Current.CancellationToken)
+        );
         await expiry.CancelAsync();
         return Assert.IsType<Proposal.Done>(await proposal);
     }
 
-    public static byte[] Put(string key, string value) => EntryCodec.EncodeTransaction(
-        new Command.Put("kv", Encoding.UTF8.GetBytes(key), Encoding.UTF8.GetBytes(value), null, Precondition.None));
+    public static byte[] Put(string key, string value) =>
+        EntryCodec.EncodeTransaction(
+            new Command.Put("kv", Encoding.UTF8.GetBytes(key), Encoding.UTF8.GetBytes(value), null, Precondition.None)
+        );
 
     public async ValueTask DisposeAsync()
     {
@@ -260,7 +293,11 @@ internal sealed class TestCluster : IAsyncDisposable
     }
 
     private sealed record RunningNode(
-        ConsensusNode Consensus, NodeStorage Storage, WebApplication Host, Task<(int, string)> Stopped) : IAsyncDisposable
+        ConsensusNode Consensus,
+        NodeStorage Storage,
+        WebApplication Host,
+        Task<(int, string)> Stopped
+    ) : IAsyncDisposable
     {
         public async ValueTask DisposeAsync()
         {

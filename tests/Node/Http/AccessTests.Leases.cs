@@ -8,8 +8,12 @@ public sealed partial class AccessTests
     {
         await using var node = await TestNode.LeaderAsync(Asking);
         var token = await MakeAsync(node, "app", """{"role":"write","on":["kv/app/"]}""");
-        var others = (await node.SendAsync("PUT", "/v1/kv/web?ttl=1h", "x", Showing(Admin))).Json.GetProperty("lease").GetInt64();
-        var own = (await node.SendAsync("PUT", "/v1/kv/app/a?ttl=1h", "x", Showing(token))).Json.GetProperty("lease").GetInt64();
+        var others = (await node.SendAsync("PUT", "/v1/kv/web?ttl=1h", "x", Showing(Admin)))
+            .Json.GetProperty("lease")
+            .GetInt64();
+        var own = (await node.SendAsync("PUT", "/v1/kv/app/a?ttl=1h", "x", Showing(token)))
+            .Json.GetProperty("lease")
+            .GetInt64();
 
         foreach (var (lease, isLetThrough) in new[] { (others, false), (own, true) })
         {
@@ -22,7 +26,10 @@ public sealed partial class AccessTests
             ];
             foreach (var (verb, target, body) in asks)
             {
-                Assert.Equal((verb, target, isLetThrough), (verb, target, (await node.SendAsync(verb, target, body, Showing(token))).Status is 200 or 201));
+                Assert.Equal(
+                    (verb, target, isLetThrough),
+                    (verb, target, (await node.SendAsync(verb, target, body, Showing(token))).Status is 200 or 201)
+                );
             }
         }
     }
@@ -32,18 +39,28 @@ public sealed partial class AccessTests
     {
         await using var node = await TestNode.LeaderAsync(Asking);
         var token = await MakeAsync(node, "app", """{"role":"write","on":["kv/app/"]}""");
-        var others = (await node.SendAsync("PUT", "/v1/kv/web?ttl=1h", "x", Showing(Admin))).Json.GetProperty("lease").GetInt64();
-        foreach (var (operation, status) in new[]
+        var others = (await node.SendAsync("PUT", "/v1/kv/web?ttl=1h", "x", Showing(Admin)))
+            .Json.GetProperty("lease")
+            .GetInt64();
+        foreach (
+            var (operation, status) in new[]
+            {
+                ("""{"op":"put","key64":"YXBwL/8=","value":"x"}""", 200), // app/ and a byte that is no text
+                ("""{"op":"put","key64":"d2Vi","value":"x"}""", 403), // web
+                ("""{"op":"get","key64":"d2Vi"}""", 403),
+                ("""{"op":"range","prefix64":"d2Vi"}""", 403),
+                ("""{"op":"deleteRange","start64":"YQ==","end64":"eg=="}""", 403), // from a to z
+                ($$"""{"op":"put","key":"app/a","value":"x","lease":"{{others}}"}""", 403),
+            }
+        )
         {
-            ("""{"op":"put","key64":"YXBwL/8=","value":"x"}""", 200), // app/ and a byte that is no text
-            ("""{"op":"put","key64":"d2Vi","value":"x"}""", 403), // web
-            ("""{"op":"get","key64":"d2Vi"}""", 403),
-            ("""{"op":"range","prefix64":"d2Vi"}""", 403),
-            ("""{"op":"deleteRange","start64":"YQ==","end64":"eg=="}""", 403), // from a to z
-            ($$"""{"op":"put","key":"app/a","value":"x","lease":"{{others}}"}""", 403),
-        })
-        {
-            Assert.Equal((operation, status), (operation, (await node.SendAsync("POST", "/v1/txn", $$"""{"then":[{{operation}}]}""", Showing(token))).Status));
+            Assert.Equal(
+                (operation, status),
+                (
+                    operation,
+                    (await node.SendAsync("POST", "/v1/txn", $$"""{"then":[{{operation}}]}""", Showing(token))).Status
+                )
+            );
         }
     }
 
@@ -54,7 +71,9 @@ public sealed partial class AccessTests
         var maker = await MakeAsync(node, "api", """{"role":"write","on":["kv/api/"]}""");
         var wider = await MakeAsync(node, "all", """{"role":"write","on":["kv"]}""");
         var other = await MakeAsync(node, "web", """{"role":"write","on":["kv/web/"]}""");
-        var lease = (await node.SendAsync("POST", "/v1/leases", """{"ttl":"1h"}""", Showing(maker))).Json.GetProperty("id").GetInt64();
+        var lease = (await node.SendAsync("POST", "/v1/leases", """{"ttl":"1h"}""", Showing(maker)))
+            .Json.GetProperty("id")
+            .GetInt64();
 
         Assert.Equal(403, (await node.SendAsync("PUT", $"/v1/kv/web/sq?lease={lease}", "x", Showing(other))).Status);
         Assert.Equal(403, (await node.SendAsync("PUT", $"/v1/leases/{lease}", null, Showing(other))).Status);
@@ -71,9 +90,15 @@ public sealed partial class AccessTests
         var token = await MakeAsync(node, "app", """{"role":"write","on":["kv/app/","$locks/app/"]}""");
         _ = await node.SendAsync("PUT", "/v1/locks/app/big?ttl=1h&owner=adm&guard=jobs/", null, Showing(Admin));
 
-        Assert.Equal(403, (await node.SendAsync("DELETE", "/v1/locks/app/big?force=true&guard=drop", null, Showing(token))).Status);
+        Assert.Equal(
+            403,
+            (await node.SendAsync("DELETE", "/v1/locks/app/big?force=true&guard=drop", null, Showing(token))).Status
+        );
         Assert.Equal("fenced", (await node.PutAsync("jobs/a", "x", Showing(Admin))).Code);
-        Assert.Equal(200, (await node.SendAsync("DELETE", "/v1/locks/app/big?force=true", null, Showing(token))).Status);
+        Assert.Equal(
+            200,
+            (await node.SendAsync("DELETE", "/v1/locks/app/big?force=true", null, Showing(token))).Status
+        );
     }
 
     [Fact]
@@ -81,7 +106,9 @@ public sealed partial class AccessTests
     {
         await using var node = await TestNode.LeaderAsync(Asking);
         var token = await MakeAsync(node, "app", """{"role":"write","on":["kv/app/"]}""");
-        var held = (await node.SendAsync("PUT", "/v1/locks/payroll?ttl=1h&guard=app/pay", null, Showing(Admin))).Json.GetProperty("fence").GetInt64();
+        var held = (await node.SendAsync("PUT", "/v1/locks/payroll?ttl=1h&guard=app/pay", null, Showing(Admin)))
+            .Json.GetProperty("fence")
+            .GetInt64();
 
         var refused = new List<string>();
         foreach (var name in (string[])["payroll", "nobodys"])
@@ -95,7 +122,10 @@ public sealed partial class AccessTests
         Assert.Single(refused.Distinct());
         Assert.Equal("fenced", guarded.Code);
         Assert.DoesNotContain($"{held}", guarded.Json.GetProperty("detail").GetString(), StringComparison.Ordinal);
-        Assert.Equal(201, (await node.PutAsync("app/pay", "x", [.. Showing(token), $"Raft-Fence: payroll;{held}"])).Status);
+        Assert.Equal(
+            201,
+            (await node.PutAsync("app/pay", "x", [.. Showing(token), $"Raft-Fence: payroll;{held}"])).Status
+        );
     }
 
     [Fact]
@@ -103,7 +133,12 @@ public sealed partial class AccessTests
     {
         await using var node = await TestNode.LeaderAsync(Asking);
 
-        var token = await node.SendAsync("PUT", "/v1/tokens/web", """{"role":"write","on":["orders","kv/web/*"]}""", Showing(Admin));
+        var token = await node.SendAsync(
+            "PUT",
+            "/v1/tokens/web",
+            """{"role":"write","on":["orders","kv/web/*"]}""",
+            Showing(Admin)
+        );
         var guard = await node.SendAsync("PUT", "/v1/locks/jobs?guard=jobs/*", null, Showing(Admin));
 
         Assert.Equal((400, "on[1]"), (token.Status, token.Field));

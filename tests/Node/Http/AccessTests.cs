@@ -18,50 +18,114 @@ public sealed partial class AccessTests : IDisposable
 
     private readonly string _file = Path.GetTempFileName();
 
-    /// <summary>route and verb → what a token must be good for; written down apart from the code, which is held to it</summary>
+    /// <summary>
+    /// route and verb → what a token must be good for; written down apart from the code, which is held to it
+    /// </summary>
     private static readonly Dictionary<string, string> _needed = new (string Role, string[] Routes)[]
     {
-        ("none",
-        [
-            "GET /livez", "GET /readyz", "GET /ui", "GET /ui/{file}", "GET /openapi.json", "GET /problems/{code}",
-        ]),
-        ("monitor",
-        [
-            "GET /metrics", "GET /v1/cluster", "GET /v1/cluster/nodes", "GET /v1/members", "GET /v1/node", "GET /v1/node/log", "GET /v1/sites",
-        ]),
-        ("read",
-        [
-            "GET /v1/conflicts", "GET /v1/kv", "GET /v1/kv/{key}", "GET /v1/tables", "GET /v1/tables/{table}", "GET /v1/tables/{table}/rows",
-            "GET /v1/tables/{table}/rows/{key}", "GET /v1/tables/{table}/copies", "GET /v1/tables/{table}/placement",
-            "GET /v1/tables/{table}/holders/{key}",
-            "GET /v1/changes", "GET /v1/leases", "GET /v1/leases/{id}", "GET /v1/locks", "GET /v1/locks/{name}",
-            "POST /v1/txn", "GET /v1/documents/{table}/{name}",
-            "GET /v1/subscriptions", "GET /v1/subscriptions/{name}", "PUT /v1/subscriptions/{name}",
-            "DELETE /v1/subscriptions/{name}", "POST /v1/subscriptions/{name}/take",
-            "POST /v1/subscriptions/{name}/settle", "POST /v1/subscriptions/{name}/extend",
-            "POST /v1/subscriptions/{name}/pause", "POST /v1/subscriptions/{name}/resume",
-            "POST /v1/subscriptions/{name}/replay", "GET /v1/subscriptions/{name}/dead",
-            "DELETE /v1/subscriptions/{name}/dead",
-        ]),
-        ("write",
-        [
-            "PUT /v1/kv/{key}", "DELETE /v1/kv/{key}", "DELETE /v1/kv", "PUT /v1/tables/{table}/rows/{key}",
-            "PATCH /v1/tables/{table}/rows/{key}", "DELETE /v1/tables/{table}/rows/{key}", "POST /v1/tables/{table}/rows",
-            "DELETE /v1/tables/{table}/rows", "POST /v1/batch", "POST /v1/leases", "PUT /v1/leases/{id}", "DELETE /v1/leases/{id}",
-            "PUT /v1/locks/{name}", "DELETE /v1/locks/{name}", "POST /v1/uploads",
-        ]),
-        ("admin",
-        [
-            "PUT /v1/tables/{table}", "DELETE /v1/tables/{table}", "GET /v1/snapshot", "POST /v1/compact", "POST /v1/members",
-            "PATCH /v1/members/{id}", "DELETE /v1/members/{id}", "POST /v1/cluster/leader", "POST /v1/cluster/failover",
-            "POST /v1/cluster/drain", "POST /v1/cluster/undrain", "GET /v1/tokens", "GET /v1/tokens/{name}", "PUT /v1/tokens/{name}",
-            "DELETE /v1/tokens/{name}", "POST /v1/tables/{table}/copies", "PUT /v1/placement",
-            "POST /v1/placement/rows", "DELETE /v1/devices/{device}",
-            "PUT /v1/sites/{name}", "DELETE /v1/sites/{name}",
-            "GET /v1/sites/{name}/changes", "POST /v1/sites/{name}/compare", "POST /v1/cluster/upgrade",
-            "POST /v1/subscriptions/{name}/secret",
-        ]),
-    }.SelectMany(needed => needed.Routes.Select(route => (route, needed.Role))).ToDictionary(StringComparer.Ordinal);
+        (
+            "none",
+            ["GET /livez", "GET /readyz", "GET /ui", "GET /ui/{file}", "GET /openapi.json", "GET /problems/{code}"]
+        ),
+        (
+            "monitor",
+            [
+                "GET /metrics",
+                "GET /v1/cluster",
+                "GET /v1/cluster/nodes",
+                "GET /v1/members",
+                "GET /v1/node",
+                "GET /v1/node/log",
+                "GET /v1/sites",
+            ]
+        ),
+        (
+            "read",
+            [
+                "GET /v1/conflicts",
+                "GET /v1/kv",
+                "GET /v1/kv/{key}",
+                "GET /v1/tables",
+                "GET /v1/tables/{table}",
+                "GET /v1/tables/{table}/rows",
+                "GET /v1/tables/{table}/rows/{key}",
+                "GET /v1/tables/{table}/copies",
+                "GET /v1/tables/{table}/placement",
+                "GET /v1/tables/{table}/holders/{key}",
+                "GET /v1/changes",
+                "GET /v1/leases",
+                "GET /v1/leases/{id}",
+                "GET /v1/locks",
+                "GET /v1/locks/{name}",
+                "POST /v1/txn",
+                "GET /v1/documents/{table}/{name}",
+                "GET /v1/subscriptions",
+                "GET /v1/subscriptions/{name}",
+                "PUT /v1/subscriptions/{name}",
+                "DELETE /v1/subscriptions/{name}",
+                "POST /v1/subscriptions/{name}/take",
+                "POST /v1/subscriptions/{name}/settle",
+                "POST /v1/subscriptions/{name}/extend",
+                "POST /v1/subscriptions/{name}/pause",
+                "POST /v1/subscriptions/{name}/resume",
+                "POST /v1/subscriptions/{name}/replay",
+                "GET /v1/subscriptions/{name}/dead",
+                "DELETE /v1/subscriptions/{name}/dead",
+            ]
+        ),
+        (
+            "write",
+            [
+                "PUT /v1/kv/{key}",
+                "DELETE /v1/kv/{key}",
+                "DELETE /v1/kv",
+                "PUT /v1/tables/{table}/rows/{key}",
+                "PATCH /v1/tables/{table}/rows/{key}",
+                "DELETE /v1/tables/{table}/rows/{key}",
+                "POST /v1/tables/{table}/rows",
+                "DELETE /v1/tables/{table}/rows",
+                "POST /v1/batch",
+                "POST /v1/leases",
+                "PUT /v1/leases/{id}",
+                "DELETE /v1/leases/{id}",
+                "PUT /v1/locks/{name}",
+                "DELETE /v1/locks/{name}",
+                "POST /v1/uploads",
+            ]
+        ),
+        (
+            "admin",
+            [
+                "PUT /v1/tables/{table}",
+                "DELETE /v1/tables/{table}",
+                "GET /v1/snapshot",
+                "POST /v1/compact",
+                "POST /v1/members",
+                "PATCH /v1/members/{id}",
+                "DELETE /v1/members/{id}",
+                "POST /v1/cluster/leader",
+                "POST /v1/cluster/failover",
+                "POST /v1/cluster/drain",
+                "POST /v1/cluster/undrain",
+                "GET /v1/tokens",
+                "GET /v1/tokens/{name}",
+                "PUT /v1/tokens/{name}",
+                "DELETE /v1/tokens/{name}",
+                "POST /v1/tables/{table}/copies",
+                "PUT /v1/placement",
+                "POST /v1/placement/rows",
+                "DELETE /v1/devices/{device}",
+                "PUT /v1/sites/{name}",
+                "DELETE /v1/sites/{name}",
+                "GET /v1/sites/{name}/changes",
+                "POST /v1/sites/{name}/compare",
+                "POST /v1/cluster/upgrade",
+                "POST /v1/subscriptions/{name}/secret",
+            ]
+        ),
+    }
+        .SelectMany(needed => needed.Routes.Select(route => (route, needed.Role)))
+        .ToDictionary(StringComparer.Ordinal);
 
     public AccessTests() => File.WriteAllText(_file, $"{Admin}\n");
 
@@ -78,8 +142,9 @@ public sealed partial class AccessTests : IDisposable
         }
 
         var ofSite = await MakeAsync(node, "elsewhere", """{"role":"site"}""");
-        var routed = NodeFeatures.AllRoutes
-            .SelectMany(route => route.Verbs.Select(verb => $"{verb.Verb} {route.Path}"));
+        var routed = NodeFeatures.AllRoutes.SelectMany(route =>
+            route.Verbs.Select(verb => $"{verb.Verb} {route.Path}")
+        );
         string[] withoutHead = ["GET /v1/snapshot", "GET /v1/sites/{name}/changes", "GET /v1/documents/{table}/{name}"];
         var heads = _needed.Keys.Where(key => key.StartsWith("GET ", StringComparison.Ordinal)).Except(withoutHead);
         Assert.Equal(_needed.Keys.Concat(heads.Select(key => $"HEAD {key[4..]}")).Order(), routed.Order());
@@ -90,80 +155,127 @@ public sealed partial class AccessTests : IDisposable
                 var rank = Array.IndexOf(_ranks, _needed[$"{(verb == "HEAD" ? "GET" : verb)} {route.Path}"]);
                 for (var has = 0; has < rank; has++)
                 {
-                    var answer = await node.SendAsync(verb, PathOf(route.Path), verb is "GET" or "HEAD" or "DELETE" ? null : "{}", Showing(tokens[has]));
-                    Assert.True(answer.Status == (has == 0 ? 401 : 403), $"{verb} {route.Path} with {_ranks[has]}: {answer.Status}");
+                    var answer = await node.SendAsync(
+                        verb,
+                        PathOf(route.Path),
+                        verb is "GET" or "HEAD" or "DELETE" ? null : "{}",
+                        Showing(tokens[has])
+                    );
+                    Assert.True(
+                        answer.Status == (has == 0 ? 401 : 403),
+                        $"{verb} {route.Path} with {_ranks[has]}: {answer.Status}"
+                    );
                 }
 
                 if (rank > 0)
                 {
-                    Assert.Equal(403, (await node.SendAsync(verb, PathOf(route.Path), verb is "GET" or "HEAD" or "DELETE" ? null : "{}", Showing(ofSite))).Status);
+                    Assert.Equal(
+                        403,
+                        (
+                            await node.SendAsync(
+                                verb,
+                                PathOf(route.Path),
+                                verb is "GET" or "HEAD" or "DELETE" ? null : "{}",
+                                Showing(ofSite)
+                            )
+                        ).Status
+                    );
                 }
 
                 if (rank is > 0 and < 4 && verb is "GET" or "HEAD" && route.Path is not "/v1/changes")
                 {
                     var served = await node.SendAsync(verb, PathOf(route.Path), null, Showing(tokens[rank]));
-                    Assert.True(served.Status is not (401 or 403), $"{verb} {route.Path} with {_ranks[rank]}: {served.Status}");
+                    Assert.True(
+                        served.Status is not (401 or 403),
+                        $"{verb} {route.Path} with {_ranks[rank]}: {served.Status}"
+                    );
                 }
             }
         }
     }
 
     /// <summary>what is asked with a token for kv/app/, orders and $locks/app/ → whether it is let through</summary>
-    public static TheoryData<string, string, string?, bool> Limited => new()
-    {
-        { "GET", "/v1/kv/app/a", null, true },
-        { "GET", "/v1/kv/ap", null, false },
-        { "GET", "/v1/kv/app%2Fa", null, true },
-        { "PUT", "/v1/kv/app/a", "x", true },
-        { "PUT", "/v1/kv/other", "x", false },
-        { "DELETE", "/v1/kv/other", null, false },
-        { "GET", "/v1/kv?prefix=app/", null, true },
-        { "GET", "/v1/kv?prefix=app/b", null, true },
-        { "GET", "/v1/kv?prefix=app", null, false },
-        { "GET", "/v1/kv?start=app/a&end=app/c", null, true },
-        { "GET", "/v1/kv?start=app/a&end=b", null, false },
-        { "GET", "/v1/kv?start=app/a", null, false },
-        { "GET", "/v1/kv", null, false },
-        { "DELETE", "/v1/kv?prefix=&all=true", null, false },
-        { "GET", "/v1/tables/kv/rows/app/a", null, true },
-        { "GET", "/v1/tables/kv/rows/b", null, false },
-        { "GET", "/v1/tables/orders/rows", null, true },
-        { "POST", "/v1/tables/orders/rows", "{}", true },
-        { "POST", "/v1/tables/kv/rows", "x", false },
-        { "GET", "/v1/tables/$tokens/rows", null, false },
-        { "GET", "/v1/tables", null, false },
-        { "GET", "/v1/tables/orders", null, true },
-        { "GET", "/v1/tables/kv", null, true },
-        { "GET", "/v1/tables/users", null, false },
-        { "GET", "/v1/cluster", null, true },
-        { "GET", "/v1/changes?table=kv&prefix=app/&wait=0s", null, true },
-        { "GET", "/v1/changes?table=kv&wait=0s", null, false },
-        { "GET", "/v1/changes?prefix=app/&wait=0s", null, false },
-        { "PUT", "/v1/locks/app/l", null, true },
-        { "PUT", "/v1/locks/other", null, false },
-        { "PUT", "/v1/locks/app/m?guard=app/m", null, true },
-        { "DELETE", "/v1/locks/app/m?force=true&guard=drop", null, true },
-        { "DELETE", "/v1/locks/other?force=true&guard=drop", null, false },
-        { "PUT", "/v1/locks/app/n?guard=other/", null, false },
-        { "PUT", "/v1/locks/app/n?guard=app/&guard=other/", null, false },
-        { "PUT", "/v1/locks/app/n?guard=a&guard-table=users", null, false },
-        { "POST", "/v1/leases", """{"ttl":"10s"}""", true },
-        { "GET", "/v1/node/log", null, false },
-        { "GET", "/v1/leases", null, false },
-        { "GET", "/v1/leases?ids=1", null, false },
-        { "POST", "/v1/txn", """{"then":[{"op":"put","key":"app/a","value":"1"},{"op":"range","table":"orders"}]}""", true },
-        { "POST", "/v1/txn", """{"then":[{"op":"put","key":"app/a","value":"1"},{"op":"get","key":"other"}]}""", false },
-        { "POST", "/v1/txn", """{"if":[{"key":"other","exists":true}],"then":[]}""", false },
-        { "POST", "/v1/txn", """{"else":[{"op":"deleteRange","prefix":"ap"}]}""", false },
-        { "POST", "/v1/txn", """{"then":[{"op":"range"}]}""", false },
-        { "POST", "/v1/txn", """{"then":[{"op":"put","value":"makes a key"}]}""", false },
-        { "POST", "/v1/txn", """{"then":[{"op":"append","key":"app/a","value":"1"}]}""", true },
-        { "POST", "/v1/batch", """{"items":[{"op":"append","key":"other","value":"1"}]}""", false },
-        { "POST", "/v1/txn", """{"then":[{"op":"\u0070ut","t\u0061ble":"users","key":"app/a","value":{}}]}""", false },
-        { "POST", "/v1/batch", """{"items":[{"op":"put","key":"app/b","value":"1"},{"then":[{"op":"delete","key":"app/b"}]}]}""", true },
-        { "POST", "/v1/batch", """{"items":[{"op":"put","key":"app/b","value":"1"},{"op":"delete","key":"b"}]}""", false },
-        { "POST", "/v1/batch", """{"items":[{"then":[{"op":"put","key":"b","value":"1"}]}]}""", false },
-    };
+    public static TheoryData<string, string, string?, bool> Limited =>
+        new()
+        {
+            { "GET", "/v1/kv/app/a", null, true },
+            { "GET", "/v1/kv/ap", null, false },
+            { "GET", "/v1/kv/app%2Fa", null, true },
+            { "PUT", "/v1/kv/app/a", "x", true },
+            { "PUT", "/v1/kv/other", "x", false },
+            { "DELETE", "/v1/kv/other", null, false },
+            { "GET", "/v1/kv?prefix=app/", null, true },
+            { "GET", "/v1/kv?prefix=app/b", null, true },
+            { "GET", "/v1/kv?prefix=app", null, false },
+            { "GET", "/v1/kv?start=app/a&end=app/c", null, true },
+            { "GET", "/v1/kv?start=app/a&end=b", null, false },
+            { "GET", "/v1/kv?start=app/a", null, false },
+            { "GET", "/v1/kv", null, false },
+            { "DELETE", "/v1/kv?prefix=&all=true", null, false },
+            { "GET", "/v1/tables/kv/rows/app/a", null, true },
+            { "GET", "/v1/tables/kv/rows/b", null, false },
+            { "GET", "/v1/tables/orders/rows", null, true },
+            { "POST", "/v1/tables/orders/rows", "{}", true },
+            { "POST", "/v1/tables/kv/rows", "x", false },
+            { "GET", "/v1/tables/$tokens/rows", null, false },
+            { "GET", "/v1/tables", null, false },
+            { "GET", "/v1/tables/orders", null, true },
+            { "GET", "/v1/tables/kv", null, true },
+            { "GET", "/v1/tables/users", null, false },
+            { "GET", "/v1/cluster", null, true },
+            { "GET", "/v1/changes?table=kv&prefix=app/&wait=0s", null, true },
+            { "GET", "/v1/changes?table=kv&wait=0s", null, false },
+            { "GET", "/v1/changes?prefix=app/&wait=0s", null, false },
+            { "PUT", "/v1/locks/app/l", null, true },
+            { "PUT", "/v1/locks/other", null, false },
+            { "PUT", "/v1/locks/app/m?guard=app/m", null, true },
+            { "DELETE", "/v1/locks/app/m?force=true&guard=drop", null, true },
+            { "DELETE", "/v1/locks/other?force=true&guard=drop", null, false },
+            { "PUT", "/v1/locks/app/n?guard=other/", null, false },
+            { "PUT", "/v1/locks/app/n?guard=app/&guard=other/", null, false },
+            { "PUT", "/v1/locks/app/n?guard=a&guard-table=users", null, false },
+            { "POST", "/v1/leases", """{"ttl":"10s"}""", true },
+            { "GET", "/v1/node/log", null, false },
+            { "GET", "/v1/leases", null, false },
+            { "GET", "/v1/leases?ids=1", null, false },
+            {
+                "POST",
+                "/v1/txn",
+                """{"then":[{"op":"put","key":"app/a","value":"1"},{"op":"range","table":"orders"}]}""",
+                true
+            },
+            {
+                "POST",
+                "/v1/txn",
+                """{"then":[{"op":"put","key":"app/a","value":"1"},{"op":"get","key":"other"}]}""",
+                false
+            },
+            { "POST", "/v1/txn", """{"if":[{"key":"other","exists":true}],"then":[]}""", false },
+            { "POST", "/v1/txn", """{"else":[{"op":"deleteRange","prefix":"ap"}]}""", false },
+            { "POST", "/v1/txn", """{"then":[{"op":"range"}]}""", false },
+            { "POST", "/v1/txn", """{"then":[{"op":"put","value":"makes a key"}]}""", false },
+            { "POST", "/v1/txn", """{"then":[{"op":"append","key":"app/a","value":"1"}]}""", true },
+            { "POST", "/v1/batch", """{"items":[{"op":"append","key":"other","value":"1"}]}""", false },
+            {
+                "POST",
+                "/v1/txn",
+                """{"then":[{"op":"\u0070ut","t\u0061ble":"users","key":"app/a","value":{}}]}""",
+                false
+            },
+            {
+                "POST",
+                "/v1/batch",
+                """{"items":[{"op":"put","key":"app/b","value":"1"},{"then":[{"op":"delete","key":"app/b"}]}]}""",
+                true
+            },
+            {
+                "POST",
+                "/v1/batch",
+                """{"items":[{"op":"put","key":"app/b","value":"1"},{"op":"delete","key":"b"}]}""",
+                false
+            },
+            { "POST", "/v1/batch", """{"items":[{"then":[{"op":"put","key":"b","value":"1"}]}]}""", false },
+        };
 
     [Theory, MemberData(nameof(Limited))]
     public async Task A_limited_token_stays_within_its_rows(string verb, string target, string? body, bool isLetThrough)
@@ -191,8 +303,23 @@ public sealed partial class AccessTests : IDisposable
         await using var node = await TestNode.LeaderAsync(Asking);
         var token = await MakeAsync(node, "reader", """{"role":"read"}""");
 
-        Assert.Equal(200, (await node.SendAsync("POST", "/v1/txn", """{"if":[{"key":"a","revision":5,"op":"lt"}],"then":[{"op":"get","key":"a"}]}""", Showing(token))).Status);
-        Assert.Equal(403, (await node.SendAsync("POST", "/v1/txn", """{"then":[{"op":"add","key":"a","by":1}]}""", Showing(token))).Status);
+        Assert.Equal(
+            200,
+            (
+                await node.SendAsync(
+                    "POST",
+                    "/v1/txn",
+                    """{"if":[{"key":"a","revision":5,"op":"lt"}],"then":[{"op":"get","key":"a"}]}""",
+                    Showing(token)
+                )
+            ).Status
+        );
+        Assert.Equal(
+            403,
+            (
+                await node.SendAsync("POST", "/v1/txn", """{"then":[{"op":"add","key":"a","by":1}]}""", Showing(token))
+            ).Status
+        );
     }
 
     [Fact]
@@ -202,22 +329,45 @@ public sealed partial class AccessTests : IDisposable
         using var audit = new AuditLog(file, 1 << 20, "n1", TimeProvider.System);
         await using var node = await TestNode.LeaderAsync(Asking, audit: audit);
         var token = await MakeAsync(node, "web", """{"role":"write"}""");
-        Assert.Equal(400, (await node.SendAsync("PUT", "/v1/tokens/admin-token-file", """{"role":"admin"}""", Showing(Admin))).Status);
+        Assert.Equal(
+            400,
+            (await node.SendAsync("PUT", "/v1/tokens/admin-token-file", """{"role":"admin"}""", Showing(Admin))).Status
+        );
 
-        Assert.Equal(403, (await node.SendAsync("DELETE", "/v1/members/n3", null, [.. Showing(token), "Raft-Forwarded-By: n3"])).Status);
+        Assert.Equal(
+            403,
+            (
+                await node.SendAsync("DELETE", "/v1/members/n3", null, [.. Showing(token), "Raft-Forwarded-By: n3"])
+            ).Status
+        );
         Assert.Equal(401, (await node.SendAsync("DELETE", "/v1/members/n3", null, Showing("web.wrong"))).Status);
         for (var at = 0; at < 200; at++)
         {
             _ = await node.SendAsync("POST", "/v1/compact", "{}", Showing(token));
         }
 
-        var lines = (await File.ReadAllLinesAsync(file, TestContext.Current.CancellationToken)).Select(line => JsonDocument.Parse(line).RootElement)
-            .Where(line => line.GetProperty("phase").GetString() == "done").ToList();
+        var lines = (await File.ReadAllLinesAsync(file, TestContext.Current.CancellationToken))
+            .Select(line => JsonDocument.Parse(line).RootElement)
+            .Where(line => line.GetProperty("phase").GetString() == "done")
+            .ToList();
         var by = lines[0].GetProperty("by");
-        Assert.Equal(("member.remove", "web", "not-applied", 403), (
-            lines[0].GetProperty("action").GetString(), by.GetProperty("token").GetString(), lines[0].GetProperty("outcome").GetString(), lines[0].GetProperty("status").GetInt32()));
-        Assert.Equal((false, "n3"), (by.TryGetProperty("forwardedBy", out _), by.GetProperty("saysForwardedBy").GetString()));
-        Assert.Equal((401, false), (lines[1].GetProperty("status").GetInt32(), lines[1].GetProperty("by").TryGetProperty("token", out _)));
+        Assert.Equal(
+            ("member.remove", "web", "not-applied", 403),
+            (
+                lines[0].GetProperty("action").GetString(),
+                by.GetProperty("token").GetString(),
+                lines[0].GetProperty("outcome").GetString(),
+                lines[0].GetProperty("status").GetInt32()
+            )
+        );
+        Assert.Equal(
+            (false, "n3"),
+            (by.TryGetProperty("forwardedBy", out _), by.GetProperty("saysForwardedBy").GetString())
+        );
+        Assert.Equal(
+            (401, false),
+            (lines[1].GetProperty("status").GetInt32(), lines[1].GetProperty("by").TryGetProperty("token", out _))
+        );
         Assert.InRange(lines.Count, 100, 110);
         File.Delete(file);
     }
@@ -231,7 +381,17 @@ public sealed partial class AccessTests : IDisposable
         var reader = await MakeAsync(node, "reader", """{"role":"read"}""");
         string[] key = ["Idempotency-Key: pay-77"];
 
-        Assert.Equal(200, (await node.SendAsync("POST", "/v1/txn", """{"then":[{"op":"get","key":"a"}]}""", [.. Showing(reader), .. key])).Status);
+        Assert.Equal(
+            200,
+            (
+                await node.SendAsync(
+                    "POST",
+                    "/v1/txn",
+                    """{"then":[{"op":"get","key":"a"}]}""",
+                    [.. Showing(reader), .. key]
+                )
+            ).Status
+        );
         Assert.Equal(201, (await node.PutAsync("app/a", "1", [.. Showing(app), .. key])).Status);
         var repeated = await node.PutAsync("app/a", "1", [.. Showing(next), .. key]);
         var others = await node.PutAsync("pay", "1", [.. Showing(Admin), .. key]);
@@ -243,7 +403,12 @@ public sealed partial class AccessTests : IDisposable
     [Fact]
     public async Task A_feed_ends_when_its_token_is_revoked()
     {
-        await using var node = await TestNode.LeaderAsync(options => Asking(options) with { FeedProgress = TimeSpan.FromMilliseconds(50) });
+        await using var node = await TestNode.LeaderAsync(options =>
+            Asking(options) with
+            {
+                FeedProgress = TimeSpan.FromMilliseconds(50),
+            }
+        );
         var token = await MakeAsync(node, "web", """{"role":"read"}""");
         using var feed = await FeedReader.OpenAsync(node.Http, "?table=kv", lines: false, Showing(token));
         var batch = node.GetAsync("/v1/changes?wait=10m&table=kv", [.. Showing(token), "Accept: application/json"]);
@@ -262,22 +427,47 @@ public sealed partial class AccessTests : IDisposable
     public async Task Token_is_shown_once_and_holds_until_replaced_or_revoked()
     {
         await using var node = await TestNode.LeaderAsync(Asking);
-        var made = await node.SendAsync("PUT", "/v1/tokens/web", """{"role":"read","on":["orders"]}""", [.. Showing(Admin), "Idempotency-Key: k"]);
+        var made = await node.SendAsync(
+            "PUT",
+            "/v1/tokens/web",
+            """{"role":"read","on":["orders"]}""",
+            [.. Showing(Admin), "Idempotency-Key: k"]
+        );
         var first = made.Json.GetProperty("token").GetString()!;
-        var repeated = await node.SendAsync("PUT", "/v1/tokens/web", """{"role":"read","on":["orders"]}""", [.. Showing(Admin), "Idempotency-Key: k"]);
+        var repeated = await node.SendAsync(
+            "PUT",
+            "/v1/tokens/web",
+            """{"role":"read","on":["orders"]}""",
+            [.. Showing(Admin), "Idempotency-Key: k"]
+        );
         var shown = await node.GetAsync("/v1/tokens", Showing(Admin));
 
-        Assert.Equal((201, "true", false), (made.Status, repeated["Raft-Replayed"], repeated.Json.TryGetProperty("token", out _)));
+        Assert.Equal(
+            (201, "true", false),
+            (made.Status, repeated["Raft-Replayed"], repeated.Json.TryGetProperty("token", out _))
+        );
         Assert.StartsWith("web.", first, StringComparison.Ordinal);
-        Assert.Equal("""{"name":"web","role":"read","on":["orders"],"revision":1}""", shown.Json.GetProperty("items")[0].GetRawText());
+        Assert.Equal(
+            """{"name":"web","role":"read","on":["orders"],"revision":1}""",
+            shown.Json.GetProperty("items")[0].GetRawText()
+        );
         Assert.Equal(200, (await node.GetAsync("/v1/members", Showing(first))).Status);
 
         var second = await MakeAsync(node, "web", """{"role":"read"}""");
-        Assert.Equal((401, 200), ((await node.GetAsync("/v1/kv", Showing(first))).Status, (await node.GetAsync("/v1/kv", Showing(second))).Status));
+        Assert.Equal(
+            (401, 200),
+            (
+                (await node.GetAsync("/v1/kv", Showing(first))).Status,
+                (await node.GetAsync("/v1/kv", Showing(second))).Status
+            )
+        );
 
         Assert.Equal(200, (await node.SendAsync("DELETE", "/v1/tokens/web", null, Showing(Admin))).Status);
         var refused = await node.GetAsync("/v1/kv", Showing(second));
-        Assert.Equal((401, "unauthenticated", "Bearer realm=\"raftcluster\""), (refused.Status, refused.Code, refused["WWW-Authenticate"]));
+        Assert.Equal(
+            (401, "unauthenticated", "Bearer realm=\"raftcluster\""),
+            (refused.Status, refused.Code, refused["WWW-Authenticate"])
+        );
         Assert.Equal(404, (await node.SendAsync("DELETE", "/v1/tokens/web", null, Showing(Admin))).Status);
     }
 
@@ -287,7 +477,12 @@ public sealed partial class AccessTests : IDisposable
         await using var node = await TestNode.LeaderAsync(Asking);
         var hash = Convert.ToHexStringLower(TokenRow.HashOf("a-secret-of-my-own"));
 
-        var made = await node.SendAsync("PUT", "/v1/tokens/mine", $$"""{"role":"read","sha256":"{{hash}}"}""", Showing(Admin));
+        var made = await node.SendAsync(
+            "PUT",
+            "/v1/tokens/mine",
+            $$"""{"role":"read","sha256":"{{hash}}"}""",
+            Showing(Admin)
+        );
 
         Assert.False(made.Json.TryGetProperty("token", out _));
         Assert.Equal(200, (await node.GetAsync("/v1/kv", Showing("mine.a-secret-of-my-own"))).Status);
@@ -296,17 +491,18 @@ public sealed partial class AccessTests : IDisposable
     }
 
     /// <summary>a definition of a token that is none → the member that is wrong</summary>
-    public static TheoryData<string, string> Wrong => new()
-    {
-        { "{}", "role" },
-        { """{"role":"root"}""", "role" },
-        { """{"role":"read","on":[]}""", "on" },
-        { """{"role":"read","on":["kv",5]}""", "on[1]" },
-        { """{"role":"read","on":["/x"]}""", "on[0]" },
-        { """{"role":"admin","on":["kv"]}""", "on" },
-        { """{"role":"read","sha256":"ABC"}""", "sha256" },
-        { """{"role":"read","until":"1h"}""", "until" },
-    };
+    public static TheoryData<string, string> Wrong =>
+        new()
+        {
+            { "{}", "role" },
+            { """{"role":"root"}""", "role" },
+            { """{"role":"read","on":[]}""", "on" },
+            { """{"role":"read","on":["kv",5]}""", "on[1]" },
+            { """{"role":"read","on":["/x"]}""", "on[0]" },
+            { """{"role":"admin","on":["kv"]}""", "on" },
+            { """{"role":"read","sha256":"ABC"}""", "sha256" },
+            { """{"role":"read","until":"1h"}""", "until" },
+        };
 
     [Theory, MemberData(nameof(Wrong))]
     public async Task A_token_that_is_none_is_refused_by_the_place_that_is_wrong(string body, string place)
@@ -326,7 +522,11 @@ public sealed partial class AccessTests : IDisposable
 
         Assert.Equal(201, (await follower.PutAsync("a", "1", Showing(token))).Status);
         Assert.Equal(200, (await follower.GetAsync("/v1/cluster/nodes", Showing(token))).Status);
-        Assert.DoesNotContain("failure", (await follower.GetAsync("/v1/cluster/nodes", Showing(token))).Text, StringComparison.Ordinal);
+        Assert.DoesNotContain(
+            "failure",
+            (await follower.GetAsync("/v1/cluster/nodes", Showing(token))).Text,
+            StringComparison.Ordinal
+        );
 
         // Without the leader nobody knows whether a token is new: that is no reason to call it wrong.
         follower.Consensus.IsCutOff = true;
@@ -339,23 +539,42 @@ public sealed partial class AccessTests : IDisposable
     private static string[] Showing(string? token) => token is null ? [] : [$"Authorization: Bearer {token}"];
 
     private static async Task<string> MakeAsync(TestNode node, string name, string body) =>
-        (await node.SendAsync("PUT", $"/v1/tokens/{name}", body, Showing(Admin))).Json.GetProperty("token").GetString()!;
+        (await node.SendAsync("PUT", $"/v1/tokens/{name}", body, Showing(Admin)))
+            .Json.GetProperty("token")
+            .GetString()!;
 
-    private static string PathOf(string route) => route
-        .Replace("{key}", "a", StringComparison.Ordinal).Replace("{table}", "kv", StringComparison.Ordinal).Replace("{id}", "7", StringComparison.Ordinal)
-        .Replace("{device}", new string('0', 64), StringComparison.Ordinal)
-        .Replace("{name}", "l", StringComparison.Ordinal).Replace("{code}", "absent", StringComparison.Ordinal).Replace("{file}", "app.js", StringComparison.Ordinal);
+    private static string PathOf(string route) =>
+        route
+            .Replace("{key}", "a", StringComparison.Ordinal)
+            .Replace("{table}", "kv", StringComparison.Ordinal)
+            .Replace("{id}", "7", StringComparison.Ordinal)
+            .Replace("{device}", new string('0', 64), StringComparison.Ordinal)
+            .Replace("{name}", "l", StringComparison.Ordinal)
+            .Replace("{code}", "absent", StringComparison.Ordinal)
+            .Replace("{file}", "app.js", StringComparison.Ordinal);
 
     [Fact]
     public async Task A_page_of_another_site_has_no_token()
     {
         await using var node = await TestNode.LeaderAsync(Asking);
 
-        Assert.Equal(401, (await node.SendAsync("POST", "/v1/txn", "{}", "Origin: https://evil.example", "Sec-Fetch-Site: cross-site")).Status);
+        Assert.Equal(
+            401,
+            (
+                await node.SendAsync(
+                    "POST",
+                    "/v1/txn",
+                    "{}",
+                    "Origin: https://evil.example",
+                    "Sec-Fetch-Site: cross-site"
+                )
+            ).Status
+        );
     }
 
-    private NodeOptions Asking(NodeOptions options) => options with
-    {
-        Security = new NodeSecurity(null, AdminTokens.Open(_file, TimeProvider.System, NullLogger.Instance)),
-    };
+    private NodeOptions Asking(NodeOptions options) =>
+        options with
+        {
+            Security = new NodeSecurity(null, AdminTokens.Open(_file, TimeProvider.System, NullLogger.Instance)),
+        };
 }

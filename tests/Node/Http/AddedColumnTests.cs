@@ -23,7 +23,10 @@ public sealed class AddedColumnTests
 
         await node.WriteAsync("PATCH", $"{Table}/rows/a", patch, "Content-Type: application/merge-patch+json");
         await node.WriteAsync(
-            "POST", "/v1/txn", $$"""{"then":[{"op":"patch","table":"t","key":"b","value":{{patch}} }]}""");
+            "POST",
+            "/v1/txn",
+            $$"""{"then":[{"op":"patch","table":"t","key":"b","value":{{patch}} }]}"""
+        );
 
         Assert.Equal((expected, expected), (await ColumnAsync(node, "a"), await ColumnAsync(node, "b")));
     }
@@ -49,11 +52,17 @@ public sealed class AddedColumnTests
         await using var node = await TestNode.LeaderAsync();
         node.Consensus.StateVersion = EntryFormats.OfHiddenSummands;
         await node.WriteAsync(
-            "PUT", Table, """{"columns":[{"name":"n","type":"number"},{"name":"h","type":"string","nullable":true}]}""");
+            "PUT",
+            Table,
+            """{"columns":[{"name":"n","type":"number"},{"name":"h","type":"string","nullable":true}]}"""
+        );
         await node.SetAsync("a", $$"""{"n":1,"h":{{hidden}}}""");
         await node.WriteAsync("PUT", Table, Before);
         await node.WriteAsync(
-            "PUT", Table, """{"columns":[{"name":"n","type":"number"},{"name":"h","type":"number","default":10}]}""");
+            "PUT",
+            Table,
+            """{"columns":[{"name":"n","type":"number"},{"name":"h","type":"number","default":10}]}"""
+        );
 
         await node.WriteAsync("POST", "/v1/txn", """{"then":[{"op":"add","table":"t","key":"a","column":"h"}]}""");
 

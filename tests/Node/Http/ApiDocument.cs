@@ -13,26 +13,40 @@ internal static class ApiDocument
     public static (string Verb, string Path, JsonElement Json)[] Operations { get; } =
     [
         .. from path in Root.GetProperty("paths").EnumerateObject()
-           from verb in path.Value.EnumerateObject()
-           where verb.Name != "parameters"
-           select (verb.Name.ToUpperInvariant(), path.Name, verb.Value),
+        from verb in path.Value.EnumerateObject()
+        where verb.Name != "parameters"
+        select (verb.Name.ToUpperInvariant(), path.Name, verb.Value),
     ];
 
     /// <summary>The schema of a line of the change feed.</summary>
-    public static JsonElement FeedLine => OperationOf("GET", "/v1/changes")
-        .GetProperty("responses").GetProperty("200").GetProperty("content").GetProperty("application/x-ndjson").GetProperty("schema");
+    public static JsonElement FeedLine =>
+        OperationOf("GET", "/v1/changes")
+            .GetProperty("responses")
+            .GetProperty("200")
+            .GetProperty("content")
+            .GetProperty("application/x-ndjson")
+            .GetProperty("schema");
 
-    public static JsonElement Find(string reference) => reference.Split('/').Skip(1).Aggregate(Root, (at, name) => at.GetProperty(name));
+    public static JsonElement Find(string reference) =>
+        reference.Split('/').Skip(1).Aggregate(Root, (at, name) => at.GetProperty(name));
 
-    public static JsonElement Resolve(JsonElement element) => element.TryGetProperty("$ref", out var reference) ? Find(reference.GetString()!) : element;
+    public static JsonElement Resolve(JsonElement element) =>
+        element.TryGetProperty("$ref", out var reference) ? Find(reference.GetString()!) : element;
 
     /// <summary>The problem codes that a response lists, one a paragraph.</summary>
     public static IEnumerable<string> CodesOf(JsonElement response) =>
         (response.TryGetProperty("description", out var own) ? own : Resolve(response).GetProperty("description"))
-        .GetString()!.Split("\n\n").Select(paragraph => paragraph.Split(':')[0]);
+            .GetString()!
+            .Split("\n\n")
+            .Select(paragraph => paragraph.Split(':')[0]);
 
-    public static JsonElement OperationOf(string verb, string target) => Operations
-        .Single(operation => operation.Verb == verb && Regex.IsMatch(target.Split('?')[0], $"^{Regex.Replace(operation.Path, @"\{\w+\}", "[^/]+")}$")).Json;
+    public static JsonElement OperationOf(string verb, string target) =>
+        Operations
+            .Single(operation =>
+                operation.Verb == verb
+                && Regex.IsMatch(target.Split('?')[0], $"^{Regex.Replace(operation.Path, @"\{\w+\}", "[^/]+")}$")
+            )
+            .Json;
 
     /// <summary>Lists where an answer departs from the description of its operation.</summary>
     public static List<string> Departures(JsonElement operation, Answer answer, List<JsonElement> met)
@@ -43,9 +57,13 @@ internal static class ApiDocument
         }
 
         var response = Resolve(stated);
-        var found = answer.Headers.Keys.Where(name => name is "ETag" or "Location" or "Retry-After" || name.StartsWith("Raft-", StringComparison.Ordinal))
+        var found = answer
+            .Headers.Keys.Where(name =>
+                name is "ETag" or "Location" or "Retry-After" || name.StartsWith("Raft-", StringComparison.Ordinal)
+            )
             .Where(name => !response.GetProperty("headers").TryGetProperty(name, out _))
-            .Select(name => $"the header {name} is not described").ToList();
+            .Select(name => $"the header {name} is not described")
+            .ToList();
         if (answer.Bytes.Length == 0 || response.GetProperty("content").TryGetProperty("*/*", out _))
         {
             return found;
@@ -64,7 +82,14 @@ internal static class ApiDocument
 
         if (type == "application/x-ndjson")
         {
-            found.AddRange(answer.Text.TrimEnd().Split('\n').SelectMany(line => StrictSchema.Check(content.GetProperty("schema"), JsonElement.Parse(line), "line", met)));
+            found.AddRange(
+                answer
+                    .Text.TrimEnd()
+                    .Split('\n')
+                    .SelectMany(line =>
+                        StrictSchema.Check(content.GetProperty("schema"), JsonElement.Parse(line), "line", met)
+                    )
+            );
         }
 
         if (type == "application/problem+json" && !CodesOf(stated).Contains(answer.Code))

@@ -169,19 +169,31 @@ internal static class ApiTour
         """;
 
     public static IEnumerable<Step> All =>
-        from line in Steps.Replace("ROW", "\b\0\0\0\0\0\0\0\0\0\0\0\0\0", StringComparison.Ordinal).Replace(
-            "LARGE", $"{long.MaxValue}", StringComparison.Ordinal).Split('\n', StringSplitOptions.TrimEntries)
+        from line in Steps
+            .Replace("ROW", "\b\0\0\0\0\0\0\0\0\0\0\0\0\0", StringComparison.Ordinal)
+            .Replace("LARGE", $"{long.MaxValue}", StringComparison.Ordinal)
+            .Split('\n', StringSplitOptions.TrimEntries)
         let words = line.Split(' ', 4)
         select new Step(words[0], words[1], words[2], words.ElementAtOrDefault(3));
 
     /// <summary>Starts a node with the lease LARGE. Only a client of etcd can choose such an id.</summary>
     public static async Task<TestNode> StartAsync()
     {
-        var node = await TestNode.LeaderAsync(options => options with { Wait = TimeSpan.FromMinutes(1), FeedProgress = TimeSpan.FromMilliseconds(20) });
-        Assert.Equal(200, (await node.SendAsync("POST", "/v3/lease/grant", $$"""{"ID":"{{long.MaxValue}}","TTL":3600}""")).Status);
-        node.Consensus.AnswerToChange = change => change is MemberChange.Raise
-            ? new MembershipAnswer.Refused(MembershipRejection.MembersTooOld, "a member is too old")
-            : new MembershipAnswer.Refused(MembershipRejection.NoSuchMember, "there is no such member");
+        var node = await TestNode.LeaderAsync(options =>
+            options with
+            {
+                Wait = TimeSpan.FromMinutes(1),
+                FeedProgress = TimeSpan.FromMilliseconds(20),
+            }
+        );
+        Assert.Equal(
+            200,
+            (await node.SendAsync("POST", "/v3/lease/grant", $$"""{"ID":"{{long.MaxValue}}","TTL":3600}""")).Status
+        );
+        node.Consensus.AnswerToChange = change =>
+            change is MemberChange.Raise
+                ? new MembershipAnswer.Refused(MembershipRejection.MembersTooOld, "a member is too old")
+                : new MembershipAnswer.Refused(MembershipRejection.NoSuchMember, "there is no such member");
         return node;
     }
 
@@ -200,7 +212,11 @@ internal static class ApiTour
             }
 
             return await node.SendAsync(
-                Verb, Target, Body, Body is null ? "Accept: application/json" : "Content-Type: application/json");
+                Verb,
+                Target,
+                Body,
+                Body is null ? "Accept: application/json" : "Content-Type: application/json"
+            );
         }
     }
 }

@@ -10,11 +10,24 @@ public sealed class AppendTests
         await using var node = await TestNode.LeaderAsync();
 
         var batch = await node.SendAsync(
-            "POST", "/v1/batch", """{"items":[{"op":"append","key":"a","value":"x"},{"op":"append","key":"a","value64":"eQ=="}]}""");
-        var transaction = await node.SendAsync("POST", "/v1/txn", """{"then":[{"op":"append","key":"a","value":"z"}]}""");
+            "POST",
+            "/v1/batch",
+            """{"items":[{"op":"append","key":"a","value":"x"},{"op":"append","key":"a","value64":"eQ=="}]}"""
+        );
+        var transaction = await node.SendAsync(
+            "POST",
+            "/v1/txn",
+            """{"then":[{"op":"append","key":"a","value":"z"}]}"""
+        );
 
-        Assert.Equal("""{"revision":2,"items":[{"status":201,"revision":1,"version":1},{"status":200,"revision":2,"version":2}]}""", batch.Text);
-        Assert.Equal("""{"succeeded":true,"revision":3,"results":[{"op":"append","revision":3,"version":3}]}""", transaction.Text);
+        Assert.Equal(
+            """{"revision":2,"items":[{"status":201,"revision":1,"version":1},{"status":200,"revision":2,"version":2}]}""",
+            batch.Text
+        );
+        Assert.Equal(
+            """{"succeeded":true,"revision":3,"results":[{"op":"append","revision":3,"version":3}]}""",
+            transaction.Text
+        );
         Assert.Equal("xyz", (await node.SendAsync("GET", "/v1/kv/a")).Text);
     }
 
@@ -23,7 +36,11 @@ public sealed class AppendTests
     [InlineData("""{"op":"append","key":"a"}""", 400, "then[0].value")]
     [InlineData("""{"op":"append","table":"t","key":"a","value":"3"}""", 400, "append is for kv")]
     [InlineData("""{"op":"append","key":"guarded/a","value":"3"}""", 412, "guarded by the lock")]
-    public async Task Append_that_is_refused_names_the_cause_and_changes_nothing(string operation, int status, string cause)
+    public async Task Append_that_is_refused_names_the_cause_and_changes_nothing(
+        string operation,
+        int status,
+        string cause
+    )
     {
         await using var node = await TestNode.LeaderAsync(options => options with { MaxValue = 4 });
         _ = await node.SendAsync("PUT", "/v1/kv/a", "12");
@@ -43,7 +60,11 @@ public sealed class AppendTests
         var encoded = EntryCodec.EncodeTransaction(Transaction.Of(append));
 
         Assert.Equal(4, EntryCodec.FormatOf(encoded));
-        Assert.EndsWith("2c" + "026b76" + "010061" + "0174" + "00010000" + "020000007879" + "0000", Convert.ToHexStringLower(encoded), StringComparison.Ordinal);
+        Assert.EndsWith(
+            "2c" + "026b76" + "010061" + "0174" + "00010000" + "020000007879" + "0000",
+            Convert.ToHexStringLower(encoded),
+            StringComparison.Ordinal
+        );
         Assert.Equal("append kv a (2 bytes)", append.Describe());
     }
 }

@@ -10,98 +10,104 @@ public sealed class BadInputTests
     private static readonly string _ofAnotherEpoch = new SessionToken(TestNode.ClusterId, 2, 1).ToString();
 
     /// <summary>verb, target, headers, field</summary>
-    public static TheoryData<string, string, string[], string> Malformed => new()
-    {
-        { "PUT", "/v1/kv/", [], "key" },
-        { "GET", "/v1/kv/", [], "key" },
-        { "DELETE", "/v1/kv/", [], "key" },
-        { "PUT", $"/v1/tables/t/rows/{_long}", [], "key" },
-        { "GET", $"/v1/tables/t/rows/{_long}", [], "key" },
-        { "PUT", "/v1/tables/t/rows/%ff", [], "key" },
-        { "PUT", "/v1/tables/t/rows/%c3", [], "key" },
-        { "PUT", "/v1/tables/t/rows/%ed%a0%80", [], "key" },
-        { "PUT", "/v1/kv/a%2", [], "key" },
-        { "PUT", "/v1/kv/a%zz", [], "key" },
-        { "GET", "/v1/kv/a?rev=0", [], "rev" },
-        { "GET", "/v1/kv/a?rev=-1", [], "rev" },
-        { "GET", "/v1/kv/a?rev=x", [], "rev" },
-        { "GET", "/v1/kv/a?rev=999", [], "rev" },
-        { "GET", "/v1/kv/a?rev=99999999999999999999", [], "rev" },
-        { "GET", "/v1/kv/a?rev=1&rev=1", [], "rev" },
-        { "GET", "/v1/kv/a?revision=1", [], "revision" },
-        { "PUT", "/v1/kv/a?rev=1", [], "rev" },
-        { "PUT", "/v1/kv/a?%ff=1", [], "query" },
-        { "PUT", "/v1/kv/a", ["Raft-Durability: most"], "Raft-Durability" },
-        { "PUT", "/v1/kv/a?durability=most", [], "durability" },
-        { "PUT", "/v1/kv/a?durability=all", ["Raft-Durability: all"], "durability" },
-        { "PUT", "/v1/kv/a", ["Raft-Durabilty: all"], "Raft-Durabilty" },
-        { "PUT", "/v1/kv/a", ["Raft-Wait: 5"], "Raft-Wait" },
-        { "PUT", "/v1/kv/a", ["Raft-Wait: -5s"], "Raft-Wait" },
-        { "PUT", "/v1/kv/a", ["Raft-Wait: 61m"], "Raft-Wait" },
-        { "PUT", "/v1/kv/a", ["Raft-Forward: always"], "Raft-Forward" },
-        { "PUT", "/v1/kv/a", ["Raft-Session: nonsense"], "Raft-Session" },
-        { "PUT", "/v1/kv/a", [$"Raft-Session: {_ofAnotherCluster}"], "Raft-Session" },
-        { "PUT", "/v1/kv/a", [$"Raft-Session: {_ofAnotherEpoch}"], "Raft-Session" },
-        { "GET", $"/v1/kv/a?session={_ofAnotherCluster}", [], "session" },
-        { "PUT", "/v1/kv/a", ["If-Match: \"1\"", "If-None-Match: \"2\""], "If-None-Match" },
-        { "PUT", "/v1/kv/a", ["If-Match: 1"], "If-Match" },
-        { "PUT", "/v1/kv/a", ["If-Match: \"1"], "If-Match" },
-        { "PUT", "/v1/kv/a", ["If-Match: *, \"1\""], "If-Match" },
-        { "PUT", "/v1/kv/a", ["If-Match: ,"], "If-Match" },
-        { "PUT", "/v1/kv/a?if-match=1", [], "if-match" },
-        { "PUT", "/v1/kv/a", [$"Content-Type: text/{new string('x', 255)}"], "Content-Type" },
-        { "GET", "/v1/kv/a", ["Raft-Consistency: strong"], "Raft-Consistency" },
-        { "GET", "/v1/kv/a?consistency=", [], "consistency" },
-        { "GET", "/v1/kv/a", ["Raft-Consistency: bounded"], "Raft-Max-Staleness" },
-        { "GET", "/v1/kv/a", ["Raft-Consistency: local", "Raft-Max-Staleness: 1s"], "Raft-Max-Staleness" },
-        { "GET", "/v1/kv/a", ["Raft-Consistency: bounded", "Raft-Max-Staleness: soon"], "Raft-Max-Staleness" },
-        { "GET", "/v1/kv/a", ["Raft-Fallback: follower"], "Raft-Fallback" },
-        { "GET", "/v1/kv?start=b&end=a", [], "end" },
-        { "GET", "/v1/kv?prefix=a&start=b", [], "prefix" },
-        { "GET", "/v1/tables/t/rows?prefix=%ff", [], "prefix" },
-        { "GET", $"/v1/tables/t/rows?start={_long}", [], "start" },
-        { "GET", "/v1/kv?limit=0", [], "limit" },
-        { "GET", "/v1/changes?from=-1", [], "from" },
-        { "GET", "/v1/changes?from=x", [], "from" },
-        { "GET", "/v1/changes?from=", [], "from" },
-        { "GET", "/v1/changes?from=99999999999999999999", [], "from" },
-        { "GET", "/v1/changes?from=1&from=2", [], "from" },
-        { "GET", "/v1/changes", ["Last-Event-ID: x"], "Last-Event-ID" },
-        { "GET", "/v1/changes", ["Last-Event-ID: 9223372036854775807"], "Last-Event-ID" },
-        { "GET", "/v1/changes?from=1", ["Last-Event-ID: -1"], "Last-Event-ID" },
-        { "GET", "/v1/changes?table=", [], "table" },
-        { "GET", $"/v1/changes?table={new string('t', 129)}", [], "table" },
-        { "GET", "/v1/changes?table=t&prefix=%ff", [], "prefix" },
-        { "GET", $"/v1/changes?table=t&prefix={_long}", [], "prefix" },
-        { "GET", "/v1/changes?op=", [], "op" },
-        { "GET", "/v1/changes?op=insert,snapshot", [], "op" },
-        { "GET", "/v1/changes?form=1", [], "form" },
-        { "GET", "/v1/changes?wait=5", [], "wait" },
-        { "GET", "/v1/changes", ["If-Match: \"1\""], "If-Match" },
-        { "GET", "/v1/kv?limit=100001", [], "limit" },
-        { "GET", "/v1/kv?limit=+5", [], "limit" },
-        { "GET", "/v1/kv?keys=maybe", [], "keys" },
-        { "GET", "/v1/kv?count=1", [], "count" },
-        { "GET", "/v1/kv?count=true&limit=3", [], "limit" },
-        { "GET", "/v1/kv?order=up", [], "order" },
-        { "GET", "/v1/kv?after=garbage", [], "after" },
-        { "GET", "/v1/kv?perfix=a", [], "perfix" },
-        { "GET", "/v1/kv", ["If-None-Match: \"1\""], "If-None-Match" },
-        { "DELETE", "/v1/kv", [], "prefix" },
-        { "DELETE", "/v1/kv?prefix=", [], "prefix" },
-        { "DELETE", "/v1/kv?prefix=&all=false", [], "prefix" },
-        { "DELETE", "/v1/kv?prefix=a&all=true", [], "all" },
-        { "DELETE", "/v1/kv?all=yes", [], "all" },
-        { "DELETE", "/v1/kv?start=a", [], "start" },
-        { "DELETE", "/v1/kv?prefix=a", ["If-Match: *"], "If-Match" },
-        { "GET", "/v1/cluster?x=1", [], "x" },
-        { "GET", "/readyz?verbos", [], "verbos" },
-        { "GET", "/metrics?name=x", [], "name" },
-    };
+    public static TheoryData<string, string, string[], string> Malformed =>
+        new()
+        {
+            { "PUT", "/v1/kv/", [], "key" },
+            { "GET", "/v1/kv/", [], "key" },
+            { "DELETE", "/v1/kv/", [], "key" },
+            { "PUT", $"/v1/tables/t/rows/{_long}", [], "key" },
+            { "GET", $"/v1/tables/t/rows/{_long}", [], "key" },
+            { "PUT", "/v1/tables/t/rows/%ff", [], "key" },
+            { "PUT", "/v1/tables/t/rows/%c3", [], "key" },
+            { "PUT", "/v1/tables/t/rows/%ed%a0%80", [], "key" },
+            { "PUT", "/v1/kv/a%2", [], "key" },
+            { "PUT", "/v1/kv/a%zz", [], "key" },
+            { "GET", "/v1/kv/a?rev=0", [], "rev" },
+            { "GET", "/v1/kv/a?rev=-1", [], "rev" },
+            { "GET", "/v1/kv/a?rev=x", [], "rev" },
+            { "GET", "/v1/kv/a?rev=999", [], "rev" },
+            { "GET", "/v1/kv/a?rev=99999999999999999999", [], "rev" },
+            { "GET", "/v1/kv/a?rev=1&rev=1", [], "rev" },
+            { "GET", "/v1/kv/a?revision=1", [], "revision" },
+            { "PUT", "/v1/kv/a?rev=1", [], "rev" },
+            { "PUT", "/v1/kv/a?%ff=1", [], "query" },
+            { "PUT", "/v1/kv/a", ["Raft-Durability: most"], "Raft-Durability" },
+            { "PUT", "/v1/kv/a?durability=most", [], "durability" },
+            { "PUT", "/v1/kv/a?durability=all", ["Raft-Durability: all"], "durability" },
+            { "PUT", "/v1/kv/a", ["Raft-Durabilty: all"], "Raft-Durabilty" },
+            { "PUT", "/v1/kv/a", ["Raft-Wait: 5"], "Raft-Wait" },
+            { "PUT", "/v1/kv/a", ["Raft-Wait: -5s"], "Raft-Wait" },
+            { "PUT", "/v1/kv/a", ["Raft-Wait: 61m"], "Raft-Wait" },
+            { "PUT", "/v1/kv/a", ["Raft-Forward: always"], "Raft-Forward" },
+            { "PUT", "/v1/kv/a", ["Raft-Session: nonsense"], "Raft-Session" },
+            { "PUT", "/v1/kv/a", [$"Raft-Session: {_ofAnotherCluster}"], "Raft-Session" },
+            { "PUT", "/v1/kv/a", [$"Raft-Session: {_ofAnotherEpoch}"], "Raft-Session" },
+            { "GET", $"/v1/kv/a?session={_ofAnotherCluster}", [], "session" },
+            { "PUT", "/v1/kv/a", ["If-Match: \"1\"", "If-None-Match: \"2\""], "If-None-Match" },
+            { "PUT", "/v1/kv/a", ["If-Match: 1"], "If-Match" },
+            { "PUT", "/v1/kv/a", ["If-Match: \"1"], "If-Match" },
+            { "PUT", "/v1/kv/a", ["If-Match: *, \"1\""], "If-Match" },
+            { "PUT", "/v1/kv/a", ["If-Match: ,"], "If-Match" },
+            { "PUT", "/v1/kv/a?if-match=1", [], "if-match" },
+            { "PUT", "/v1/kv/a", [$"Content-Type: text/{new string('x', 255)}"], "Content-Type" },
+            { "GET", "/v1/kv/a", ["Raft-Consistency: strong"], "Raft-Consistency" },
+            { "GET", "/v1/kv/a?consistency=", [], "consistency" },
+            { "GET", "/v1/kv/a", ["Raft-Consistency: bounded"], "Raft-Max-Staleness" },
+            { "GET", "/v1/kv/a", ["Raft-Consistency: local", "Raft-Max-Staleness: 1s"], "Raft-Max-Staleness" },
+            { "GET", "/v1/kv/a", ["Raft-Consistency: bounded", "Raft-Max-Staleness: soon"], "Raft-Max-Staleness" },
+            { "GET", "/v1/kv/a", ["Raft-Fallback: follower"], "Raft-Fallback" },
+            { "GET", "/v1/kv?start=b&end=a", [], "end" },
+            { "GET", "/v1/kv?prefix=a&start=b", [], "prefix" },
+            { "GET", "/v1/tables/t/rows?prefix=%ff", [], "prefix" },
+            { "GET", $"/v1/tables/t/rows?start={_long}", [], "start" },
+            { "GET", "/v1/kv?limit=0", [], "limit" },
+            { "GET", "/v1/changes?from=-1", [], "from" },
+            { "GET", "/v1/changes?from=x", [], "from" },
+            { "GET", "/v1/changes?from=", [], "from" },
+            { "GET", "/v1/changes?from=99999999999999999999", [], "from" },
+            { "GET", "/v1/changes?from=1&from=2", [], "from" },
+            { "GET", "/v1/changes", ["Last-Event-ID: x"], "Last-Event-ID" },
+            { "GET", "/v1/changes", ["Last-Event-ID: 9223372036854775807"], "Last-Event-ID" },
+            { "GET", "/v1/changes?from=1", ["Last-Event-ID: -1"], "Last-Event-ID" },
+            { "GET", "/v1/changes?table=", [], "table" },
+            { "GET", $"/v1/changes?table={new string('t', 129)}", [], "table" },
+            { "GET", "/v1/changes?table=t&prefix=%ff", [], "prefix" },
+            { "GET", $"/v1/changes?table=t&prefix={_long}", [], "prefix" },
+            { "GET", "/v1/changes?op=", [], "op" },
+            { "GET", "/v1/changes?op=insert,snapshot", [], "op" },
+            { "GET", "/v1/changes?form=1", [], "form" },
+            { "GET", "/v1/changes?wait=5", [], "wait" },
+            { "GET", "/v1/changes", ["If-Match: \"1\""], "If-Match" },
+            { "GET", "/v1/kv?limit=100001", [], "limit" },
+            { "GET", "/v1/kv?limit=+5", [], "limit" },
+            { "GET", "/v1/kv?keys=maybe", [], "keys" },
+            { "GET", "/v1/kv?count=1", [], "count" },
+            { "GET", "/v1/kv?count=true&limit=3", [], "limit" },
+            { "GET", "/v1/kv?order=up", [], "order" },
+            { "GET", "/v1/kv?after=garbage", [], "after" },
+            { "GET", "/v1/kv?perfix=a", [], "perfix" },
+            { "GET", "/v1/kv", ["If-None-Match: \"1\""], "If-None-Match" },
+            { "DELETE", "/v1/kv", [], "prefix" },
+            { "DELETE", "/v1/kv?prefix=", [], "prefix" },
+            { "DELETE", "/v1/kv?prefix=&all=false", [], "prefix" },
+            { "DELETE", "/v1/kv?prefix=a&all=true", [], "all" },
+            { "DELETE", "/v1/kv?all=yes", [], "all" },
+            { "DELETE", "/v1/kv?start=a", [], "start" },
+            { "DELETE", "/v1/kv?prefix=a", ["If-Match: *"], "If-Match" },
+            { "GET", "/v1/cluster?x=1", [], "x" },
+            { "GET", "/readyz?verbos", [], "verbos" },
+            { "GET", "/metrics?name=x", [], "name" },
+        };
 
     [Theory, Long]
     [MemberData(nameof(Malformed))]
-    public async Task Bad_input_is_refused_by_name_and_nothing_changes(string verb, string target, string[] headers, string field)
+    public async Task Bad_input_is_refused_by_name_and_nothing_changes(
+        string verb,
+        string target,
+        string[] headers,
+        string field
+    )
     {
         await using var node = await TestNode.LeaderAsync();
         await node.PutAsync("a", "kept");
@@ -109,7 +115,10 @@ public sealed class BadInputTests
 
         var answer = await node.SendAsync(verb, target, verb == "PUT" ? "new" : null, headers);
 
-        Assert.Equal((400, "malformed", "not-applied", field), (answer.Status, answer.Code, answer.Outcome, answer.Field));
+        Assert.Equal(
+            (400, "malformed", "not-applied", field),
+            (answer.Status, answer.Code, answer.Outcome, answer.Field)
+        );
         Assert.False(answer.Json.GetProperty("retryable").GetBoolean());
         Assert.Equal("application/problem+json", answer["Content-Type"]);
         Assert.Equal(before, node.Store.Applied);
@@ -170,7 +179,10 @@ public sealed class BadInputTests
         using var response = await node.Http.SendAsync(request, TestContext.Current.CancellationToken);
 
         Assert.Equal(413, (int)response.StatusCode);
-        Assert.Contains("\"code\":\"too-large\",\"outcome\":\"not-applied\"", await response.Content.ReadAsStringAsync(TestContext.Current.CancellationToken));
+        Assert.Contains(
+            "\"code\":\"too-large\",\"outcome\":\"not-applied\"",
+            await response.Content.ReadAsStringAsync(TestContext.Current.CancellationToken)
+        );
         Assert.Equal(1, node.Store.Applied.Revision);
     }
 

@@ -32,19 +32,27 @@ public sealed class ChangesTests
         await TestNode.SendAsync(node.Http, "PUT", "/v1/kv/t", [0xff, 0]);
         using var feed = await FeedReader.OpenAsync(node.Http, "?from=1");
 
-        Assert.Equal((200, "text/event-stream", "no-store"), (feed.Status, feed.Header("Content-Type"), feed.Header("Cache-Control")));
+        Assert.Equal(
+            (200, "text/event-stream", "no-store"),
+            (feed.Status, feed.Header("Content-Type"), feed.Header("Cache-Control"))
+        );
         Assert.Equal("2", feed.Header("Raft-Revision"));
         Assert.NotNull(feed.Header("Raft-Session"));
         var first = (await feed.NextChangeAsync())!;
         Assert.Equal(("change", 1), (first.Name, first.Id));
-        Assert.Equal(["revision", "term", "index", "at", "changes"], first.Data.EnumerateObject().Select(member => member.Name));
+        Assert.Equal(
+            ["revision", "term", "index", "at", "changes"],
+            first.Data.EnumerateObject().Select(member => member.Name)
+        );
         Assert.Equal((2, 1), (first.Data.GetProperty("term").GetInt64(), first.Data.GetProperty("index").GetInt64()));
         Assert.Equal(
             """[{"op":"insert","table":"kv","key":"t","before":null,"after":{"value":"\"x\" <€>\n","contentType":"text/plain"}}]""",
-            first.Data.GetProperty("changes").GetRawText());
+            first.Data.GetProperty("changes").GetRawText()
+        );
         Assert.Equal(
             """[{"op":"update","table":"kv","key":"t","before":{"value":"\"x\" <€>\n","contentType":"text/plain"},"after":{"value64":"/wA=","contentType":null}}]""",
-            (await feed.NextChangeAsync())!.Data.GetProperty("changes").GetRawText());
+            (await feed.NextChangeAsync())!.Data.GetProperty("changes").GetRawText()
+        );
         var progress = await feed.ProgressAsync(2);
         Assert.Equal(("progress", 2, 2), (progress.Name, progress.Id, progress.Revision));
     }
@@ -53,29 +61,46 @@ public sealed class ChangesTests
     public async Task JSON_rows_of_tables_are_JSON_and_stay_on_one_line()
     {
         await using var node = await TestNode.LeaderAsync();
-        node.Consensus.Do(Put("1", "{\"n\":1.50,\r\n \"s\":\"a\\nb\"}", contentType: "application/json", table: "users"));
+        node.Consensus.Do(
+            Put("1", "{\"n\":1.50,\r\n \"s\":\"a\\nb\"}", contentType: "application/json", table: "users")
+        );
         node.Consensus.Do(Put("1", "{\"n\":", contentType: "application/json", table: "users"));
         node.Consensus.Do(Put("1", "{\"n\":2}", contentType: "application/json"));
         using var feed = await FeedReader.OpenAsync(node.Http, "?from=1", lines: true);
 
         Assert.Equal("""1: insert users/1 ->{"n":1.50,   "s":"a\nb"}""", (await feed.NextChangeAsync())!.ToString());
         // What is no JSON is shown as what it is.
-        Assert.Equal("""2: update users/1 {"n":1.50,   "s":"a\nb"}>{"n":""", (await feed.NextChangeAsync())!.ToString());
+        Assert.Equal(
+            """2: update users/1 {"n":1.50,   "s":"a\nb"}>{"n":""",
+            (await feed.NextChangeAsync())!.ToString()
+        );
         Assert.Equal("""3: insert kv/1 ->{"n":2}""", (await feed.NextChangeAsync())!.ToString());
     }
 
     /// <summary>query, events of the history below</summary>
-    public static TheoryData<string, string[]> Filters => new()
-    {
-        { "table=kv", ["1: insert kv/a ->1", "3: insert kv/ab ->3", "4: update kv/a 1>4", "5: delete kv/a 4>-, delete kv/ab 3>-"] },
-        { "table=users", ["2: insert users/a ->2", "6: update users/a 2>6"] },
-        { "table=none", [] },
-        { "prefix=ab", ["3: insert kv/ab ->3", "5: delete kv/ab 3>-"] },
-        { "prefix=a&table=users", ["2: insert users/a ->2", "6: update users/a 2>6"] },
-        { "op=insert", ["1: insert kv/a ->1", "2: insert users/a ->2", "3: insert kv/ab ->3"] },
-        { "op=update,delete", ["4: update kv/a 1>4", "5: delete kv/a 4>-, delete kv/ab 3>-", "6: update users/a 2>6"] },
-        { "op=delete&prefix=ab&table=kv", ["5: delete kv/ab 3>-"] },
-    };
+    public static TheoryData<string, string[]> Filters =>
+        new()
+        {
+            {
+                "table=kv",
+                [
+                    "1: insert kv/a ->1",
+                    "3: insert kv/ab ->3",
+                    "4: update kv/a 1>4",
+                    "5: delete kv/a 4>-, delete kv/ab 3>-",
+                ]
+            },
+            { "table=users", ["2: insert users/a ->2", "6: update users/a 2>6"] },
+            { "table=none", [] },
+            { "prefix=ab", ["3: insert kv/ab ->3", "5: delete kv/ab 3>-"] },
+            { "prefix=a&table=users", ["2: insert users/a ->2", "6: update users/a 2>6"] },
+            { "op=insert", ["1: insert kv/a ->1", "2: insert users/a ->2", "3: insert kv/ab ->3"] },
+            {
+                "op=update,delete",
+                ["4: update kv/a 1>4", "5: delete kv/a 4>-, delete kv/ab 3>-", "6: update users/a 2>6"]
+            },
+            { "op=delete&prefix=ab&table=kv", ["5: delete kv/ab 3>-"] },
+        };
 
     [Theory]
     [MemberData(nameof(Filters))]
@@ -93,11 +118,20 @@ public sealed class ChangesTests
         Assert.Equal(events, await stored.TakeAsync(events.Length));
         Assert.Equal(6, (await stored.ProgressAsync(6)).Id);
         Assert.Equal(events, await live.TakeAsync(events.Length));
-        Assert.Equal(events, (await past.GetAsync($"/v1/changes?from=1&wait=0s&{query}", "Accept: application/json")) switch
-        {
-            { Status: 204 } => [],
-            var batch => [.. batch.Json.GetProperty("events").EnumerateArray().Select(data => new FeedEvent("change", null, data).ToString())],
-        });
+        Assert.Equal(
+            events,
+            (await past.GetAsync($"/v1/changes?from=1&wait=0s&{query}", "Accept: application/json")) switch
+            {
+                { Status: 204 } => [],
+                var batch =>
+                [
+                    .. batch
+                        .Json.GetProperty("events")
+                        .EnumerateArray()
+                        .Select(data => new FeedEvent("change", null, data).ToString()),
+                ],
+            }
+        );
     }
 
     [Fact]
@@ -125,7 +159,12 @@ public sealed class ChangesTests
     [Fact]
     public async Task A_cursor_in_the_future_waits()
     {
-        await using var node = await TestNode.LeaderAsync(options => options with { FeedProgress = TimeSpan.FromMilliseconds(100) });
+        await using var node = await TestNode.LeaderAsync(options =>
+            options with
+            {
+                FeedProgress = TimeSpan.FromMilliseconds(100),
+            }
+        );
         using var feed = await FeedReader.OpenAsync(node.Http, "?from=3");
         var early = await feed.ProgressAsync(0);
         Assert.Equal((0, null), (early.Revision, early.Id));
@@ -142,7 +181,12 @@ public sealed class ChangesTests
     [Fact]
     public async Task Progress_goes_on_whatever_is_filtered_out()
     {
-        await using var node = await TestNode.LeaderAsync(options => options with { FeedProgress = TimeSpan.FromMilliseconds(100) });
+        await using var node = await TestNode.LeaderAsync(options =>
+            options with
+            {
+                FeedProgress = TimeSpan.FromMilliseconds(100),
+            }
+        );
         using var feed = await FeedReader.OpenAsync(node.Http, "?table=none", lines: true);
         for (var revision = 1; revision <= 3; revision++)
         {
@@ -179,7 +223,10 @@ public sealed class ChangesTests
                 Assert.Equal("snapshot", change.GetProperty("op").GetString());
                 Assert.Equal(JsonValueKind.Null, change.GetProperty("before").ValueKind);
                 Assert.True(change.GetProperty("revision").GetInt64() is > 0 and <= 600);
-                seen.Add($"{change.GetProperty("table")}/{change.GetProperty("key")}", change.GetProperty("after").GetProperty("value").GetString()!);
+                seen.Add(
+                    $"{change.GetProperty("table")}/{change.GetProperty("key")}",
+                    change.GetProperty("after").GetProperty("value").GetString()!
+                );
             }
         }
 
@@ -188,8 +235,11 @@ public sealed class ChangesTests
         var tables = filter.Contains("table", StringComparison.Ordinal) ? new[] { "kv" } : ["kv", "users"];
         var rows = filter.Contains("prefix", StringComparison.Ordinal) ? 100 : 300;
         Assert.Equal(
-            tables.SelectMany(table => Enumerable.Range(0, rows).Select(row => ($"{table}/k{row:000}", table == "kv" ? value : $"{row}"))),
-            seen.Select(row => (row.Key, row.Value)));
+            tables.SelectMany(table =>
+                Enumerable.Range(0, rows).Select(row => ($"{table}/k{row:000}", table == "kv" ? value : $"{row}"))
+            ),
+            seen.Select(row => (row.Key, row.Value))
+        );
         Assert.Equal($"601: update kv/k050 {value}>new", (await feed.NextChangeAsync())!.ToString());
         Assert.Equal($"602: delete kv/k051 {value}>-", (await feed.NextChangeAsync())!.ToString());
     }
@@ -216,7 +266,13 @@ public sealed class ChangesTests
             var changes = (await feed.NextChangeAsync())!.Data.GetProperty("changes").EnumerateArray().ToList();
             Assert.Equal(
                 Enumerable.Range(first, count).Select(row => ($"k{row:00000}", $"value {row}")),
-                changes.Select(change => (change.GetProperty("key").GetString()!, change.GetProperty("before").GetProperty("value").GetString()!)));
+                changes.Select(change =>
+                    (
+                        change.GetProperty("key").GetString()!,
+                        change.GetProperty("before").GetProperty("value").GetString()!
+                    )
+                )
+            );
         }
 
         Assert.Equal($"{Rows + 3}: delete kv/k after>-", (await live.NextChangeAsync())!.ToString());
@@ -239,7 +295,10 @@ public sealed class ChangesTests
         Assert.Equal(["4: insert kv/b ->4"], Events(await waiting));
         Assert.Equal(5, (await waiting).Json.GetProperty("next").GetInt64());
         var nothing = await node.GetAsync("/v1/changes?from=2&prefix=c&wait=1ms", "Accept: application/json");
-        Assert.Equal((204, "5", "", null), (nothing.Status, nothing["Raft-Next"], nothing.Text, nothing["Content-Type"]));
+        Assert.Equal(
+            (204, "5", "", null),
+            (nothing.Status, nothing["Raft-Next"], nothing.Text, nothing["Content-Type"])
+        );
     }
 
     [Fact]
@@ -257,30 +316,50 @@ public sealed class ChangesTests
         Assert.Equal(101, batch.GetProperty("next").GetInt64());
         Assert.Equal(
             Enumerable.Range(0, 100).Select(row => $"k{row:00}"),
-            batch.GetProperty("events").EnumerateArray().SelectMany(data => data.GetProperty("changes").EnumerateArray())
-                .Select(change => change.GetProperty("key").GetString()!));
+            batch
+                .GetProperty("events")
+                .EnumerateArray()
+                .SelectMany(data => data.GetProperty("changes").EnumerateArray())
+                .Select(change => change.GetProperty("key").GetString()!)
+        );
     }
 
     [Fact]
     public async Task A_row_on_a_lease_names_it_and_the_lease_is_a_row_too()
     {
         await using var node = await TestNode.LeaderAsync();
-        var lease = (await node.SendAsync("POST", "/v1/leases", """{"ttl":"1h"}""", "Content-Type: application/json")).Json.GetProperty("id").GetInt64();
+        var lease = (await node.SendAsync("POST", "/v1/leases", """{"ttl":"1h"}""", "Content-Type: application/json"))
+            .Json.GetProperty("id")
+            .GetInt64();
         await node.SendAsync("PUT", $"/v1/kv/a?lease={lease}", "1");
         await node.SendAsync("DELETE", $"/v1/leases/{lease}");
         using var feed = await FeedReader.OpenAsync(node.Http, "?from=1");
 
         var granted = (await feed.NextChangeAsync())!.Data.GetProperty("changes")[0];
-        Assert.Equal(("$leases", $"{lease}", 3_600_000), (
-            granted.GetProperty("table").GetString(), granted.GetProperty("key").GetString(), granted.GetProperty("after").GetProperty("ttl").GetInt64()));
+        Assert.Equal(
+            ("$leases", $"{lease}", 3_600_000),
+            (
+                granted.GetProperty("table").GetString(),
+                granted.GetProperty("key").GetString(),
+                granted.GetProperty("after").GetProperty("ttl").GetInt64()
+            )
+        );
         Assert.False(granted.TryGetProperty("lease", out _));
-        Assert.Equal(lease, (await feed.NextChangeAsync())!.Data.GetProperty("changes")[0].GetProperty("lease").GetInt64());
+        Assert.Equal(
+            lease,
+            (await feed.NextChangeAsync())!.Data.GetProperty("changes")[0].GetProperty("lease").GetInt64()
+        );
         var ended = (await feed.NextChangeAsync())!;
         Assert.Equal(
             ["$leases/1 ", $"kv/a {lease}"],
-            ended.Data.GetProperty("changes").EnumerateArray()
-                .Select(change => $"{change.GetProperty("table")}/{change.GetProperty("key")} {(change.TryGetProperty("lease", out var of) ? of.GetRawText() : "")}")
-                .Order(StringComparer.Ordinal));
+            ended
+                .Data.GetProperty("changes")
+                .EnumerateArray()
+                .Select(change =>
+                    $"{change.GetProperty("table")}/{change.GetProperty("key")} {(change.TryGetProperty("lease", out var of) ? of.GetRawText() : "")}"
+                )
+                .Order(StringComparer.Ordinal)
+        );
     }
 
     [Fact]
@@ -289,7 +368,10 @@ public sealed class ChangesTests
         await using var node = await TestNode.LeaderAsync();
         var answer = await node.SendAsync("HEAD", "/v1/changes");
         Assert.Equal((200, 0, "text/event-stream"), (answer.Status, answer.Bytes.Length, answer["Content-Type"]));
-        Assert.Equal("application/x-ndjson", (await node.SendAsync("HEAD", "/v1/changes", null, "Accept: application/x-ndjson"))["Content-Type"]);
+        Assert.Equal(
+            "application/x-ndjson",
+            (await node.SendAsync("HEAD", "/v1/changes", null, "Accept: application/x-ndjson"))["Content-Type"]
+        );
         Assert.Equal(400, (await node.SendAsync("HEAD", "/v1/changes?from=x")).Status);
     }
 
@@ -307,14 +389,28 @@ public sealed class ChangesTests
             for (var revision = 1; revision <= 2; revision++)
             {
                 Assert.Equal(
-                    (await same.NextChangeAsync())!.Data.GetRawText(), (await feed.NextChangeAsync())!.Data.GetRawText());
+                    (await same.NextChangeAsync())!.Data.GetRawText(),
+                    (await feed.NextChangeAsync())!.Data.GetRawText()
+                );
             }
         }
     }
 
     private static string[] Events(Answer batch) =>
-        [.. batch.Json.GetProperty("events").EnumerateArray().Select(data => new FeedEvent("change", null, data).ToString())];
+        [
+            .. batch
+                .Json.GetProperty("events")
+                .EnumerateArray()
+                .Select(data => new FeedEvent("change", null, data).ToString()),
+        ];
 
-    private static void SixChanges(TestNode node) => node.Consensus.Do(
-        Put("a", "1"), Put("a", "2", table: "users"), Put("ab", "3"), Put("a", "4"), DeleteRange("a", "b"), Put("a", "6", table: "users"));
+    private static void SixChanges(TestNode node) =>
+        node.Consensus.Do(
+            Put("a", "1"),
+            Put("a", "2", table: "users"),
+            Put("ab", "3"),
+            Put("a", "4"),
+            DeleteRange("a", "b"),
+            Put("a", "6", table: "users")
+        );
 }

@@ -24,10 +24,16 @@ public sealed class ClusterSurveyTests
         Assert.Equal("n2", answer.Json.GetProperty("node").GetString());
         Assert.Equal(
             ["n1 voter leader", "n2 voter follower"],
-            Nodes(answer).Select(node => $"{Text(node, "id")} {Text(node, "role")} {Text(node.GetProperty("view"), "role")}"));
+            Nodes(answer)
+                .Select(node => $"{Text(node, "id")} {Text(node, "role")} {Text(node.GetProperty("view"), "role")}")
+        );
         Assert.All(Nodes(answer), node => Assert.False(node.TryGetProperty("failure", out _)));
         Assert.Equal(1, Nodes(answer)[0].GetProperty("view").GetProperty("revision").GetInt64());
-        Assert.InRange(Nodes(answer)[0].GetProperty("tookMs").GetDouble(), 0.001, MemberSurvey.TimeLimit.TotalMilliseconds);
+        Assert.InRange(
+            Nodes(answer)[0].GetProperty("tookMs").GetDouble(),
+            0.001,
+            MemberSurvey.TimeLimit.TotalMilliseconds
+        );
     }
 
     [Fact]

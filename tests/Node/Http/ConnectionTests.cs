@@ -41,11 +41,17 @@ public sealed class ConnectionTests
         }
 
         // The first ones are reset, those who worked before go on, and new ones are served.
-        await Assert.ThrowsAnyAsync<IOException>(() => silent[0].GetStream().ReadExactlyAsync(new byte[1], TestContext.Current.CancellationToken).AsTask());
+        await Assert.ThrowsAnyAsync<IOException>(() =>
+            silent[0].GetStream().ReadExactlyAsync(new byte[1], TestContext.Current.CancellationToken).AsTask()
+        );
         Assert.Equal("1", (await node.GetAsync("/v1/kv/a")).Text);
         using var late = new TcpClient();
         await late.ConnectAsync(node.Self.Url.Host, node.Self.Url.Port, TestContext.Current.CancellationToken);
-        await late.GetStream().WriteAsync(Encoding.ASCII.GetBytes($"GET /livez HTTP/1.1\r\nHost: {node.Self.Url.Authority}\r\n\r\n"), TestContext.Current.CancellationToken);
+        await late.GetStream()
+            .WriteAsync(
+                Encoding.ASCII.GetBytes($"GET /livez HTTP/1.1\r\nHost: {node.Self.Url.Authority}\r\n\r\n"),
+                TestContext.Current.CancellationToken
+            );
         var answer = new byte[12];
         await late.GetStream().ReadExactlyAsync(answer, TestContext.Current.CancellationToken);
         Assert.Equal("HTTP/1.1 200", Encoding.ASCII.GetString(answer));

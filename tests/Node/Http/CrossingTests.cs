@@ -34,7 +34,9 @@ public sealed class CrossingTests
         Assert.True(refused.Status is 400 or 409, refused.Text);
         Assert.Contains("leader", refused.Json.GetProperty("detail").GetString(), StringComparison.Ordinal);
         Assert.Equal(
-            (before, """{"n":1}"""), ((await node.GetAsync(Table)).Text, (await node.GetAsync($"{Rows}/a")).Text));
+            (before, """{"n":1}"""),
+            ((await node.GetAsync(Table)).Text, (await node.GetAsync($"{Rows}/a")).Text)
+        );
     }
 
     [Fact]
@@ -62,7 +64,11 @@ public sealed class CrossingTests
     [InlineData("DELETE", $"{Rows}?prefix=a", null, "Accept: */*")]
     [InlineData("GET", "/v1/changes?from=0&table=t", null, "Accept: application/json")]
     public async Task Table_without_a_leader_refuses_what_needs_one(
-        string verb, string target, string? body, string header)
+        string verb,
+        string target,
+        string? body,
+        string header
+    )
     {
         await using var node = await WithRowAsync(NoLeader);
         var withLease = target.Replace("LEASE", await LeaseAsync(node), StringComparison.Ordinal);
@@ -105,8 +111,9 @@ public sealed class CrossingTests
         await File.WriteAllTextAsync(file, Secret, TestContext.Current.CancellationToken);
         var security = new NodeSecurity(null, AdminTokens.Open(file, TimeProvider.System, NullLogger.Instance));
         await using var node = await TestNode.LeaderAsync(options => options with { Site = "eu", Security = security });
-        await UntilAsync(
-            async () => (await node.GetAsync("/v1/sites", Admin)).Text.Contains("\"eu\"", StringComparison.Ordinal));
+        await UntilAsync(async () =>
+            (await node.GetAsync("/v1/sites", Admin)).Text.Contains("\"eu\"", StringComparison.Ordinal)
+        );
         await UntilAsync(async () => (await node.SendAsync("PUT", Table, definition, Admin)).Status == 201);
         var writer = await TokenAsync("writer", """{"role":"write","on":["t/app"]}""");
         var reader = await TokenAsync("reader", """{"role":"read"}""");
@@ -171,7 +178,10 @@ public sealed class CrossingTests
         await using var node = await WithRowAsync($$"""{"columns":[{{First}}]{{kind}}}""");
 
         await node.WriteAsync(
-            "PUT", Table, $$"""{"columns":[{{First}},{"name":"m","type":"number","default":7}]{{kind}}}""");
+            "PUT",
+            Table,
+            $$"""{"columns":[{{First}},{"name":"m","type":"number","default":7}]{{kind}}}"""
+        );
 
         Assert.Equal("""{"n":1,"m":7}""", (await node.GetAsync($"{Rows}/a")).Text);
         Assert.Contains("""{"n":1,"m":7}""", (await node.GetAsync(Rows)).Text, StringComparison.Ordinal);
@@ -209,7 +219,8 @@ public sealed class CrossingTests
         var rows = (await node.GetAsync("/v1/tables/brief/rows")).Json.GetProperty("items").EnumerateArray();
         Assert.Equal(
             [("a", false), ("leased", false), ("own", true)],
-            rows.Select(static row => (row.GetProperty("key").GetString(), row.TryGetProperty("ttlMs", out _))));
+            rows.Select(static row => (row.GetProperty("key").GetString(), row.TryGetProperty("ttlMs", out _)))
+        );
     }
 
     [Fact]
@@ -260,7 +271,9 @@ public sealed class CrossingTests
         var volume = new TestVolume(10_000_000_000, 5_000_000_000);
         await using var eu = await StartAsync("eu");
         await using var us = await TestNode.LeaderAsync(
-            options => options with { Site = "us", DiskReserve = 1 << 30 }, volume);
+            options => options with { Site = "us", DiskReserve = 1 << 30 },
+            volume
+        );
         await us.GetAsync("/v1/sites");
         await UntilAsync(() => Task.FromResult(us.RowsOf(SystemTables.Sites).Count > 0));
         await ShareAsync(Shared, eu, us);

@@ -60,7 +60,11 @@ public sealed class DebeziumFeedTests
         await using var node = await TestNode.LeaderAsync();
         await node.SendAsync("POST", "/v1/txn", TwoPuts);
         using var feed = await FeedReader.OpenAsync(
-            node.Http, "?from=1&format=debezium", lines: false, "Accept: text/event-stream");
+            node.Http,
+            "?from=1&format=debezium",
+            lines: false,
+            "Accept: text/event-stream"
+        );
 
         Assert.Null((await feed.NextChangeAsync())!.Id);
         Assert.Equal(1, (await feed.NextChangeAsync())!.Id);
@@ -78,9 +82,16 @@ public sealed class DebeziumFeedTests
 
         var deleted = await node.SendAsync("DELETE", "/v1/kv?prefix=k");
         var batch = await node.GetAsync(
-            $"/v1/changes?from={deleted.Revision}&format=debezium", "Accept: application/json");
-        Assert.Equal(keys, batch.Json.GetProperty("events").EnumerateArray()
-            .Select(envelope => envelope.GetProperty("before").GetProperty("key").GetString()));
+            $"/v1/changes?from={deleted.Revision}&format=debezium",
+            "Accept: application/json"
+        );
+        Assert.Equal(
+            keys,
+            batch
+                .Json.GetProperty("events")
+                .EnumerateArray()
+                .Select(envelope => envelope.GetProperty("before").GetProperty("key").GetString())
+        );
     }
 
     private static async Task<StreamReader> OpenAsync(HttpClient http, string query) =>

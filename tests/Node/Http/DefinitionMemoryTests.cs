@@ -130,7 +130,10 @@ public sealed class DefinitionMemoryTests : IAsyncLifetime
         return Definitions.Find(rows, name, revision ?? rows.Position.Revision);
     }
 
-    private Task<Answer> DefineAsync(string table, int length) => _node.SendAsync(
-        "PUT", $"/v1/tables/{table}",
-        $$"""{"columns":[{"name":"v","type":"string","default":"{{new string('x', length)}}"}]}""");
+    private Task<Answer> DefineAsync(string table, int length) =>
+        _node.SendAsync(
+            "PUT",
+            $"/v1/tables/{table}",
+            $$"""{"columns":[{"name":"v","type":"string","default":"{{new string('x', length)}}"}]}"""
+        );
 }

@@ -20,9 +20,13 @@ public sealed class DescribedAnswerTests
     private readonly List<JsonElement> _met = [];
 
     [Fact]
-    public void Tour_has_every_operation() => Assert.Empty(
-        ApiDocument.Operations.Where(operation => operation.Verb != "HEAD").Select(operation => IdOf(operation.Json))
-            .Except(ApiTour.All.Select(step => IdOf(step.Operation))));
+    public void Tour_has_every_operation() =>
+        Assert.Empty(
+            ApiDocument
+                .Operations.Where(operation => operation.Verb != "HEAD")
+                .Select(operation => IdOf(operation.Json))
+                .Except(ApiTour.All.Select(step => IdOf(step.Operation)))
+        );
 
     [Fact, Long]
     public async Task Answers_have_every_declared_member_and_no_other()
@@ -31,26 +35,50 @@ public sealed class DescribedAnswerTests
         foreach (var step in ApiTour.All)
         {
             var answer = await CheckAsync(node, step);
-            if (step.Body is not null && answer.Status < 300
-                && step.Operation.GetProperty("requestBody").GetProperty("content").TryGetProperty("application/json", out var taken))
+            if (
+                step.Body is not null
+                && answer.Status < 300
+                && step.Operation.GetProperty("requestBody")
+                    .GetProperty("content")
+                    .TryGetProperty("application/json", out var taken)
+            )
             {
-                _faults.AddRange(StrictSchema.Check(taken.GetProperty("schema"), JsonElement.Parse(step.Body), $"{step.Verb} {step.Target}: request"));
+                _faults.AddRange(
+                    StrictSchema.Check(
+                        taken.GetProperty("schema"),
+                        JsonElement.Parse(step.Body),
+                        $"{step.Verb} {step.Target}: request"
+                    )
+                );
             }
         }
 
         Check(new("200", "GET", "/v1/kv"), await node.GetAsync("/v1/kv?limit=1", "Accept: application/x-ndjson"));
-        Check(new("403", "GET", "/livez"), await node.GetAsync("/livez", "Sec-Fetch-Site: cross-site", $"traceparent: 00-{1:x32}-{1:x16}-01"));
+        Check(
+            new("403", "GET", "/livez"),
+            await node.GetAsync("/livez", "Sec-Fetch-Site: cross-site", $"traceparent: 00-{1:x32}-{1:x16}-01")
+        );
         var removed = (await node.GetAsync("/v1/tables/s/rows/r?conflicts=true")).Json.GetProperty("versions")[0];
-        _faults.AddRange(StrictSchema.Check(ApiDocument.Find("#/components/schemas/RowVersion"), removed, "version", _met));
+        _faults.AddRange(
+            StrictSchema.Check(ApiDocument.Find("#/components/schemas/RowVersion"), removed, "version", _met)
+        );
         await CheckOpenRequestsAsync();
         await CheckTroubleAsync();
         await CheckSubscriptionsAsync();
 
         Assert.True(_faults.Count == 0, string.Join('\n', _faults));
-        var derived = typeof(DescribedAttribute).Assembly.GetTypes().Select(type => type.GetCustomAttribute<DescribedAttribute>()?.Name).ToHashSet();
-        var declared = ApiDocument.Operations.Where(operation => operation.Verb != "HEAD")
+        var derived = typeof(DescribedAttribute)
+            .Assembly.GetTypes()
+            .Select(type => type.GetCustomAttribute<DescribedAttribute>()?.Name)
+            .ToHashSet();
+        var declared = ApiDocument
+            .Operations.Where(operation => operation.Verb != "HEAD")
             .SelectMany(operation => MembersIn(operation.Json.GetProperty("responses"), IdOf(operation.Json), derived));
-        var unmet = declared.ExceptBy(_met.Select(PlaceOf), member => PlaceOf(member.Schema)).Select(member => member.Name).Order(StringComparer.Ordinal).ToList();
+        var unmet = declared
+            .ExceptBy(_met.Select(PlaceOf), member => PlaceOf(member.Schema))
+            .Select(member => member.Name)
+            .Order(StringComparer.Ordinal)
+            .ToList();
         Assert.True(unmet.SequenceEqual(_unmet), $"no answer has {string.Join(", ", unmet)}");
     }
 
@@ -60,7 +88,10 @@ public sealed class DescribedAnswerTests
     [InlineData("Tables", """{"revision":1,"items":[{"name":"t","colour":1}]}""", "it.items[].colour is not described")]
     [InlineData("Operation", """{"op":"ad"}""", "it.op may not be \"ad\"")]
     public void Json_that_departs_from_its_schema_is_reported(string schema, string json, string fault) =>
-        Assert.Equal([fault], StrictSchema.Check(ApiDocument.Find($"#/components/schemas/{schema}"), JsonElement.Parse(json), "it"));
+        Assert.Equal(
+            [fault],
+            StrictSchema.Check(ApiDocument.Find($"#/components/schemas/{schema}"), JsonElement.Parse(json), "it")
+        );
 
     /// <summary>Checks a lock with a waiter, and the lines of a feed until the node stops.</summary>
     private async Task CheckOpenRequestsAsync()
@@ -68,7 +99,9 @@ public sealed class DescribedAnswerTests
         await using var node = await ApiTour.StartAsync();
         await CheckAsync(node, new("200", "PUT", "/v1/locks/l?owner=me&ttl=1h"));
         var waiter = node.SendAsync("PUT", "/v1/locks/l?owner=you&ttl=1h&wait=1h");
-        while ((await CheckAsync(node, new("200", "GET", "/v1/locks/l"))).Json.GetProperty("waiters").GetArrayLength() == 0)
+        while (
+            (await CheckAsync(node, new("200", "GET", "/v1/locks/l"))).Json.GetProperty("waiters").GetArrayLength() == 0
+        )
         {
             Assert.False(waiter.IsCompleted);
         }
@@ -92,7 +125,11 @@ public sealed class DescribedAnswerTests
     {
         var members = TestNode.Members(2);
         await using var node = await TestNode.StartAsync(
-            members[0], [members[0], members[1] with { Url = members[0].Url }], options => options with { DiskReserve = 1000 }, new TestVolume(1 << 20, free: 1));
+            members[0],
+            [members[0], members[1] with { Url = members[0].Url }],
+            options => options with { DiskReserve = 1000 },
+            new TestVolume(1 << 20, free: 1)
+        );
         node.Consensus.Lead();
         await CheckAsync(node, new("507", "PUT", "/v1/kv/a", "1"));
         await CheckAsync(node, new("200", "GET", "/v1/cluster/nodes"));
@@ -108,14 +145,18 @@ public sealed class DescribedAnswerTests
         node.Consensus.EntryTime = () => DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() * 1000;
         node.Subscriptions.Pusher = new Features.Subscriptions.TestPusher();
         await CheckAsync(
-            node, new("201", "PUT", "/v1/subscriptions/p", """{"prefix":"p","push":{"url":"https://a.example"}}"""));
+            node,
+            new("201", "PUT", "/v1/subscriptions/p", """{"prefix":"p","push":{"url":"https://a.example"}}""")
+        );
         node.Consensus.StateVersion = RaftCluster.StateMachine.EntryFormats.OfSubscriptionInfo;
         await CheckAsync(node, new("201", "PUT", Path, """{"retries":[],"owner":"app"}"""));
         await node.PutAsync($"%ff?lease={long.MaxValue}", "1");
         await node.PutAsync("b", "1");
         await node.PutAsync("b", "2");
         await Features.Subscriptions.TestWorker.FailAsync(
-            node, new((await CheckAsync(node, new("200", "POST", $"{Path}/take?wait=1m"))).Json));
+            node,
+            new((await CheckAsync(node, new("200", "POST", $"{Path}/take?wait=1m"))).Json)
+        );
         await CheckAsync(node, new("200", "GET", $"{Path}/dead?limit=1"));
         await CheckAsync(node, new("200", "POST", "/v1/compact", $$"""{"revision":{{node.Store.Applied.Revision}}}"""));
         await CheckAsync(node, new("200", "POST", "/v1/compact", """{"revision":99,"raise":true,"force":true}"""));
@@ -131,29 +172,51 @@ public sealed class DescribedAnswerTests
 
     private void Check(ApiTour.Step step, Answer answer)
     {
-        var found = step.Status == $"{answer.Status}" ? ApiDocument.Departures(step.Operation, answer, _met) : [$"{answer.Status} {answer.Text}"];
+        var found =
+            step.Status == $"{answer.Status}"
+                ? ApiDocument.Departures(step.Operation, answer, _met)
+                : [$"{answer.Status} {answer.Text}"];
         _faults.AddRange(found.Select(fault => $"{step.Verb} {step.Target}: {fault}"));
     }
 
-    /// <summary>The members below a part of the document. It enters no component that is in <paramref name="done"/>, and adds those that it enters.</summary>
-    private static IEnumerable<(string Name, JsonElement Schema)> MembersIn(JsonElement part, string name, HashSet<string?> done) => part.ValueKind switch
-    {
-        JsonValueKind.Array => part.EnumerateArray().SelectMany(item => MembersIn(item, name, done)),
-        JsonValueKind.Object => part.EnumerateObject().SelectMany(inner => inner.Name switch
+    /// <summary>
+    /// The members below a part of the document. It enters no component that is in <paramref name="done"/>, and adds
+    /// those that it enters.
+    /// </summary>
+    private static IEnumerable<(string Name, JsonElement Schema)> MembersIn(
+        JsonElement part,
+        string name,
+        HashSet<string?> done
+    ) =>
+        part.ValueKind switch
         {
-            "$ref" when inner.Value.GetString()!.Replace("#/components/schemas/", "", StringComparison.Ordinal) is var other && done.Add(other) =>
-                MembersIn(ApiDocument.Resolve(part), other, done),
-            "properties" => inner.Value.EnumerateObject()
-                .SelectMany(member => MembersIn(member.Value, $"{name}.{member.Name}", done).Append(($"{name}.{member.Name}", member.Value))),
-            _ => MembersIn(inner.Value, name, done),
-        }),
-        _ => [],
-    };
+            JsonValueKind.Array => part.EnumerateArray().SelectMany(item => MembersIn(item, name, done)),
+            JsonValueKind.Object => part.EnumerateObject()
+                .SelectMany(inner =>
+                    inner.Name switch
+                    {
+                        "$ref"
+                            when inner.Value.GetString()!.Replace("#/components/schemas/", "", StringComparison.Ordinal)
+                                is var other
+                                && done.Add(other) => MembersIn(ApiDocument.Resolve(part), other, done),
+                        "properties" => inner
+                            .Value.EnumerateObject()
+                            .SelectMany(member =>
+                                MembersIn(member.Value, $"{name}.{member.Name}", done)
+                                    .Append(($"{name}.{member.Name}", member.Value))
+                            ),
+                        _ => MembersIn(inner.Value, name, done),
+                    }
+                ),
+            _ => [],
+        };
 
     /// <summary>Its offset in the document, which tells equal schemas apart.</summary>
     private static int PlaceOf(JsonElement schema)
     {
-        Assert.True(JsonMarshal.GetRawUtf8Value(ApiDocument.Root).Overlaps(JsonMarshal.GetRawUtf8Value(schema), out var offset));
+        Assert.True(
+            JsonMarshal.GetRawUtf8Value(ApiDocument.Root).Overlaps(JsonMarshal.GetRawUtf8Value(schema), out var offset)
+        );
         return offset;
     }
 

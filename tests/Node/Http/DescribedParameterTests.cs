@@ -22,12 +22,21 @@ public sealed class DescribedParameterTests
             // Each kind of table has its own handlers, so an operation is tried at each of its paths.
             if (tried.Add($"{step.Verb} {step.Target.Split('?')[0]}"))
             {
-                var described = step.Operation.GetProperty("parameters").EnumerateArray().Select(parameter => ApiDocument.Resolve(parameter).GetProperty("name").GetString());
+                var described = step
+                    .Operation.GetProperty("parameters")
+                    .EnumerateArray()
+                    .Select(parameter => ApiDocument.Resolve(parameter).GetProperty("name").GetString());
                 foreach (var name in names.Except(described))
                 {
-                    var probe = step with { Target = $"{step.Target}{(step.Target.Contains('?') ? '&' : '?')}{name}=1" };
+                    var probe = step with
+                    {
+                        Target = $"{step.Target}{(step.Target.Contains('?') ? '&' : '?')}{name}=1",
+                    };
                     var answer = await probe.SendAsync(node);
-                    if (answer.Status != 400 || !_explained.Append($"'{name}' is no parameter").Any(answer.Text.Contains))
+                    if (
+                        answer.Status != 400
+                        || !_explained.Append($"'{name}' is no parameter").Any(answer.Text.Contains)
+                    )
                     {
                         faults.Add($"{probe.Verb} {probe.Target}: {answer.Status} {answer.Text}");
                     }
@@ -43,15 +52,22 @@ public sealed class DescribedParameterTests
     /// <summary>Every name that a handler takes from a query: a literal, or a constant of the same file.</summary>
     private static IEnumerable<string> NamesInSources()
     {
-        var handlers = Repository.Sources("src/Node")
+        var handlers = Repository
+            .Sources("src/Node")
             .Where(source => source.Path.Contains("/Http/", StringComparison.Ordinal));
         foreach (var source in handlers)
         {
             foreach (Match call in Regex.Matches(source.Text, @"[Qq]uery\s*\.(?:Has|Take(?!Each)\w*)\(([^,)]+)"))
             {
                 var argument = call.Groups[1].Value;
-                var name = argument[0] == '"' ? argument.Trim('"') : Regex.Match(source.Text, $"const string {Regex.Escape(argument)} = \"(.+)\"").Groups[1].Value;
-                Assert.True(name.Length > 0, $"{source.Path}: the name in {call.Value}) is no literal and no constant of this file");
+                var name =
+                    argument[0] == '"'
+                        ? argument.Trim('"')
+                        : Regex.Match(source.Text, $"const string {Regex.Escape(argument)} = \"(.+)\"").Groups[1].Value;
+                Assert.True(
+                    name.Length > 0,
+                    $"{source.Path}: the name in {call.Value}) is no literal and no constant of this file"
+                );
                 yield return name;
             }
         }

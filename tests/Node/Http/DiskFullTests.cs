@@ -9,34 +9,40 @@ public sealed class DiskFullTests
     private const long Enough = 10_000;
 
     /// <summary>verb, target, body: what would take room</summary>
-    public static TheoryData<string, string, string> Growing => new()
-    {
-        { "PUT", "/v1/kv/b", "v" },
-        { "PUT", "/v1/kv/a?ttl=10s", "v" },
-        { "PUT", "/v1/tables/u", """{"columns":[{"name":"n","type":"number"}]}""" },
-        { "POST", "/v1/tables/t/rows", """{"n":1}""" },
-        { "PATCH", "/v1/tables/t/rows/1", """{"n":1}""" },
-        { "POST", "/v1/txn", """{"then":[{"op":"delete","key":"a"},{"op":"put","key":"b","value":"v"}]}""" },
-        { "POST", "/v1/txn", """{"then":[{"op":"add","key":"n"}]}""" },
-        { "POST", "/v1/leases", """{"ttl":"10s"}""" },
-        { "PUT", "/v1/locks/l?ttl=10s&owner=me", "" },
-    };
+    public static TheoryData<string, string, string> Growing =>
+        new()
+        {
+            { "PUT", "/v1/kv/b", "v" },
+            { "PUT", "/v1/kv/a?ttl=10s", "v" },
+            { "PUT", "/v1/tables/u", """{"columns":[{"name":"n","type":"number"}]}""" },
+            { "POST", "/v1/tables/t/rows", """{"n":1}""" },
+            { "PATCH", "/v1/tables/t/rows/1", """{"n":1}""" },
+            { "POST", "/v1/txn", """{"then":[{"op":"delete","key":"a"},{"op":"put","key":"b","value":"v"}]}""" },
+            { "POST", "/v1/txn", """{"then":[{"op":"add","key":"n"}]}""" },
+            { "POST", "/v1/leases", """{"ttl":"10s"}""" },
+            { "PUT", "/v1/locks/l?ttl=10s&owner=me", "" },
+        };
 
     /// <summary>verb, target, body: what makes room, or takes none</summary>
-    public static TheoryData<string, string, string?> Shrinking => new()
-    {
-        { "GET", "/v1/kv/a", null },
-        { "GET", "/v1/kv?prefix=", null },
-        { "DELETE", "/v1/kv/a", null },
-        { "DELETE", "/v1/kv?all=true&prefix=", null },
-        { "DELETE", "/v1/tables/t/rows/1", null },
-        { "DELETE", "/v1/tables/t", null },
-        { "POST", "/v1/txn", """{"then":[{"op":"delete","key":"a"},{"op":"get","key":"a"},{"op":"deleteRange","prefix":"x"}]}""" },
-        { "POST", "/v1/compact", """{"revision":2}""" },
-        { "PUT", "/v1/leases/LEASE", null },
-        { "DELETE", "/v1/leases/LEASE", null },
-        { "DELETE", "/v1/locks/held?owner=me", null },
-    };
+    public static TheoryData<string, string, string?> Shrinking =>
+        new()
+        {
+            { "GET", "/v1/kv/a", null },
+            { "GET", "/v1/kv?prefix=", null },
+            { "DELETE", "/v1/kv/a", null },
+            { "DELETE", "/v1/kv?all=true&prefix=", null },
+            { "DELETE", "/v1/tables/t/rows/1", null },
+            { "DELETE", "/v1/tables/t", null },
+            {
+                "POST",
+                "/v1/txn",
+                """{"then":[{"op":"delete","key":"a"},{"op":"get","key":"a"},{"op":"deleteRange","prefix":"x"}]}"""
+            },
+            { "POST", "/v1/compact", """{"revision":2}""" },
+            { "PUT", "/v1/leases/LEASE", null },
+            { "DELETE", "/v1/leases/LEASE", null },
+            { "DELETE", "/v1/locks/held?owner=me", null },
+        };
 
     [Theory, MemberData(nameof(Growing))]
     public async Task A_write_that_grows_is_refused_by_node_folder_and_bytes(string verb, string target, string body)
@@ -53,7 +59,13 @@ public sealed class DiskFullTests
         var disk = Assert.Single(answer.Json.GetProperty("disks").EnumerateArray());
         Assert.Equal(
             ("n1", node.Space!.Folder, 1_234, 5_000),
-            (disk.GetProperty("node").GetString(), disk.GetProperty("folder").GetString(), disk.GetProperty("free").GetInt64(), disk.GetProperty("needed").GetInt64()));
+            (
+                disk.GetProperty("node").GetString(),
+                disk.GetProperty("folder").GetString(),
+                disk.GetProperty("free").GetInt64(),
+                disk.GetProperty("needed").GetInt64()
+            )
+        );
         var detail = answer.Json.GetProperty("detail").GetString()!;
         Assert.Contains(node.Space.Folder, detail, StringComparison.Ordinal);
         Assert.Contains("raftctl compact", detail, StringComparison.Ordinal);
@@ -77,7 +89,11 @@ public sealed class DiskFullTests
     [InlineData("DELETE", "/v1/kv?prefix=b", null)]
     [InlineData("POST", "/v1/txn", """{"then":[{"op":"delete","key":"big"}]}""")]
     [InlineData("POST", "/v1/txn", """{"then":[{"op":"deleteRange","prefix":"b"}]}""")]
-    public async Task More_is_not_removed_at_once_than_there_is_room_for_as_history(string verb, string target, string? body)
+    public async Task More_is_not_removed_at_once_than_there_is_room_for_as_history(
+        string verb,
+        string target,
+        string? body
+    )
     {
         var volume = new TestVolume(1 << 30, 1 << 30);
         await using var node = await TestNode.LeaderAsync(options => options with { DiskReserve = 1 << 29 }, volume);
@@ -161,7 +177,16 @@ public sealed class DiskFullTests
         var members = TestNode.Members(3);
         node.Consensus.VotersLowOnSpace =
         [
-            .. members.Skip(1).Select(member => new MemberStatus(new ConfiguredMember(member, MemberRole.Voter, Promotion.Auto), 1, TimeSpan.Zero) { DiskSpace = new PeerRoom(77, IsLow: true) }),
+            .. members
+                .Skip(1)
+                .Select(member => new MemberStatus(
+                    new ConfiguredMember(member, MemberRole.Voter, Promotion.Auto),
+                    1,
+                    TimeSpan.Zero
+                )
+                {
+                    DiskSpace = new PeerRoom(77, IsLow: true),
+                }),
         ];
 
         var answer = await node.PutAsync("b", "v");
@@ -169,7 +194,11 @@ public sealed class DiskFullTests
         Assert.Equal((507, "disk-full", "not-applied"), (answer.Status, answer.Code, answer.Outcome));
         Assert.Equal(
             ["n2 77", "n3 77"],
-            answer.Json.GetProperty("disks").EnumerateArray().Select(disk => $"{disk.GetProperty("node")} {disk.GetProperty("free")}"));
+            answer
+                .Json.GetProperty("disks")
+                .EnumerateArray()
+                .Select(disk => $"{disk.GetProperty("node")} {disk.GetProperty("free")}")
+        );
         Assert.Equal(200, (await node.SendAsync("DELETE", "/v1/kv/a")).Status);
 
         node.Consensus.VotersLowOnSpace = [];
@@ -187,12 +216,21 @@ public sealed class DiskFullTests
 
         Assert.Equal(
             (node.Space!.Folder, 100_000, 1_000, 5_000, true),
-            (disk.GetProperty("folder").GetString(), disk.GetProperty("total").GetInt64(), disk.GetProperty("free").GetInt64(),
-                disk.GetProperty("reserve").GetInt64(), disk.GetProperty("low").GetBoolean()));
+            (
+                disk.GetProperty("folder").GetString(),
+                disk.GetProperty("total").GetInt64(),
+                disk.GetProperty("free").GetInt64(),
+                disk.GetProperty("reserve").GetInt64(),
+                disk.GetProperty("low").GetBoolean()
+            )
+        );
         Assert.True(disk.GetProperty("rows").GetInt64() > 0);
         string[] others = ["log", "spare", "snapshots", "aside", "backups"];
         Assert.All(others, kind => Assert.Equal(0, disk.GetProperty(kind).GetInt64()));
-        Assert.Equal(new FileInfo(Path.Combine(node.Space!.Folder, "audit.jsonl")).Length, disk.GetProperty("other").GetInt64());
+        Assert.Equal(
+            new FileInfo(Path.Combine(node.Space!.Folder, "audit.jsonl")).Length,
+            disk.GetProperty("other").GetInt64()
+        );
     }
 
     private static async Task<TestNode> StartAsync(TestVolume volume, long reserve = 5_000)

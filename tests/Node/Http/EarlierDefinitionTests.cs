@@ -67,7 +67,11 @@ public sealed class EarlierDefinitionTests
         await node.SendAsync("PUT", "/v1/tables/copy", $$"""{"leaderless":{{listed}} }""");
 
         Assert.Equal("""{"w":-1,"r":1}""", listed);
-        Assert.Contains("""{"w":"all","r":1}""", (await node.GetAsync("/v1/tables/copy")).Text, StringComparison.Ordinal);
+        Assert.Contains(
+            """{"w":"all","r":1}""",
+            (await node.GetAsync("/v1/tables/copy")).Text,
+            StringComparison.Ordinal
+        );
     }
 
     [Theory]

@@ -4,32 +4,33 @@ namespace RaftCluster.Tests.Node.Http;
 public sealed partial class EveryEndpointInputTests
 {
     /// <summary>The path with what is there.</summary>
-    private static string At(string path) => path
-        .Replace("{key}", path.Contains("/rows/", StringComparison.Ordinal) ? "r" : "a", StringComparison.Ordinal)
-        .Replace("{table}", "t", StringComparison.Ordinal)
-        .Replace("{id}", "4", StringComparison.Ordinal)
-        .Replace("{name}", "l", StringComparison.Ordinal)
-        .Replace("{device}", new string('0', 64), StringComparison.Ordinal)
-        .Replace("{code}", "malformed", StringComparison.Ordinal)
-        .Replace("{file}", "index.html", StringComparison.Ordinal);
+    private static string At(string path) =>
+        path.Replace("{key}", path.Contains("/rows/", StringComparison.Ordinal) ? "r" : "a", StringComparison.Ordinal)
+            .Replace("{table}", "t", StringComparison.Ordinal)
+            .Replace("{id}", "4", StringComparison.Ordinal)
+            .Replace("{name}", "l", StringComparison.Ordinal)
+            .Replace("{device}", new string('0', 64), StringComparison.Ordinal)
+            .Replace("{code}", "malformed", StringComparison.Ordinal)
+            .Replace("{file}", "index.html", StringComparison.Ordinal);
 
-    private static string? RightBody(string operation) => operation switch
-    {
-        "PUT /v1/kv/{key}" => "v",
-        "PUT /v1/tables/{table}" => """{"columns":[]}""",
-        "PUT /v1/tokens/{name}" => """{"role":"read"}""",
-        "PUT /v1/sites/{name}" => """{"own":true}""",
-        _ when operation.StartsWith("POST /v1/tables/", StringComparison.Ordinal) => """{"s":"x"}""",
-        _ when operation.StartsWith("PUT /v1/tables/", StringComparison.Ordinal) => """{"s":"x"}""",
-        "PUT /v1/placement" => """{"paused":false}""",
-        "PATCH /v1/members/{id}" => """{"role":"learner"}""",
-        _ when operation.StartsWith("PATCH ", StringComparison.Ordinal) => """{"s":"x"}""",
-        "POST /v1/txn" => "{}",
-        "POST /v1/uploads" => """{"writes":[]}""",
-        "POST /v1/batch" => _batch,
-        "POST /v1/leases" => """{"ttl":"10s"}""",
-        "POST /v1/compact" => """{"revision":1}""",
-        _ when operation.StartsWith("POST ", StringComparison.Ordinal) => "",
-        _ => null,
-    };
+    private static string? RightBody(string operation) =>
+        operation switch
+        {
+            "PUT /v1/kv/{key}" => "v",
+            "PUT /v1/tables/{table}" => """{"columns":[]}""",
+            "PUT /v1/tokens/{name}" => """{"role":"read"}""",
+            "PUT /v1/sites/{name}" => """{"own":true}""",
+            _ when operation.StartsWith("POST /v1/tables/", StringComparison.Ordinal) => """{"s":"x"}""",
+            _ when operation.StartsWith("PUT /v1/tables/", StringComparison.Ordinal) => """{"s":"x"}""",
+            "PUT /v1/placement" => """{"paused":false}""",
+            "PATCH /v1/members/{id}" => """{"role":"learner"}""",
+            _ when operation.StartsWith("PATCH ", StringComparison.Ordinal) => """{"s":"x"}""",
+            "POST /v1/txn" => "{}",
+            "POST /v1/uploads" => """{"writes":[]}""",
+            "POST /v1/batch" => _batch,
+            "POST /v1/leases" => """{"ttl":"10s"}""",
+            "POST /v1/compact" => """{"revision":1}""",
+            _ when operation.StartsWith("POST ", StringComparison.Ordinal) => "",
+            _ => null,
+        };
 }

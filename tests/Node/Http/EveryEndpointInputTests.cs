@@ -3,8 +3,9 @@ using System.Text.Json;
 namespace RaftCluster.Tests.Node.Http;
 
 /// <summary>
-/// Every operation of openapi.json refuses a wrong value of each of its parameters and headers, and each wrong body, by name,
-/// and nothing changes. An operation, parameter or body that is new there fails here until its bad input is written down.
+/// Every operation of openapi.json refuses a wrong value of each of its parameters and headers, and each wrong body, by
+/// name, and nothing changes. An operation, parameter or body that is new there fails here until its bad input is
+/// written down.
 /// </summary>
 public sealed partial class EveryEndpointInputTests
 {
@@ -91,8 +92,11 @@ public sealed partial class EveryEndpointInputTests
     /// <summary>Parameters that have no wrong value, or whose wrong value is no malformed request.</summary>
     private static readonly HashSet<string> _free =
     [
-        // An unknown code or file is a resource that is not there; a media type that is not served falls back to the first one.
-        "path code", "path file", "header Accept",
+        // An unknown code or file is a resource that is not there; a media type that is not served falls back to the
+        // first one.
+        "path code",
+        "path file",
+        "header Accept",
         // Its two meanings, a prefix and what becomes of guards, are told apart in the cases below.
         "query guard",
         // As in etcd, a name that no check has excludes nothing.
@@ -106,69 +110,164 @@ public sealed partial class EveryEndpointInputTests
         ["PUT /v1/kv/{key}"] = [],
         ["PUT /v1/tables/{table}"] =
         [
-            ("", "body"), ("[]", "body"), ("{", "body"), ("""{"colums":[]}""", "colums"), ("""{"columns":1}""", "columns"),
-            ("""{"columns":[{"name":"a","type":"text"}]}""", "columns[0].type"), ("""{"columns":[{"type":"any"}]}""", "columns[0].name"),
-            ("""{"columns":[{"name":"a","type":"number","default":"x"}]}""", "columns[0].default"), ("""{"key":"made"}""", "key"),
+            ("", "body"),
+            ("[]", "body"),
+            ("{", "body"),
+            ("""{"colums":[]}""", "colums"),
+            ("""{"columns":1}""", "columns"),
+            ("""{"columns":[{"name":"a","type":"text"}]}""", "columns[0].type"),
+            ("""{"columns":[{"type":"any"}]}""", "columns[0].name"),
+            ("""{"columns":[{"name":"a","type":"number","default":"x"}]}""", "columns[0].default"),
+            ("""{"key":"made"}""", "key"),
         ],
-        ["POST /v1/tables/{table}/rows"] = [("", "body"), ("1", "body"), ("{", "body"), ("""{"s":1}""", "s"), ("""{"s":"x","z":1}""", "z"), ("{}", "s")],
-        ["PUT /v1/tables/{table}/rows/{key}"] = [("", "body"), ("[]", "body"), ("{", "body"), ("""{"s":1}""", "s"), ("""{"s":"x","z":1}""", "z"), ("{}", "s")],
-        ["PATCH /v1/tables/{table}/rows/{key}"] = [("", "body"), ("[]", "body"), ("{", "body"), ("""{"s":1}""", "s"), ("""{"z":1}""", "z"), ("""{"s":null}""", "s")],
+        ["POST /v1/tables/{table}/rows"] =
+        [
+            ("", "body"),
+            ("1", "body"),
+            ("{", "body"),
+            ("""{"s":1}""", "s"),
+            ("""{"s":"x","z":1}""", "z"),
+            ("{}", "s"),
+        ],
+        ["PUT /v1/tables/{table}/rows/{key}"] =
+        [
+            ("", "body"),
+            ("[]", "body"),
+            ("{", "body"),
+            ("""{"s":1}""", "s"),
+            ("""{"s":"x","z":1}""", "z"),
+            ("{}", "s"),
+        ],
+        ["PATCH /v1/tables/{table}/rows/{key}"] =
+        [
+            ("", "body"),
+            ("[]", "body"),
+            ("{", "body"),
+            ("""{"s":1}""", "s"),
+            ("""{"z":1}""", "z"),
+            ("""{"s":null}""", "s"),
+        ],
         ["POST /v1/txn"] =
         [
-            ("", "body"), ("[]", "body"), ("{", "body"), ("""{"thn":[]}""", "thn"), ("""{"then":{}}""", "then"), ("""{"then":[1]}""", "then[0]"),
-            ("""{"then":[{"op":"putt","key":"a"}]}""", "then[0].op"), ("""{"then":[{"op":"delete"}]}""", "then[0].key"),
+            ("", "body"),
+            ("[]", "body"),
+            ("{", "body"),
+            ("""{"thn":[]}""", "thn"),
+            ("""{"then":{}}""", "then"),
+            ("""{"then":[1]}""", "then[0]"),
+            ("""{"then":[{"op":"putt","key":"a"}]}""", "then[0].op"),
+            ("""{"then":[{"op":"delete"}]}""", "then[0].key"),
             ("""{"then":[{"op":"get","key":"a"},{"op":"put","key":"a","value":1}]}""", "then[1].value"),
             ("""{"else":[{"op":"put","key":"a","value":"x","ttl":"soon"}]}""", "else[0].ttl"),
             ("""{"else":[{"op":"put","key":"a","value":"x","lease":"x"}]}""", "else[0].lease"),
-            ("""{"then":[{"op":"add","key":"a","by":"1"}]}""", "then[0].by"), ("""{"then":[{"op":"range","prefix":"a","limit":0}]}""", "then[0].limit"),
+            ("""{"then":[{"op":"add","key":"a","by":"1"}]}""", "then[0].by"),
+            ("""{"then":[{"op":"range","prefix":"a","limit":0}]}""", "then[0].limit"),
             ("""{"then":[{"op":"put","table":"t","key":"a","value":{"s":1}}]}""", "then[0].value.s"),
             ("""{"then":[{"op":"put","table":"$locks","key":"a","value":{}}]}""", "then[0].table"),
-            ("""{"if":[{"key":"a"}]}""", "if[0]"), ("""{"if":[{"key":"a","revision":"x"}]}""", "if[0].revision"),
-            ("""{"if":[{"key":"a","exists":true,"op":"is"}]}""", "if[0].op"), ("""{"if":[{"key":"a","value":true}]}""", "if[0].value"),
-            ("""{"then":[{"op":"put","table":"t","key":"a\u0000","value":{"s":"x"}}]}""", "then[0].key"), ("""{"then":[{"op":"get","key64":"-"}]}""", "then[0].key64"),
+            ("""{"if":[{"key":"a"}]}""", "if[0]"),
+            ("""{"if":[{"key":"a","revision":"x"}]}""", "if[0].revision"),
+            ("""{"if":[{"key":"a","exists":true,"op":"is"}]}""", "if[0].op"),
+            ("""{"if":[{"key":"a","value":true}]}""", "if[0].value"),
+            ("""{"then":[{"op":"put","table":"t","key":"a\u0000","value":{"s":"x"}}]}""", "then[0].key"),
+            ("""{"then":[{"op":"get","key64":"-"}]}""", "then[0].key64"),
             ("""{"then":[{"op":"get","table":"t","key64":"YQ=="}]}""", "then[0].key"),
         ],
         ["POST /v1/uploads"] = [("", "body"), ("[]", "body"), ("{}", "writes"), ("""{"writes":{}}""", "writes")],
         ["POST /v1/batch"] =
         [
-            ("", "body"), ("[]", "body"), ("{", "body"), ("{}", "items"), ("""{"itms":[]}""", "itms"), ("""{"items":{}}""", "items"), ("""{"items":[]}""", "items"),
-            ("""{"items":[1]}""", "items[0]"), ("""{"items":[{}]}""", "items[0]"), ("""{"items":[{"op":"putt","key":"a"}]}""", "items[0].op"),
-            ("""{"items":[{"op":"get","key":"a"}]}""", "items[0].op"), ("""{"items":[{"op":"deleteRange","prefix":"a"}]}""", "items[0].op"),
+            ("", "body"),
+            ("[]", "body"),
+            ("{", "body"),
+            ("{}", "items"),
+            ("""{"itms":[]}""", "itms"),
+            ("""{"items":{}}""", "items"),
+            ("""{"items":[]}""", "items"),
+            ("""{"items":[1]}""", "items[0]"),
+            ("""{"items":[{}]}""", "items[0]"),
+            ("""{"items":[{"op":"putt","key":"a"}]}""", "items[0].op"),
+            ("""{"items":[{"op":"get","key":"a"}]}""", "items[0].op"),
+            ("""{"items":[{"op":"deleteRange","prefix":"a"}]}""", "items[0].op"),
             ("""{"items":[{"op":"delete","key":"a"},{"op":"delete"}]}""", "items[1].key"),
-            ("""{"items":[{"op":"put","key":"a","value":1}]}""", "items[0].value"), ("""{"items":[{"op":"put","key":"a","value":"x","valu":"x"}]}""", "items[0].valu"),
+            ("""{"items":[{"op":"put","key":"a","value":1}]}""", "items[0].value"),
+            ("""{"items":[{"op":"put","key":"a","value":"x","valu":"x"}]}""", "items[0].valu"),
             ("""{"items":[{"op":"put","key":"a","value":"x","idempotencyKey":""}]}""", "items[0].idempotencyKey"),
             ("""{"items":[{"op":"put","key":"a","value":"x","idempotencyKey":7}]}""", "items[0].idempotencyKey"),
             ("""{"items":[{"op":"put","table":"$locks","key":"a","value":{}}]}""", "items[0].table"),
-            ("""{"items":[{"thn":[]}]}""", "items[0].thn"), ("""{"items":[{"then":{}}]}""", "items[0].then"), ("""{"items":[{"then":[1]}]}""", "items[0].then[0]"),
-            ("""{"items":[{"then":[{"op":"put","key":"a","value":"x"},{"op":"range","prefix":"a"}]}]}""", "items[0].then[1].op"),
+            ("""{"items":[{"thn":[]}]}""", "items[0].thn"),
+            ("""{"items":[{"then":{}}]}""", "items[0].then"),
+            ("""{"items":[{"then":[1]}]}""", "items[0].then[0]"),
+            (
+                """{"items":[{"then":[{"op":"put","key":"a","value":"x"},{"op":"range","prefix":"a"}]}]}""",
+                "items[0].then[1].op"
+            ),
             ("""{"items":[{"if":[{"key":"a"}],"then":[{"op":"delete","key":"a"}]}]}""", "items[0].if[0]"),
         ],
         ["PUT /v1/tokens/{name}"] =
         [
-            ("", "body"), ("[]", "body"), ("{", "body"), ("{}", "role"), ("""{"role":1}""", "role"), ("""{"role":"root"}""", "role"), ("""{"role":"read","on":"kv"}""", "on"),
-            ("""{"role":"read","on":["0t"]}""", "on[0]"), ("""{"role":"read","sha256":"x"}""", "sha256"),
+            ("", "body"),
+            ("[]", "body"),
+            ("{", "body"),
+            ("{}", "role"),
+            ("""{"role":1}""", "role"),
+            ("""{"role":"root"}""", "role"),
+            ("""{"role":"read","on":"kv"}""", "on"),
+            ("""{"role":"read","on":["0t"]}""", "on[0]"),
+            ("""{"role":"read","sha256":"x"}""", "sha256"),
             ("""{"role":"read","ttl":"1x"}""", "ttl"),
         ],
         ["PUT /v1/sites/{name}"] =
         [
-            ("", "body"), ("[]", "body"), ("{", "body"), ("{}", "body"), ("""{"own":false}""", "own"), ("""{"name":"eu"}""", "name"),
-            ("""{"urls":[]}""", "urls"), ("""{"urls":["h"]}""", "urls[0]"), ("""{"urls":["http://h:1/v1"]}""", "urls[0]"),
+            ("", "body"),
+            ("[]", "body"),
+            ("{", "body"),
+            ("{}", "body"),
+            ("""{"own":false}""", "own"),
+            ("""{"name":"eu"}""", "name"),
+            ("""{"urls":[]}""", "urls"),
+            ("""{"urls":["h"]}""", "urls[0]"),
+            ("""{"urls":["http://h:1/v1"]}""", "urls[0]"),
         ],
         ["POST /v1/leases"] =
         [
-            ("", "body"), ("[]", "body"), ("{", "body"), ("{}", "ttl"), ("""{"ttl":10}""", "ttl"), ("""{"ttl":"soon"}""", "ttl"), ("""{"ttl":"1ms"}""", "ttl"),
-            ("""{"ttl":"10s","owner":1}""", "owner"), ("""{"ttl":"10s","id":1}""", "id"),
+            ("", "body"),
+            ("[]", "body"),
+            ("{", "body"),
+            ("{}", "ttl"),
+            ("""{"ttl":10}""", "ttl"),
+            ("""{"ttl":"soon"}""", "ttl"),
+            ("""{"ttl":"1ms"}""", "ttl"),
+            ("""{"ttl":"10s","owner":1}""", "owner"),
+            ("""{"ttl":"10s","id":1}""", "id"),
         ],
-        ["POST /v1/compact"] = [("", "body"), ("[]", "body"), ("{}", "revision"), ("""{"revision":"1"}""", "revision"), ("""{"revision":999}""", "revision"), ("""{"to":1}""", "to")],
+        ["POST /v1/compact"] =
+        [
+            ("", "body"),
+            ("[]", "body"),
+            ("{}", "revision"),
+            ("""{"revision":"1"}""", "revision"),
+            ("""{"revision":999}""", "revision"),
+            ("""{"to":1}""", "to"),
+        ],
         ["PUT /v1/subscriptions/{name}"] =
         [
-            ("", "body"), ("[]", "body"), ("""{"tabel":"t"}""", "tabel"), ("""{"table":"$tokens"}""", "table"),
-            ("""{"on":[]}""", "on"), ("""{"on":["put"]}""", "on[0]"), ("""{"where":["s:eq:1"]}""", "where"),
-            ("""{"table":"t","where":["s"]}""", "where[0]"), ("""{"table":"t","where":["z:eq:1"]}""", "where"),
-            ("""{"table":"t","changed":["z"]}""", "changed"), ("""{"table":"t","by":"z"}""", "by"),
-            ("""{"order":"any"}""", "order"), ("""{"hold":"0s"}""", "hold"), ("""{"from":999}""", "from"),
-            ("""{"retries":["soon"]}""", "retries[0]"), ("""{"format":"debezium"}""", "format"),
-            ("""{"push":{}}""", "push.url"), ("""{"push":{"url":"ftp://a.example"}}""", "push.url"),
+            ("", "body"),
+            ("[]", "body"),
+            ("""{"tabel":"t"}""", "tabel"),
+            ("""{"table":"$tokens"}""", "table"),
+            ("""{"on":[]}""", "on"),
+            ("""{"on":["put"]}""", "on[0]"),
+            ("""{"where":["s:eq:1"]}""", "where"),
+            ("""{"table":"t","where":["s"]}""", "where[0]"),
+            ("""{"table":"t","where":["z:eq:1"]}""", "where"),
+            ("""{"table":"t","changed":["z"]}""", "changed"),
+            ("""{"table":"t","by":"z"}""", "by"),
+            ("""{"order":"any"}""", "order"),
+            ("""{"hold":"0s"}""", "hold"),
+            ("""{"from":999}""", "from"),
+            ("""{"retries":["soon"]}""", "retries[0]"),
+            ("""{"format":"debezium"}""", "format"),
+            ("""{"push":{}}""", "push.url"),
+            ("""{"push":{"url":"ftp://a.example"}}""", "push.url"),
             ("""{"push":{"url":"https://me:word@a.example"}}""", "push.url"),
             ("""{"push":{"url":"https://a.example","secret":"short"}}""", "push.secret"),
             ("""{"push":{"url":"https://a.example","headers":{"Host":"b"}}}""", "push.headers.Host"),
@@ -176,32 +275,79 @@ public sealed partial class EveryEndpointInputTests
         ],
         ["POST /v1/subscriptions/{name}/settle"] =
         [
-            ("", "body"), ("{}", "claim"), ("""{"claim":1,"done":["x"]}""", "done[0]"),
+            ("", "body"),
+            ("{}", "claim"),
+            ("""{"claim":1,"done":["x"]}""", "done[0]"),
             ("""{"claim":1,"again":["1-0-1122"]}""", "again[0]"),
             ("""{"claim":1,"done":["1-0-1122"],"again":[{"id":"1-0-1122"}]}""", "again[0].id"),
         ],
         ["POST /v1/subscriptions/{name}/extend"] = [("", "body"), ("""{"claim":0}""", "claim")],
         ["POST /v1/subscriptions/{name}/replay"] =
-            [("", "body"), ("{}", "from"), ("""{"from":"then"}""", "from"), ("""{"from":1,"dead":true}""", "from")],
+        [
+            ("", "body"),
+            ("{}", "from"),
+            ("""{"from":"then"}""", "from"),
+            ("""{"from":1,"dead":true}""", "from"),
+        ],
         ["POST /v1/subscriptions/{name}/secret"] = [("[]", "body"), ("""{"secret":"short"}""", "secret")],
         ["POST /v1/members"] =
         [
-            ("", "body"), ("[]", "body"), ("{", "body"), ("{}", "id"), ("{\"id\":1}", "id"), ("{\"name\":\"n4\"}", "name"),
-            (Member("a b", "http://127.0.0.1:1", "127.0.0.1:1"), "id"), (Member("n4", "h", "127.0.0.1:1"), "url"), (Member("n4", "http://127.0.0.1:1", "h"), "peer"),
+            ("", "body"),
+            ("[]", "body"),
+            ("{", "body"),
+            ("{}", "id"),
+            ("{\"id\":1}", "id"),
+            ("{\"name\":\"n4\"}", "name"),
+            (Member("a b", "http://127.0.0.1:1", "127.0.0.1:1"), "id"),
+            (Member("n4", "h", "127.0.0.1:1"), "url"),
+            (Member("n4", "http://127.0.0.1:1", "h"), "peer"),
             (Member("n4", "http://127.0.0.1:1", "127.0.0.1:1", ",\"role\":\"voter\""), "role"),
             (Member("n4", "http://127.0.0.1:1", "127.0.0.1:1", ",\"promote\":\"soon\""), "promote"),
         ],
         ["PATCH /v1/members/{id}"] =
         [
-            ("", "body"), ("[]", "body"), ("{", "body"), ("{}", "body"), ("{\"id\":\"other\"}", "id"), ("{\"url\":\"h\"}", "url"), ("{\"peer\":\"h\"}", "peer"),
-            ("{\"role\":\"leader\"}", "role"), ("{\"role\":1}", "role"), ("{\"promote\":\"soon\"}", "promote"), ("{\"rol\":\"voter\"}", "rol"),
+            ("", "body"),
+            ("[]", "body"),
+            ("{", "body"),
+            ("{}", "body"),
+            ("{\"id\":\"other\"}", "id"),
+            ("{\"url\":\"h\"}", "url"),
+            ("{\"peer\":\"h\"}", "peer"),
+            ("{\"role\":\"leader\"}", "role"),
+            ("{\"role\":1}", "role"),
+            ("{\"promote\":\"soon\"}", "promote"),
+            ("{\"rol\":\"voter\"}", "rol"),
         ],
         ["PUT /v1/placement"] = [("", "body"), ("[]", "body"), ("{}", "body"), ("""{"paused":1}""", "body")],
         ["POST /v1/placement/rows"] = [("", "body"), ("{}", "body")],
-        ["POST /v1/cluster/leader"] = [("[]", "body"), ("{", "body"), ("""{"to":1}""", "body"), ("""{"too":"n1"}""", "too")],
-        ["POST /v1/cluster/failover"] = [("[]", "body"), ("{", "body"), ("""{"to":1}""", "body"), ("""{"too":"n1"}""", "too")],
-        ["POST /v1/cluster/drain"] = [("[]", "body"), ("{", "body"), ("""{"node":1}""", "body"), ("""{"nod":"n1"}""", "nod")],
-        ["POST /v1/cluster/undrain"] = [("[]", "body"), ("{", "body"), ("""{"node":1}""", "body"), ("""{"nod":"n1"}""", "nod")],
+        ["POST /v1/cluster/leader"] =
+        [
+            ("[]", "body"),
+            ("{", "body"),
+            ("""{"to":1}""", "body"),
+            ("""{"too":"n1"}""", "too"),
+        ],
+        ["POST /v1/cluster/failover"] =
+        [
+            ("[]", "body"),
+            ("{", "body"),
+            ("""{"to":1}""", "body"),
+            ("""{"too":"n1"}""", "too"),
+        ],
+        ["POST /v1/cluster/drain"] =
+        [
+            ("[]", "body"),
+            ("{", "body"),
+            ("""{"node":1}""", "body"),
+            ("""{"nod":"n1"}""", "nod"),
+        ],
+        ["POST /v1/cluster/undrain"] =
+        [
+            ("[]", "body"),
+            ("{", "body"),
+            ("""{"node":1}""", "body"),
+            ("""{"nod":"n1"}""", "nod"),
+        ],
     };
 
     /// <summary>Further cases: what goes with what. verb, target, headers, body, field</summary>
@@ -235,9 +381,16 @@ public sealed partial class EveryEndpointInputTests
 
     /// <summary>Every operation, as <c>PUT /v1/kv/{key}</c>.</summary>
     public static TheoryData<string> Operations =>
-        [.. Document.GetProperty("paths").EnumerateObject().SelectMany(path => path.Value.EnumerateObject()
-            .Where(verb => verb.Name != "parameters")
-            .Select(verb => $"{verb.Name.ToUpperInvariant()} {path.Name}"))];
+        [
+            .. Document
+                .GetProperty("paths")
+                .EnumerateObject()
+                .SelectMany(path =>
+                    path.Value.EnumerateObject()
+                        .Where(verb => verb.Name != "parameters")
+                        .Select(verb => $"{verb.Name.ToUpperInvariant()} {path.Name}")
+                ),
+        ];
 
     [Theory, Long]
     [MemberData(nameof(Operations))]
@@ -255,8 +408,10 @@ public sealed partial class EveryEndpointInputTests
             }
 
             Assert.True(
-                _wrong.TryGetValue($"{place} {name} {path}", out var values) || _wrong.TryGetValue($"{place} {name}", out values),
-                $"no bad input is written down for {place} {name} of {operation}");
+                _wrong.TryGetValue($"{place} {name} {path}", out var values)
+                    || _wrong.TryGetValue($"{place} {name}", out values),
+                $"no bad input is written down for {place} {name} of {operation}"
+            );
             foreach (var value in values)
             {
                 await RefuseAsync(node, verb, path, place, name, value, body);
@@ -269,11 +424,21 @@ public sealed partial class EveryEndpointInputTests
     public async Task An_operation_refuses_each_wrong_body_and_says_where_it_is_wrong(string operation)
     {
         var hasBody = Of(operation).TryGetProperty("requestBody", out _);
-        Assert.True(hasBody == _bodies.ContainsKey(operation), $"the wrong bodies of {operation} are not written down, or it takes none");
+        Assert.True(
+            hasBody == _bodies.ContainsKey(operation),
+            $"the wrong bodies of {operation} are not written down, or it takes none"
+        );
         await using var node = await FilledAsync();
         foreach (var (body, field) in _bodies.GetValueOrDefault(operation, []))
         {
-            await RefusedAsync(node, operation[..operation.IndexOf(' ')], At(operation[(operation.IndexOf(' ') + 1)..]), [], body, field);
+            await RefusedAsync(
+                node,
+                operation[..operation.IndexOf(' ')],
+                At(operation[(operation.IndexOf(' ') + 1)..]),
+                [],
+                body,
+                field
+            );
         }
     }
 
@@ -290,20 +455,37 @@ public sealed partial class EveryEndpointInputTests
     [Fact]
     public void Samples_name_only_existing_parameters_and_operations()
     {
-        var known = Operations.SelectMany(operation => Parameters(operation.Data, operation.Data[(operation.Data.IndexOf(' ') + 1)..]))
+        var known = Operations
+            .SelectMany(operation => Parameters(operation.Data, operation.Data[(operation.Data.IndexOf(' ') + 1)..]))
             .Select(parameter => $"{parameter.Place} {parameter.Name}")
-            .Concat(_wrong.Keys.Where(place => place.Contains(" /", StringComparison.Ordinal))).ToHashSet();
+            .Concat(_wrong.Keys.Where(place => place.Contains(" /", StringComparison.Ordinal)))
+            .ToHashSet();
 
         Assert.Empty(_wrong.Keys.Concat(_free).Except(known));
         Assert.Empty(_bodies.Keys.Except(Operations.Select(operation => operation.Data)));
     }
 
-    private static async Task RefuseAsync(TestNode node, string verb, string path, string place, string name, string value, string? body)
+    private static async Task RefuseAsync(
+        TestNode node,
+        string verb,
+        string path,
+        string place,
+        string name,
+        string value,
+        string? body
+    )
     {
         switch (place)
         {
             case "path":
-                await RefusedAsync(node, verb, At(path.Replace($"{{{name}}}", value, StringComparison.Ordinal)), [], body, name);
+                await RefusedAsync(
+                    node,
+                    verb,
+                    At(path.Replace($"{{{name}}}", value, StringComparison.Ordinal)),
+                    [],
+                    body,
+                    name
+                );
                 break;
             case "query":
                 await RefusedAsync(node, verb, $"{At(path)}?{name}={value}", [], body, name);
@@ -315,18 +497,35 @@ public sealed partial class EveryEndpointInputTests
                     await RefusedAsync(node, verb, At(path), [.. beside, $"{name}: {value}"], body, name);
                 }
 
-                if (name.StartsWith("Raft-", StringComparison.Ordinal) && !(name == "Raft-Fence" && path.StartsWith("/v1/locks/", StringComparison.Ordinal)))
+                if (
+                    name.StartsWith("Raft-", StringComparison.Ordinal)
+                    && !(name == "Raft-Fence" && path.StartsWith("/v1/locks/", StringComparison.Ordinal))
+                )
                 {
                     // The same as a parameter.
                     var parameter = name["Raft-".Length..].ToLowerInvariant();
-                    await RefusedAsync(node, verb, $"{At(path)}?{parameter}={Uri.EscapeDataString(value)}", beside, body, parameter);
+                    await RefusedAsync(
+                        node,
+                        verb,
+                        $"{At(path)}?{parameter}={Uri.EscapeDataString(value)}",
+                        beside,
+                        body,
+                        parameter
+                    );
                 }
 
                 break;
         }
     }
 
-    private static async Task RefusedAsync(TestNode node, string verb, string target, string[] headers, string? body, string field)
+    private static async Task RefusedAsync(
+        TestNode node,
+        string verb,
+        string target,
+        string[] headers,
+        string? body,
+        string field
+    )
     {
         var before = node.Store.Applied;
         string[] type = body is null || verb is "GET" or "HEAD" ? [] : ["Content-Type: application/json"];
@@ -338,35 +537,52 @@ public sealed partial class EveryEndpointInputTests
         {
             Assert.True(answer.Code == "malformed" && answer.Outcome == "not-applied", $"{what}: {answer.Text}");
             Assert.True(answer.Field == field, $"{what}: {field} is wrong, not {answer.Field}: {answer.Text}");
-            Assert.Contains(answer.Field!.Split('.', '[')[0], answer.Json.GetProperty("detail").GetString(), StringComparison.OrdinalIgnoreCase);
+            Assert.Contains(
+                answer.Field!.Split('.', '[')[0],
+                answer.Json.GetProperty("detail").GetString(),
+                StringComparison.OrdinalIgnoreCase
+            );
             Assert.False(answer.Json.GetProperty("retryable").GetBoolean());
         }
     }
 
-    private static JsonElement Of(string operation) => Document.GetProperty("paths")
-        .GetProperty(operation[(operation.IndexOf(' ') + 1)..])
-        .GetProperty(operation[..operation.IndexOf(' ')].ToLowerInvariant());
+    private static JsonElement Of(string operation) =>
+        Document
+            .GetProperty("paths")
+            .GetProperty(operation[(operation.IndexOf(' ') + 1)..])
+            .GetProperty(operation[..operation.IndexOf(' ')].ToLowerInvariant());
 
     private static IEnumerable<(string Place, string Name)> Parameters(string operation, string path)
     {
         var own = Of(operation).TryGetProperty("parameters", out var written) ? written.EnumerateArray().ToArray() : [];
-        var shared = Document.GetProperty("paths").GetProperty(path).TryGetProperty("parameters", out written) ? written.EnumerateArray().ToArray() : [];
-        return own.Concat(shared).Select(Resolve).Select(each => (each.GetProperty("in").GetString()!, each.GetProperty("name").GetString()!));
+        var shared = Document.GetProperty("paths").GetProperty(path).TryGetProperty("parameters", out written)
+            ? written.EnumerateArray().ToArray()
+            : [];
+        return own.Concat(shared)
+            .Select(Resolve)
+            .Select(each => (each.GetProperty("in").GetString()!, each.GetProperty("name").GetString()!));
     }
 
-    private static JsonElement Resolve(JsonElement parameter) => !parameter.TryGetProperty("$ref", out var reference)
-        ? parameter
-        : reference.GetString()!.Split('/').Skip(1).Aggregate(Document, (at, name) => at.GetProperty(name));
+    private static JsonElement Resolve(JsonElement parameter) =>
+        !parameter.TryGetProperty("$ref", out var reference)
+            ? parameter
+            : reference.GetString()!.Split('/').Skip(1).Aggregate(Document, (at, name) => at.GetProperty(name));
 
     private static string Member(string id, string url, string peer, string rest = "") =>
         $"{{\"id\":\"{id}\",\"url\":\"{url}\",\"peer\":\"{peer}\"{rest}}}";
 
-    /// <summary>A leader with the row a (1), the table t (2) with the row r (3), the lease 4, and the lock l (5).</summary>
+    /// <summary>
+    /// A leader with the row a (1), the table t (2) with the row r (3), the lease 4, and the lock l (5).
+    /// </summary>
     private static async Task<TestNode> FilledAsync()
     {
         var node = await TestNode.LeaderAsync();
         await node.PutAsync("a", "v");
-        await node.SendAsync("PUT", "/v1/tables/t", """{"columns":[{"name":"s","type":"string"},{"name":"n","type":"number","nullable":true}]}""");
+        await node.SendAsync(
+            "PUT",
+            "/v1/tables/t",
+            """{"columns":[{"name":"s","type":"string"},{"name":"n","type":"number","nullable":true}]}"""
+        );
         await node.SendAsync("PUT", "/v1/tables/t/rows/r", """{"s":"x"}""");
         await node.SendAsync("POST", "/v1/leases", """{"ttl":"1h"}""");
         await node.SendAsync("PUT", "/v1/locks/l?owner=me&ttl=1h");

@@ -6,7 +6,9 @@ using static RaftCluster.Tests.StateMachine.Entries;
 
 namespace RaftCluster.Tests.Node.Http;
 
-/// <summary>Where a feed ends: history that is gone, readers that don't read, a node that stops, too many at once.</summary>
+/// <summary>
+/// Where a feed ends: history that is gone, readers that don't read, a node that stops, too many at once.
+/// </summary>
 public sealed class FeedLimitsTests
 {
     /// <summary>So many values of 1 MiB are more than a connection holds, on both sides.</summary>
@@ -21,7 +23,13 @@ public sealed class FeedLimitsTests
         using var copy = CopyOf(node, floor: 3, Put("a", "1"), Put("a", "2"), Put("a", "3"), Put("a", "4"));
         node.Store.SwitchTo(copy.Sub("rows"));
 
-        foreach (var (query, header, field) in new[] { ("from=2", "X: y", "from"), ("from=0", "Last-Event-ID: 1", "Last-Event-ID") })
+        foreach (
+            var (query, header, field) in new[]
+            {
+                ("from=2", "X: y", "from"),
+                ("from=0", "Last-Event-ID: 1", "Last-Event-ID"),
+            }
+        )
         {
             foreach (var accept in new[] { "text/event-stream", "application/x-ndjson", "application/json" })
             {
@@ -46,7 +54,10 @@ public sealed class FeedLimitsTests
         }
 
         using var behind = await FeedReader.OpenAsync(node.Http, "?from=5");
-        Assert.Equal(200, (await node.SendAsync("POST", "/v1/compact", """{"revision":3}""", "Content-Type: application/json")).Status);
+        Assert.Equal(
+            200,
+            (await node.SendAsync("POST", "/v1/compact", """{"revision":3}""", "Content-Type: application/json")).Status
+        );
         var gone = await node.GetAsync("/v1/changes?from=2");
         Assert.Equal((410, 3), (gone.Status, gone.Json.GetProperty("oldestRevision").GetInt64()));
         node.Store.SweepHistory(int.MaxValue, Cancellation);
@@ -78,7 +89,10 @@ public sealed class FeedLimitsTests
                 Assert.Equal("error", error.Name);
                 Assert.Empty(StrictSchema.Check(ApiDocument.FeedLine, error.Data, "line"));
                 Assert.Equal("compacted", error.Data.GetProperty("code").GetString());
-                Assert.Equal((410, 4), (error.Data.GetProperty("status").GetInt32(), error.Data.GetProperty("oldestRevision").GetInt64()));
+                Assert.Equal(
+                    (410, 4),
+                    (error.Data.GetProperty("status").GetInt32(), error.Data.GetProperty("oldestRevision").GetInt64())
+                );
                 Assert.Null(await feed.NextAsync());
             }
         }
@@ -95,11 +109,13 @@ public sealed class FeedLimitsTests
     [InlineData("", true)]
     public async Task A_reader_that_takes_nothing_is_let_go_and_makes_no_write_wait(string from, bool http2)
     {
-        await using var node = await TestNode.LeaderAsync(options => options with
-        {
-            FeedStall = TimeSpan.FromMilliseconds(500),
-            FeedBuffer = 1 << 20,
-        });
+        await using var node = await TestNode.LeaderAsync(options =>
+            options with
+            {
+                FeedStall = TimeSpan.FromMilliseconds(500),
+                FeedBuffer = 1 << 20,
+            }
+        );
         using var feed = await FeedReader.OpenAsync(http2 ? node.Http2 : node.Http, $"?{from}prefix=k");
         Assert.Equal(1, node.Feeds.Readers);
         // More than all buffers between the node and this reader hold.
@@ -112,7 +128,13 @@ public sealed class FeedLimitsTests
     [InlineData(true)]
     public async Task A_slow_reader_that_wakes_up_is_told_where_to_go_on(bool lines)
     {
-        await using var node = await TestNode.LeaderAsync(options => options with { FeedStall = TimeSpan.FromMinutes(5), FeedBuffer = 1 << 20 });
+        await using var node = await TestNode.LeaderAsync(options =>
+            options with
+            {
+                FeedStall = TimeSpan.FromMinutes(5),
+                FeedBuffer = 1 << 20,
+            }
+        );
         using var feed = await FeedReader.OpenAsync(node.Http, "?prefix=k", lines);
         await WriteMuchAsync(node);
 
@@ -167,7 +189,10 @@ public sealed class FeedLimitsTests
 
         var closed = (await feed.NextChangeAsync())!;
         Assert.Equal(("closed", 1), (closed.Name, closed.Id));
-        Assert.Equal(("stopping", 2), (closed.Data.GetProperty("reason").GetString(), closed.Data.GetProperty("next").GetInt64()));
+        Assert.Equal(
+            ("stopping", 2),
+            (closed.Data.GetProperty("reason").GetString(), closed.Data.GetProperty("next").GetInt64())
+        );
         Assert.Null(await feed.NextAsync());
         Assert.Equal(9, (await lines.NextChangeAsync())!.Data.GetProperty("next").GetInt64());
         Assert.Equal(204, (await batch).Status);
@@ -207,7 +232,8 @@ public sealed class FeedLimitsTests
                     $"{reader + 1 + Readers}: update kv/r{reader:000}/k 0>1",
                     $"{reader + 1 + (2 * Readers)}: update kv/r{reader:000}/k 1>2",
                 ],
-                await feeds[reader].TakeAsync(3));
+                await feeds[reader].TakeAsync(3)
+            );
         }
 
         for (var revision = 1; revision <= 3 * Readers; revision++)

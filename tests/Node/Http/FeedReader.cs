@@ -12,9 +12,10 @@ internal sealed record FeedEvent(string Name, long? Id, JsonElement Data)
     public long Revision => Data.GetProperty("revision").GetInt64();
 
     /// <summary>What it did, in a line: <c>5: update kv/a 1>2</c>.</summary>
-    public override string ToString() => Name != "change"
-        ? $"{Name} {Data.GetRawText()}"
-        : $"{Revision}: " + string.Join(", ", Data.GetProperty("changes").EnumerateArray().Select(Describe));
+    public override string ToString() =>
+        Name != "change"
+            ? $"{Name} {Data.GetRawText()}"
+            : $"{Revision}: " + string.Join(", ", Data.GetProperty("changes").EnumerateArray().Select(Describe));
 
     private static string Describe(JsonElement change) =>
         $"{change.GetProperty("op").GetString()} {change.GetProperty("table").GetString()}/{change.GetProperty("key").GetString()} "
@@ -40,9 +41,18 @@ internal sealed class FeedReader : IDisposable
     public int Status => (int)_response.StatusCode;
 
     public string? Header(string name) =>
-        _response.Headers.Concat(_response.Content.Headers).Where(header => header.Key == name).Select(header => header.Value.Single()).FirstOrDefault();
+        _response
+            .Headers.Concat(_response.Content.Headers)
+            .Where(header => header.Key == name)
+            .Select(header => header.Value.Single())
+            .FirstOrDefault();
 
-    public static async Task<FeedReader> OpenAsync(HttpClient http, string query, bool lines = false, params string[] headers)
+    public static async Task<FeedReader> OpenAsync(
+        HttpClient http,
+        string query,
+        bool lines = false,
+        params string[] headers
+    )
     {
         using var request = new HttpRequestMessage(HttpMethod.Get, $"/v1/changes{query}")
         {
@@ -56,7 +66,10 @@ internal sealed class FeedReader : IDisposable
 
         foreach (var header in headers)
         {
-            request.Headers.TryAddWithoutValidation(header[..header.IndexOf(':')], header[(header.IndexOf(':') + 1)..].Trim());
+            request.Headers.TryAddWithoutValidation(
+                header[..header.IndexOf(':')],
+                header[(header.IndexOf(':') + 1)..].Trim()
+            );
         }
 
         var cancellation = TestContext.Current.CancellationToken;
@@ -64,7 +77,9 @@ internal sealed class FeedReader : IDisposable
         return new FeedReader(response, await response.Content.ReadAsStreamAsync(cancellation), lines);
     }
 
-    /// <summary>The next event, which may be a progress at any time: a slow machine gets more of them. Null at the feed's end.</summary>
+    /// <summary>
+    /// The next event, which may be a progress at any time: a slow machine gets more of them. Null at the feed's end.
+    /// </summary>
     public Task<FeedEvent?> NextAsync() => _lines ? NextLineAsync() : NextEventAsync();
 
     /// <summary>The next event that is not a progress; null at the feed's end.</summary>
@@ -138,7 +153,10 @@ internal sealed class FeedReader : IDisposable
                 continue;
             }
 
-            var (field, value) = (line[..line.IndexOf(": ", StringComparison.Ordinal)], line[(line.IndexOf(": ", StringComparison.Ordinal) + 2)..]);
+            var (field, value) = (
+                line[..line.IndexOf(": ", StringComparison.Ordinal)],
+                line[(line.IndexOf(": ", StringComparison.Ordinal) + 2)..]
+            );
             switch (field)
             {
                 case "event":

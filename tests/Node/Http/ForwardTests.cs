@@ -44,7 +44,13 @@ public sealed class ForwardTests
         foreach (var length in new[] { 0, 1, 100_000, 1 << 20 })
         {
             var put = await TestNode.SendAsync(
-                follower.Http2, "PUT", $"/v1/kv/{length}", value[..length], "Content-Type: image/png", "If-None-Match: *");
+                follower.Http2,
+                "PUT",
+                $"/v1/kv/{length}",
+                value[..length],
+                "Content-Type: image/png",
+                "If-None-Match: *"
+            );
             Assert.Equal(201, put.Status);
             var get = await leader.GetAsync($"/v1/kv/{length}");
             Assert.Equal(value[..length], get.Bytes);
@@ -85,7 +91,10 @@ public sealed class ForwardTests
 
         var answer = await follower.SendAsync("PUT", "/v1/kv/a%2Fb?durability=all", "v", "Raft-Forward: never");
 
-        Assert.Equal((307, $"{leader.Self.Url.ToString().TrimEnd('/')}/v1/kv/a%2Fb?durability=all"), (answer.Status, answer["Location"]));
+        Assert.Equal(
+            (307, $"{leader.Self.Url.ToString().TrimEnd('/')}/v1/kv/a%2Fb?durability=all"),
+            (answer.Status, answer["Location"])
+        );
         Assert.Equal(("n2", "n1"), (answer["Raft-Node"], answer["Raft-Leader"]));
         var dotted = await follower.SendAsync("PUT", "/v1/kv/a/../b?durability=all", "v", "Raft-Forward: never");
         Assert.Equal("/v1/kv/a%2F..%2Fb?durability=all", new Uri(dotted["Location"]!).PathAndQuery);
@@ -104,7 +113,14 @@ public sealed class ForwardTests
         {
             var answer = await node.PutAsync("a", "v", "Raft-Wait: 2s");
             // A slow machine may be at the last of many tries when the time is over, and does not know then.
-            Assert.True((answer.Status, answer.Code, answer.Outcome) is (503, "no-leader", "not-applied") or (504, "commit-timeout", "unknown"), answer.Text);
+            Assert.True(
+                (answer.Status, answer.Code, answer.Outcome)
+                    is
+                        (503, "no-leader", "not-applied")
+                        or
+                        (504, "commit-timeout", "unknown"),
+                answer.Text
+            );
         }
 
         var refused = await leader.PutAsync("a", "v", "Raft-Forwarded-By: n9");

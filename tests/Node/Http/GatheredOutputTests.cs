@@ -30,20 +30,24 @@ public sealed class GatheredOutputTests
     }
 
     [Fact]
-    public Task A_client_that_takes_nothing_holds_the_server_back_until_it_is_gone() => ServeAsync(async connection =>
-    {
-        await connection.Transport.Output.WriteAsync(new byte[1 << 20]);
-        var held = connection.Transport.Output.WriteAsync(new byte[1 << 20]).AsTask();
-        Assert.False(held.IsCompleted);
+    public Task A_client_that_takes_nothing_holds_the_server_back_until_it_is_gone() =>
+        ServeAsync(async connection =>
+        {
+            await connection.Transport.Output.WriteAsync(new byte[1 << 20]);
+            var held = connection.Transport.Output.WriteAsync(new byte[1 << 20]).AsTask();
+            Assert.False(held.IsCompleted);
 
-        await _socket.Reader.CompleteAsync();
+            await _socket.Reader.CompleteAsync();
 
-        Assert.True((await held).IsCompleted);
-    });
+            Assert.True((await held).IsCompleted);
+        });
 
     private async Task ServeAsync(ConnectionDelegate server)
     {
-        await using var connection = new DefaultConnectionContext { Transport = new DuplexPipe(new Pipe().Reader, _socket.Writer) };
+        await using var connection = new DefaultConnectionContext
+        {
+            Transport = new DuplexPipe(new Pipe().Reader, _socket.Writer),
+        };
         await GatheredOutput.Before(server)(connection);
     }
 }

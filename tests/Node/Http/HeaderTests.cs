@@ -6,30 +6,31 @@ namespace RaftCluster.Tests.Node.Http;
 public sealed class HeaderTests
 {
     /// <summary>verb, target, status</summary>
-    public static TheoryData<string, string, int> Requests => new()
-    {
-        { "GET", "/v1/kv/a", 200 },
-        { "HEAD", "/v1/kv/a", 200 },
-        { "GET", "/v1/kv/none", 404 },
-        { "PUT", "/v1/kv/a", 200 },
-        { "DELETE", "/v1/kv/none", 404 },
-        { "GET", "/v1/kv", 200 },
-        { "GET", "/v1/kv?count=true", 200 },
-        { "DELETE", "/v1/kv", 400 },
-        { "GET", "/v1/cluster", 200 },
-        { "GET", "/livez", 200 },
-        { "GET", "/readyz", 200 },
-        { "GET", "/metrics", 200 },
-        { "GET", "/openapi.json", 200 },
-        { "GET", "/problems/no-leader", 200 },
-        { "GET", "/nowhere", 404 },
-        { "POST", "/v1/kv/a", 405 },
-        { "GET", "/v1/kv/a?consistency=x", 400 },
-        { "PUT", "/v1/kv/a?lease=9", 404 },
-        { "PUT", "/v1/leases/9", 404 },
-        { "PUT", "/v1/locks/a", 200 },
-        { "GET", "/v1/locks/a", 404 },
-    };
+    public static TheoryData<string, string, int> Requests =>
+        new()
+        {
+            { "GET", "/v1/kv/a", 200 },
+            { "HEAD", "/v1/kv/a", 200 },
+            { "GET", "/v1/kv/none", 404 },
+            { "PUT", "/v1/kv/a", 200 },
+            { "DELETE", "/v1/kv/none", 404 },
+            { "GET", "/v1/kv", 200 },
+            { "GET", "/v1/kv?count=true", 200 },
+            { "DELETE", "/v1/kv", 400 },
+            { "GET", "/v1/cluster", 200 },
+            { "GET", "/livez", 200 },
+            { "GET", "/readyz", 200 },
+            { "GET", "/metrics", 200 },
+            { "GET", "/openapi.json", 200 },
+            { "GET", "/problems/no-leader", 200 },
+            { "GET", "/nowhere", 404 },
+            { "POST", "/v1/kv/a", 405 },
+            { "GET", "/v1/kv/a?consistency=x", 400 },
+            { "PUT", "/v1/kv/a?lease=9", 404 },
+            { "PUT", "/v1/leases/9", 404 },
+            { "PUT", "/v1/locks/a", 200 },
+            { "GET", "/v1/locks/a", 404 },
+        };
 
     [Theory]
     [MemberData(nameof(Requests))]
@@ -41,7 +42,10 @@ public sealed class HeaderTests
         var answer = await node.SendAsync(verb, target, verb is "PUT" or "POST" ? "v" : null);
 
         Assert.Equal(status, answer.Status);
-        Assert.Equal(("n1", "n1", "leader", "2"), (answer["Raft-Node"], answer["Raft-Leader"], answer["Raft-Role"], answer["Raft-Term"]));
+        Assert.Equal(
+            ("n1", "n1", "leader", "2"),
+            (answer["Raft-Node"], answer["Raft-Leader"], answer["Raft-Role"], answer["Raft-Term"])
+        );
         Assert.Equal(node.Store.Applied.Revision, answer.Revision);
         Assert.Equal(TestNode.History.At(node.Store.Applied.Revision).ToString(), answer["Raft-Session"]);
     }
@@ -71,7 +75,9 @@ public sealed class HeaderTests
         await node.PutAsync("a", "v");
         var ahead = TestNode.History.At(40).ToString();
 
-        foreach (var target in new[] { "/v1/kv/a?consistency=local", "/v1/kv/none?consistency=local", "/nowhere", "/livez" })
+        foreach (
+            var target in new[] { "/v1/kv/a?consistency=local", "/v1/kv/none?consistency=local", "/nowhere", "/livez" }
+        )
         {
             var answer = await node.GetAsync(target, $"Raft-Session: {ahead}");
 
@@ -87,6 +93,9 @@ public sealed class HeaderTests
     {
         await using var node = await TestNode.LeaderAsync();
 
-        Assert.Equal(201, (await node.PutAsync("a", "v", "Raft-Revision: 7", "Raft-Leader: n9", "Raft-Term: x")).Status);
+        Assert.Equal(
+            201,
+            (await node.PutAsync("a", "v", "Raft-Revision: 7", "Raft-Leader: n9", "Raft-Term: x")).Status
+        );
     }
 }

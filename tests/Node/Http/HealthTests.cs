@@ -17,8 +17,12 @@ public sealed class HealthTests
         Assert.Equal((200, "ok\n"), await TextAsync(node, "/readyz"));
         Assert.Equal((200, "[+]process: ok\nlivez passed\n"), await TextAsync(node, "/livez?verbose"));
         Assert.Equal(
-            (200, "[+]running: ok\n[+]leader: ok\n[+]rebuilt: ok\n[+]drained: ok\n[+]applied: ok\n[+]store: ok\nreadyz passed\n"),
-            await TextAsync(node, "/readyz?verbose=true"));
+            (
+                200,
+                "[+]running: ok\n[+]leader: ok\n[+]rebuilt: ok\n[+]drained: ok\n[+]applied: ok\n[+]store: ok\nreadyz passed\n"
+            ),
+            await TextAsync(node, "/readyz?verbose=true")
+        );
     }
 
     [Fact]
@@ -29,7 +33,10 @@ public sealed class HealthTests
 
         Assert.Equal(200, (await node.GetAsync("/livez")).Status);
         var answer = await node.GetAsync("/readyz");
-        Assert.Equal((503, "[-]leader: no leader is known\nreadyz failed\n", "1"), (answer.Status, answer.Text, answer["Retry-After"]));
+        Assert.Equal(
+            (503, "[-]leader: no leader is known\nreadyz failed\n", "1"),
+            (answer.Status, answer.Text, answer["Retry-After"])
+        );
     }
 
     [Fact, Long]
@@ -47,7 +54,9 @@ public sealed class HealthTests
 
         await using var leader = await TestNode.StartAsync(members[0], members);
         await Eventually.HoldsAsync(
-            "it is ready", () => Array.TrueForAll(follower.Services.Health.Checks(), check => check.Error is null));
+            "it is ready",
+            () => Array.TrueForAll(follower.Services.Health.Checks(), check => check.Error is null)
+        );
     }
 
     [Fact]
@@ -75,8 +84,11 @@ public sealed class HealthTests
                 moves.Wait(TestContext.Current.CancellationToken);
                 return null;
             },
-            time)
-        { TimeLimit = TimeSpan.FromMilliseconds(1) };
+            time
+        )
+        {
+            TimeLimit = TimeSpan.FromMilliseconds(1),
+        };
 
         Assert.Null(Store());
         await Eventually.HoldsAsync("the disk is tried", () => Volatile.Read(ref tries) > 0);
@@ -104,12 +116,21 @@ public sealed class HealthTests
         var theirs = (await follower.GetAsync("/v1/cluster")).Json;
 
         Assert.Equal("1122334455667788", mine.GetProperty("id").GetString());
-        Assert.Equal(("leader", "follower"), (mine.GetProperty("role").GetString(), theirs.GetProperty("role").GetString()));
+        Assert.Equal(
+            ("leader", "follower"),
+            (mine.GetProperty("role").GetString(), theirs.GetProperty("role").GetString())
+        );
         Assert.Equal("n1", theirs.GetProperty("leader").GetProperty("id").GetString());
         Assert.Equal(mine.GetProperty("stateHash").GetString(), theirs.GetProperty("stateHash").GetString());
         Assert.Equal(32, mine.GetProperty("stateHash").GetString()!.Length);
-        Assert.Equal(["n1", "n2"], theirs.GetProperty("members").EnumerateArray().Select(member => member.GetProperty("id").GetString()!));
-        Assert.Equal((1, 1), (theirs.GetProperty("appliedIndex").GetInt64(), theirs.GetProperty("revision").GetInt64()));
+        Assert.Equal(
+            ["n1", "n2"],
+            theirs.GetProperty("members").EnumerateArray().Select(member => member.GetProperty("id").GetString()!)
+        );
+        Assert.Equal(
+            (1, 1),
+            (theirs.GetProperty("appliedIndex").GetInt64(), theirs.GetProperty("revision").GetInt64())
+        );
     }
 
     [Fact]
@@ -120,8 +141,11 @@ public sealed class HealthTests
         Assert.Equal((200, "ok\n"), await TextAsync(node, "/readyz?leaderless=true"));
 
         node.NotWritable = "disk full";
-        await Eventually.HoldsAsync("the disk is tried again", TimeSpan.Zero,
-            async () => (await node.GetAsync("/readyz?leaderless")).Status == 503);
+        await Eventually.HoldsAsync(
+            "the disk is tried again",
+            TimeSpan.Zero,
+            async () => (await node.GetAsync("/readyz?leaderless")).Status == 503
+        );
     }
 
     [Fact]
@@ -129,9 +153,10 @@ public sealed class HealthTests
     {
         await using var node = await TestNode.LeaderAsync();
         var incomplete = 2;
-        var health = new Health(
-            node.Consensus, node.Store, () => null, TimeProvider.System)
-        { IncompleteReplicas = () => incomplete };
+        var health = new Health(node.Consensus, node.Store, () => null, TimeProvider.System)
+        {
+            IncompleteReplicas = () => incomplete,
+        };
         Assert.Equal("copies", Assert.Single(health.Checks(), check => check.Error is not null).Name);
         Assert.Equal("copies", Assert.Single(health.LeaderlessChecks(), check => check.Error is not null).Name);
 
@@ -140,10 +165,18 @@ public sealed class HealthTests
     }
 
     [Theory]
-    [InlineData(2, false, "the others have yet to fill this node's replica of 2 of the tables without a leader: see "
-        + "'raftctl table copies TABLE'")]
-    [InlineData(2, true, "the others can't fill this node's replica of 2 of the tables without a leader, because its "
-        + "disk is low: give the disk more space")]
+    [InlineData(
+        2,
+        false,
+        "the others have yet to fill this node's replica of 2 of the tables without a leader: see "
+            + "'raftctl table copies TABLE'"
+    )]
+    [InlineData(
+        2,
+        true,
+        "the others can't fill this node's replica of 2 of the tables without a leader, because its "
+            + "disk is low: give the disk more space"
+    )]
     [InlineData(0, true, null)]
     public async Task A_copy_that_waits_for_room_names_the_disk(int incomplete, bool isLow, string? said)
     {
@@ -168,7 +201,8 @@ public sealed class HealthTests
 
         Assert.Equal(
             (503, $"[-]applied: this node needs a snapshot of the leader's rows{why}\nreadyz failed\n"),
-            await TextAsync(node, "/readyz"));
+            await TextAsync(node, "/readyz")
+        );
         Assert.Equal((200, "ok\n"), await TextAsync(node, "/readyz?leaderless=true"));
         var shown = (await node.GetAsync("/v1/cluster")).Json.GetProperty("members")[0].GetProperty("snapshot");
         Assert.Equal(lacksRoom, shown.GetProperty("lacksRoom").GetBoolean());

@@ -22,7 +22,10 @@ public sealed class KvTests
         var read = await TestNode.SendAsync(http, "GET", "/v1/kv/a", null);
         Assert.Equal(200, read.Status);
         Assert.Equal([0, 255, 7], read.Bytes);
-        Assert.Equal(("\"2\"", "2", "application/octet-stream"), (read["ETag"], read["Raft-Version"], read["Content-Type"]));
+        Assert.Equal(
+            ("\"2\"", "2", "application/octet-stream"),
+            (read["ETag"], read["Raft-Version"], read["Content-Type"])
+        );
 
         var before = await TestNode.SendAsync(http, "GET", "/v1/kv/a?rev=1", null);
         Assert.Equal(("one", "\"1\"", "text/plain"), (before.Text, before["ETag"], before["Content-Type"]));
@@ -42,13 +45,18 @@ public sealed class KvTests
     public async Task A_body_that_says_it_is_encoded_is_refused_for_no_reader_would_know()
     {
         await using var node = await TestNode.LeaderAsync();
-        foreach (var (verb, target) in ((string, string)[])[("PUT", "/v1/kv/a"), ("POST", "/v1/txn"), ("POST", "/v1/leases")])
+        foreach (
+            var (verb, target) in ((string, string)[])[("PUT", "/v1/kv/a"), ("POST", "/v1/txn"), ("POST", "/v1/leases")]
+        )
         {
             var refused = await TestNode.SendAsync(node.Http, verb, target, [31, 139], "Content-Encoding: gzip");
             Assert.Equal((415, "unsupported-media-type"), (refused.Status, refused.Code));
         }
 
-        Assert.Equal(201, (await TestNode.SendAsync(node.Http, "PUT", "/v1/kv/a", [31, 139], "Content-Encoding: identity")).Status);
+        Assert.Equal(
+            201,
+            (await TestNode.SendAsync(node.Http, "PUT", "/v1/kv/a", [31, 139], "Content-Encoding: identity")).Status
+        );
     }
 
     [Theory]
@@ -61,7 +69,10 @@ public sealed class KvTests
 
         foreach (var target in new[] { "/v1/kv/a", "/v1/kv/a?ttl=10s" })
         {
-            var answer = await TestNode.SendRawAsync(node, $"PUT {target} HTTP/1.1\r\nHost: localhost\r\nContent-Type: {type}\r\nContent-Length: 1\r\n\r\nx");
+            var answer = await TestNode.SendRawAsync(
+                node,
+                $"PUT {target} HTTP/1.1\r\nHost: localhost\r\nContent-Type: {type}\r\nContent-Length: 1\r\n\r\nx"
+            );
 
             Assert.StartsWith("HTTP/1.1 400", answer, StringComparison.Ordinal);
         }
@@ -73,7 +84,15 @@ public sealed class KvTests
     public async Task A_row_with_such_a_type_from_before_can_be_read()
     {
         await using var node = await TestNode.LeaderAsync();
-        node.Consensus.Do(new RaftCluster.StateMachine.Command.Put("kv", "a"u8.ToArray(), "hello"u8.ToArray(), "text/plain; name=é", RaftCluster.StateMachine.Precondition.None));
+        node.Consensus.Do(
+            new RaftCluster.StateMachine.Command.Put(
+                "kv",
+                "a"u8.ToArray(),
+                "hello"u8.ToArray(),
+                "text/plain; name=é",
+                RaftCluster.StateMachine.Precondition.None
+            )
+        );
 
         var answer = await node.GetAsync("/v1/kv/a");
 
@@ -92,7 +111,10 @@ public sealed class KvTests
 
         await node.SendAsync("PUT", target, """{"port":81}""", Curl, "If-Match: \"2\"");
 
-        Assert.Equal(("application/json", """{"port":81}"""), ((await node.GetAsync("/v1/kv/a"))["Content-Type"], (await node.GetAsync("/v1/kv/a")).Text));
+        Assert.Equal(
+            ("application/json", """{"port":81}"""),
+            ((await node.GetAsync("/v1/kv/a"))["Content-Type"], (await node.GetAsync("/v1/kv/a")).Text)
+        );
         Assert.Equal("application/x-www-form-urlencoded", (await node.GetAsync("/v1/kv/new"))["Content-Type"]);
     }
 
@@ -101,6 +123,10 @@ public sealed class KvTests
     {
         await using var node = await TestNode.LeaderAsync();
 
-        Assert.EndsWith("; did you mean rev?", (await node.GetAsync("/v1/kv/a?revision=2")).Json.GetProperty("detail").GetString(), StringComparison.Ordinal);
+        Assert.EndsWith(
+            "; did you mean rev?",
+            (await node.GetAsync("/v1/kv/a?revision=2")).Json.GetProperty("detail").GetString(),
+            StringComparison.Ordinal
+        );
     }
 }

@@ -19,7 +19,10 @@ public sealed class LeadershipTests
         var answer = await follower.SendAsync("POST", "/v1/cluster/leader", body);
 
         Assert.Equal((200, "n2"), (answer.Status, answer.Json.GetProperty("leader").GetProperty("id").GetString()));
-        Assert.Equal((Role.Follower, Role.Leader), (leader.Consensus.Leadership.Role, follower.Consensus.Leadership.Role));
+        Assert.Equal(
+            (Role.Follower, Role.Leader),
+            (leader.Consensus.Leadership.Role, follower.Consensus.Leadership.Role)
+        );
     }
 
     [Fact]
@@ -48,7 +51,10 @@ public sealed class LeadershipTests
 
         var answer = await follower.SendAsync("POST", target, body);
 
-        Assert.Equal((409, "leader-not-changed", "not-applied"), (answer.Status, answer.Code, answer.Json.GetProperty("outcome").GetString()));
+        Assert.Equal(
+            (409, "leader-not-changed", "not-applied"),
+            (answer.Status, answer.Code, answer.Json.GetProperty("outcome").GetString())
+        );
         Assert.Contains(why, answer.Json.GetProperty("detail").GetString()!, StringComparison.Ordinal);
         Assert.Equal(Role.Leader, leader.Consensus.Leadership.Role);
     }
@@ -94,10 +100,20 @@ public sealed class LeadershipTests
 
         var answer = await leader.SendAsync("POST", "/v1/cluster/drain", "{\"node\":\"n2\"}");
 
-        Assert.Equal((200, "n2", true), (answer.Status, answer.Json.GetProperty("node").GetString(), answer.Json.GetProperty("drained").GetBoolean()));
+        Assert.Equal(
+            (200, "n2", true),
+            (
+                answer.Status,
+                answer.Json.GetProperty("node").GetString(),
+                answer.Json.GetProperty("drained").GetBoolean()
+            )
+        );
         Assert.True((await follower.GetAsync("/v1/cluster")).Json.GetProperty("drained").GetBoolean());
         var ready = await follower.GetAsync("/readyz");
-        Assert.Equal((503, "[-]drained: this node is drained for maintenance\nreadyz failed\n"), (ready.Status, ready.Text));
+        Assert.Equal(
+            (503, "[-]drained: this node is drained for maintenance\nreadyz failed\n"),
+            (ready.Status, ready.Text)
+        );
         Assert.False((await leader.GetAsync("/v1/cluster")).Json.GetProperty("drained").GetBoolean());
 
         Assert.Equal(200, (await leader.SendAsync("POST", "/v1/cluster/undrain", "{\"node\":\"n2\"}")).Status);

@@ -6,43 +6,49 @@ public sealed class LeaseTests
     private static readonly string _longOwner = new('o', 257);
 
     /// <summary>verb, target, body, headers, field</summary>
-    public static TheoryData<string, string, string?, string[], string> Malformed => new()
-    {
-        { "POST", "/v1/leases", null, [], "body" },
-        { "POST", "/v1/leases", "ttl=10s", [], "body" },
-        { "POST", "/v1/leases", "[]", [], "body" },
-        { "POST", "/v1/leases", "{}", [], "ttl" },
-        { "POST", "/v1/leases", """{"ttl":10}""", [], "ttl" },
-        { "POST", "/v1/leases", """{"ttl":"10"}""", [], "ttl" },
-        { "POST", "/v1/leases", """{"ttl":"99ms"}""", [], "ttl" },
-        { "POST", "/v1/leases", """{"ttl":"25h"}""", [], "ttl" },
-        { "POST", "/v1/leases", """{"ttl":"1s","ttl":"2s"}""", [], "ttl" },
-        { "POST", "/v1/leases", """{"ttl":"1s","owner":7}""", [], "owner" },
-        { "POST", "/v1/leases", """{"ttl":"1s","owner":""}""", [], "owner" },
-        { "POST", "/v1/leases", $$"""{"ttl":"1s","owner":"{{_longOwner}}"}""", [], "owner" },
-        { "POST", "/v1/leases", """{"ttl":"1s","owner":"\ud800"}""", [], "owner" },
-        { "POST", "/v1/leases", """{"ttl":"1s","onwer":"me"}""", [], "onwer" },
-        { "POST", "/v1/leases?ttl=1s", """{"ttl":"1s"}""", [], "ttl" },
-        { "POST", "/v1/leases", """{"ttl":"1s"}""", ["If-Match: *"], "If-Match" },
-        { "POST", "/v1/leases", """{"ttl":"1s"}""", ["Raft-Durability: leader"], "Raft-Durability" },
-        { "GET", "/v1/leases/", null, [], "id" },
-        { "GET", "/v1/leases/x", null, [], "id" },
-        { "PUT", "/v1/leases/0", null, [], "id" },
-        { "DELETE", "/v1/leases/-1", null, [], "id" },
-        { "GET", "/v1/leases/1/rows", null, [], "id" },
-        { "PUT", "/v1/leases/1?ttl=3s", null, [], "ttl" },
-        { "DELETE", "/v1/leases/1", null, ["If-None-Match: *"], "If-None-Match" },
-        { "PUT", "/v1/kv/a?ttl=1", "v", [], "ttl" },
-        { "PUT", "/v1/kv/a?ttl=0s", "v", [], "ttl" },
-        { "PUT", "/v1/kv/a?lease=x", "v", [], "lease" },
-        { "PUT", "/v1/kv/a?lease=0", "v", [], "lease" },
-        { "PUT", "/v1/kv/a?lease=1&ttl=3s", "v", [], "lease" },
-    };
+    public static TheoryData<string, string, string?, string[], string> Malformed =>
+        new()
+        {
+            { "POST", "/v1/leases", null, [], "body" },
+            { "POST", "/v1/leases", "ttl=10s", [], "body" },
+            { "POST", "/v1/leases", "[]", [], "body" },
+            { "POST", "/v1/leases", "{}", [], "ttl" },
+            { "POST", "/v1/leases", """{"ttl":10}""", [], "ttl" },
+            { "POST", "/v1/leases", """{"ttl":"10"}""", [], "ttl" },
+            { "POST", "/v1/leases", """{"ttl":"99ms"}""", [], "ttl" },
+            { "POST", "/v1/leases", """{"ttl":"25h"}""", [], "ttl" },
+            { "POST", "/v1/leases", """{"ttl":"1s","ttl":"2s"}""", [], "ttl" },
+            { "POST", "/v1/leases", """{"ttl":"1s","owner":7}""", [], "owner" },
+            { "POST", "/v1/leases", """{"ttl":"1s","owner":""}""", [], "owner" },
+            { "POST", "/v1/leases", $$"""{"ttl":"1s","owner":"{{_longOwner}}"}""", [], "owner" },
+            { "POST", "/v1/leases", """{"ttl":"1s","owner":"\ud800"}""", [], "owner" },
+            { "POST", "/v1/leases", """{"ttl":"1s","onwer":"me"}""", [], "onwer" },
+            { "POST", "/v1/leases?ttl=1s", """{"ttl":"1s"}""", [], "ttl" },
+            { "POST", "/v1/leases", """{"ttl":"1s"}""", ["If-Match: *"], "If-Match" },
+            { "POST", "/v1/leases", """{"ttl":"1s"}""", ["Raft-Durability: leader"], "Raft-Durability" },
+            { "GET", "/v1/leases/", null, [], "id" },
+            { "GET", "/v1/leases/x", null, [], "id" },
+            { "PUT", "/v1/leases/0", null, [], "id" },
+            { "DELETE", "/v1/leases/-1", null, [], "id" },
+            { "GET", "/v1/leases/1/rows", null, [], "id" },
+            { "PUT", "/v1/leases/1?ttl=3s", null, [], "ttl" },
+            { "DELETE", "/v1/leases/1", null, ["If-None-Match: *"], "If-None-Match" },
+            { "PUT", "/v1/kv/a?ttl=1", "v", [], "ttl" },
+            { "PUT", "/v1/kv/a?ttl=0s", "v", [], "ttl" },
+            { "PUT", "/v1/kv/a?lease=x", "v", [], "lease" },
+            { "PUT", "/v1/kv/a?lease=0", "v", [], "lease" },
+            { "PUT", "/v1/kv/a?lease=1&ttl=3s", "v", [], "lease" },
+        };
 
     [Theory, Long]
     [MemberData(nameof(Malformed))]
     public async Task Malformed_lease_request_is_refused_by_name_and_changes_nothing(
-        string verb, string target, string? body, string[] headers, string field)
+        string verb,
+        string target,
+        string? body,
+        string[] headers,
+        string field
+    )
     {
         await using var node = await TestNode.LeaderAsync();
         await GrantAsync(node);
@@ -50,7 +56,10 @@ public sealed class LeaseTests
 
         var answer = await node.SendAsync(verb, target, body, headers);
 
-        Assert.Equal((400, "malformed", "not-applied", field), (answer.Status, answer.Code, answer.Outcome, answer.Field));
+        Assert.Equal(
+            (400, "malformed", "not-applied", field),
+            (answer.Status, answer.Code, answer.Outcome, answer.Field)
+        );
         Assert.Equal(before, node.Store.Applied);
     }
 
@@ -76,7 +85,10 @@ public sealed class LeaseTests
 
         var proposed = node.Consensus.Proposed;
         var kept = await node.SendAsync("PUT", $"/v1/leases/{id}");
-        Assert.Equal((200, id, "1m"), (kept.Status, kept.Json.GetProperty("id").GetInt64(), kept.Json.GetProperty("ttl").GetString()));
+        Assert.Equal(
+            (200, id, "1m"),
+            (kept.Status, kept.Json.GetProperty("id").GetInt64(), kept.Json.GetProperty("ttl").GetString())
+        );
         Assert.Equal("0", kept["Raft-Staleness"]);
         Assert.Equal(proposed, node.Consensus.Proposed);
 
@@ -126,7 +138,10 @@ public sealed class LeaseTests
         await using var node = await TestNode.LeaderAsync();
         var answer = await node.SendAsync("PUT", "/v1/kv/a?lease=77", "v");
 
-        Assert.Equal((404, "lease-absent", "not-applied", "lease"), (answer.Status, answer.Code, answer.Outcome, answer.Field));
+        Assert.Equal(
+            (404, "lease-absent", "not-applied", "lease"),
+            (answer.Status, answer.Code, answer.Outcome, answer.Field)
+        );
         Assert.Equal(0, node.Store.Applied.Revision);
     }
 
@@ -159,7 +174,10 @@ public sealed class LeaseTests
             Assert.Equal(201, (await follower.SendAsync("PUT", $"/v1/kv/a?lease={id}", "v")).Status);
             Assert.Equal(200, (await follower.SendAsync("PUT", $"/v1/leases/{id}")).Status);
             Assert.Equal(1, (await follower.GetAsync($"/v1/leases/{id}")).Json.GetProperty("rows").GetArrayLength());
-            Assert.Equal(307, (await follower.SendAsync("PUT", $"/v1/leases/{id}", null, "Raft-Forward: never")).Status);
+            Assert.Equal(
+                307,
+                (await follower.SendAsync("PUT", $"/v1/leases/{id}", null, "Raft-Forward: never")).Status
+            );
             Assert.Equal(200, (await follower.SendAsync("DELETE", $"/v1/leases/{id}")).Status);
             Assert.Equal((404, "lease-absent"), await CodeAsync(follower.SendAsync("PUT", $"/v1/leases/{id}")));
         }
@@ -183,12 +201,16 @@ public sealed class LeaseTests
         var first = await node.SendAsync("POST", "/v1/leases", """{"ttl":"1h"}""", "Idempotency-Key: k");
         var again = await node.SendAsync("POST", "/v1/leases", """{"ttl":"1h"}""", "Idempotency-Key: k");
 
-        Assert.Equal((201, first.Text, "true", first["Location"]), (again.Status, again.Text, again["Raft-Replayed"], again["Location"]));
+        Assert.Equal(
+            (201, first.Text, "true", first["Location"]),
+            (again.Status, again.Text, again["Raft-Replayed"], again["Location"])
+        );
         Assert.Equal(1, node.Store.Applied.Revision);
     }
 
     private static async Task<long> GrantAsync(TestNode node) =>
         (await node.SendAsync("POST", "/v1/leases", """{"ttl":"1h"}""")).Json.GetProperty("id").GetInt64();
 
-    private static async Task<(int, string)> CodeAsync(Task<Answer> answer) => ((await answer).Status, (await answer).Code);
+    private static async Task<(int, string)> CodeAsync(Task<Answer> answer) =>
+        ((await answer).Status, (await answer).Code);
 }

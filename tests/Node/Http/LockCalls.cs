@@ -18,9 +18,19 @@ internal static class LockCalls
     /// <summary>Sends a request that waits.</summary>
     /// <returns>The request, once it stands in the queue.</returns>
     public static async Task<Task<Answer>> WaitingAsync(
-        TestNode through, TestNode leader, string owner, string more = "ttl=1h", string name = "a", CancellationTokenSource? leaving = null)
+        TestNode through,
+        TestNode leader,
+        string owner,
+        string more = "ttl=1h",
+        string name = "a",
+        CancellationTokenSource? leaving = null
+    )
     {
-        var waiting = SendAsync(through, $"/v1/locks/{name}?owner={owner}&wait=1h&{more}", leaving?.Token ?? TestContext.Current.CancellationToken);
+        var waiting = SendAsync(
+            through,
+            $"/v1/locks/{name}?owner={owner}&wait=1h&{more}",
+            leaving?.Token ?? TestContext.Current.CancellationToken
+        );
         await UntilAsync(leader, () => Row(leader, name)!.Waiters.Any(waiter => waiter.Owner == owner));
         return waiting;
     }
@@ -29,7 +39,12 @@ internal static class LockCalls
     {
         using var request = new HttpRequestMessage(HttpMethod.Put, target);
         using var response = await node.Http.SendAsync(request, leaving);
-        return new Answer((int)response.StatusCode, new Dictionary<string, string>(), await response.Content.ReadAsByteArrayAsync(leaving), response.Version);
+        return new Answer(
+            (int)response.StatusCode,
+            new Dictionary<string, string>(),
+            await response.Content.ReadAsByteArrayAsync(leaving),
+            response.Version
+        );
     }
 
     public static async Task UntilAsync(TestNode node, Func<bool> isSo)
@@ -66,5 +81,6 @@ internal static class LockCalls
 
     public static long Number(Answer answer, string member) => answer.Json.GetProperty(member).GetInt64();
 
-    public static async Task<(int, string)> CodeAsync(Task<Answer> answer) => ((await answer).Status, (await answer).Code);
+    public static async Task<(int, string)> CodeAsync(Task<Answer> answer) =>
+        ((await answer).Status, (await answer).Code);
 }

@@ -3,7 +3,9 @@ using static RaftCluster.Tests.Node.Http.LockCalls;
 
 namespace RaftCluster.Tests.Node.Http;
 
-/// <summary>Waiting for a lock: in order, for as long as somebody waits, across clients that leave and leaders that change.</summary>
+/// <summary>
+/// Waiting for a lock: in order, for as long as somebody waits, across clients that leave and leaders that change.
+/// </summary>
 public sealed class LockQueueTests
 {
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
@@ -36,7 +38,10 @@ public sealed class LockQueueTests
 
         var answer = await node.SendAsync("PUT", "/v1/locks/a?owner=y&wait=30ms");
 
-        Assert.Equal((409, "held", "x", true), (answer.Status, answer.Code, Text(answer, "holder"), answer.Json.GetProperty("retryable").GetBoolean()));
+        Assert.Equal(
+            (409, "held", "x", true),
+            (answer.Status, answer.Code, Text(answer, "holder"), answer.Json.GetProperty("retryable").GetBoolean())
+        );
         Assert.Empty(Waiters(node));
         Assert.Equal([1L], LeaseIds(node));
     }
@@ -51,7 +56,10 @@ public sealed class LockQueueTests
         await node.StopGentlyAsync(Cancellation);
 
         var answer = await waiting;
-        Assert.Equal((504, "unknown", true), (answer.Status, answer.Outcome, answer.Json.GetProperty("retryable").GetBoolean()));
+        Assert.Equal(
+            (504, "unknown", true),
+            (answer.Status, answer.Outcome, answer.Json.GetProperty("retryable").GetBoolean())
+        );
         Assert.Equal(["y"], Waiters(node));
     }
 
@@ -66,7 +74,9 @@ public sealed class LockQueueTests
         // Another lease of the same length that nobody keeps ends meanwhile, twice.
         for (var times = 0; times < 2; times++)
         {
-            var other = (await node.SendAsync("POST", "/v1/leases", """{"ttl":"100ms"}""")).Json.GetProperty("id").GetInt64();
+            var other = (await node.SendAsync("POST", "/v1/leases", """{"ttl":"100ms"}"""))
+                .Json.GetProperty("id")
+                .GetInt64();
             await node.WaitForEndOfLeaseAsync(other);
         }
 
@@ -209,7 +219,11 @@ public sealed class LockQueueTests
 
             leader.Consensus.LoseLeader();
             follower.Consensus.Lead();
-            leader.Consensus.Leadership = new LeadershipInfo(Role.Follower, follower.Self, follower.Consensus.Leadership.Term);
+            leader.Consensus.Leadership = new LeadershipInfo(
+                Role.Follower,
+                follower.Self,
+                follower.Consensus.Leadership.Term
+            );
 
             await follower.SendAsync("DELETE", "/v1/locks/a?owner=x");
             Assert.Equal(before.Waiters[0].Lease, Number(await first, "lease"));

@@ -4,7 +4,9 @@ using static RaftCluster.Tests.Node.Http.LockCalls;
 
 namespace RaftCluster.Tests.Node.Http;
 
-/// <summary>A lock that is asked for again, by the same owner or under the same key: the answer says what is true now.</summary>
+/// <summary>
+/// A lock that is asked for again, by the same owner or under the same key: the answer says what is true now.
+/// </summary>
 public sealed class LockRepeatTests
 {
     private const string Key = "Idempotency-Key: one";
@@ -70,10 +72,16 @@ public sealed class LockRepeatTests
         await using var node = await TestNode.LeaderAsync();
         for (var from = 0; from < 64; from += 16)
         {
-            await node.SendAsync("PUT", $"/v1/locks/a?owner=x&{string.Join('&', Enumerable.Range(from, 16).Select(at => $"guard={at}"))}");
+            await node.SendAsync(
+                "PUT",
+                $"/v1/locks/a?owner=x&{string.Join('&', Enumerable.Range(from, 16).Select(at => $"guard={at}"))}"
+            );
         }
 
-        Assert.Equal((409, "conflict", "not-applied", false), Told(await node.SendAsync("PUT", "/v1/locks/a?owner=x&guard=more", null, Key)));
+        Assert.Equal(
+            (409, "conflict", "not-applied", false),
+            Told(await node.SendAsync("PUT", "/v1/locks/a?owner=x&guard=more", null, Key))
+        );
         await node.SendAsync("DELETE", "/v1/locks/a?owner=x&guard=drop");
 
         Assert.Equal(200, (await node.SendAsync("PUT", "/v1/locks/a?owner=x&guard=more", null, Key)).Status);
@@ -112,5 +120,10 @@ public sealed class LockRepeatTests
         Assert.IsType<LeaseAnswer.Alive>(await node.Leases.GetAsync(lease, Cancellation)).Remaining;
 
     private static (int, string, string, bool) Told(Answer answer) =>
-        (answer.Status, answer.Code, answer.Outcome, answer.Json.GetProperty("retryable").ValueKind == JsonValueKind.True);
+        (
+            answer.Status,
+            answer.Code,
+            answer.Outcome,
+            answer.Json.GetProperty("retryable").ValueKind == JsonValueKind.True
+        );
 }

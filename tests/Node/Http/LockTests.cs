@@ -9,40 +9,51 @@ public sealed class LockTests
     private static readonly string _longName = new('n', 1025);
 
     /// <summary>verb, target, headers, field</summary>
-    public static TheoryData<string, string, string[], string> Malformed => new()
-    {
-        { "PUT", "/v1/locks/", [], "name" },
-        { "GET", "/v1/locks/", [], "name" },
-        { "DELETE", "/v1/locks/%ff?force=true", [], "name" },
-        { "PUT", $"/v1/locks/{_longName}", [], "name" },
-        { "PUT", "/v1/locks/a?ttl=10", [], "ttl" },
-        { "PUT", "/v1/locks/a?ttl=1ms", [], "ttl" },
-        { "PUT", "/v1/locks/a?wait=soon", [], "wait" },
-        { "PUT", "/v1/locks/a?wait=61m", [], "wait" },
-        { "PUT", "/v1/locks/a?owner=", [], "owner" },
-        { "PUT", $"/v1/locks/a?owner={new string('o', 257)}", [], "owner" },
-        { "PUT", "/v1/locks/a?guard-table=kv", [], "guard-table" },
-        { "PUT", "/v1/locks/a?guard=x&guard-table=$locks", [], "guard-table" },
-        { "PUT", $"/v1/locks/a?guard={_longName}", [], "guard" },
-        { "PUT", "/v1/locks/a?" + string.Join('&', Enumerable.Range(0, 17).Select(at => $"guard={at}")), [], "guard" },
-        { "PUT", "/v1/locks/a?fence=1", [], "fence" },
-        { "PUT", "/v1/locks/a?force=true", [], "force" },
-        { "PUT", "/v1/locks/a", ["If-None-Match: *"], "If-None-Match" },
-        { "PUT", "/v1/locks/a", ["Raft-Durability: leader"], "Raft-Durability" },
-        { "GET", "/v1/locks/a?owner=me", [], "owner" },
-        { "DELETE", "/v1/locks/a", [], "owner" },
-        { "DELETE", "/v1/locks/a?force=false", [], "owner" },
-        { "DELETE", "/v1/locks/a?force=maybe", [], "force" },
-        { "DELETE", "/v1/locks/a?fence=0", [], "fence" },
-        { "DELETE", "/v1/locks/a?fence=1x", [], "fence" },
-        { "DELETE", "/v1/locks/a?owner=", [], "owner" },
-        { "DELETE", "/v1/locks/a?owner=x&guard=jobs/", [], "guard" },
-        { "PUT", "/v1/kv/a?fence=1", [], "fence" },
-    };
+    public static TheoryData<string, string, string[], string> Malformed =>
+        new()
+        {
+            { "PUT", "/v1/locks/", [], "name" },
+            { "GET", "/v1/locks/", [], "name" },
+            { "DELETE", "/v1/locks/%ff?force=true", [], "name" },
+            { "PUT", $"/v1/locks/{_longName}", [], "name" },
+            { "PUT", "/v1/locks/a?ttl=10", [], "ttl" },
+            { "PUT", "/v1/locks/a?ttl=1ms", [], "ttl" },
+            { "PUT", "/v1/locks/a?wait=soon", [], "wait" },
+            { "PUT", "/v1/locks/a?wait=61m", [], "wait" },
+            { "PUT", "/v1/locks/a?owner=", [], "owner" },
+            { "PUT", $"/v1/locks/a?owner={new string('o', 257)}", [], "owner" },
+            { "PUT", "/v1/locks/a?guard-table=kv", [], "guard-table" },
+            { "PUT", "/v1/locks/a?guard=x&guard-table=$locks", [], "guard-table" },
+            { "PUT", $"/v1/locks/a?guard={_longName}", [], "guard" },
+            {
+                "PUT",
+                "/v1/locks/a?" + string.Join('&', Enumerable.Range(0, 17).Select(at => $"guard={at}")),
+                [],
+                "guard"
+            },
+            { "PUT", "/v1/locks/a?fence=1", [], "fence" },
+            { "PUT", "/v1/locks/a?force=true", [], "force" },
+            { "PUT", "/v1/locks/a", ["If-None-Match: *"], "If-None-Match" },
+            { "PUT", "/v1/locks/a", ["Raft-Durability: leader"], "Raft-Durability" },
+            { "GET", "/v1/locks/a?owner=me", [], "owner" },
+            { "DELETE", "/v1/locks/a", [], "owner" },
+            { "DELETE", "/v1/locks/a?force=false", [], "owner" },
+            { "DELETE", "/v1/locks/a?force=maybe", [], "force" },
+            { "DELETE", "/v1/locks/a?fence=0", [], "fence" },
+            { "DELETE", "/v1/locks/a?fence=1x", [], "fence" },
+            { "DELETE", "/v1/locks/a?owner=", [], "owner" },
+            { "DELETE", "/v1/locks/a?owner=x&guard=jobs/", [], "guard" },
+            { "PUT", "/v1/kv/a?fence=1", [], "fence" },
+        };
 
     [Theory]
     [MemberData(nameof(Malformed))]
-    public async Task Malformed_lock_request_is_refused_by_name_and_changes_nothing(string verb, string target, string[] headers, string field)
+    public async Task Malformed_lock_request_is_refused_by_name_and_changes_nothing(
+        string verb,
+        string target,
+        string[] headers,
+        string field
+    )
     {
         await using var node = await TestNode.LeaderAsync();
         await AcquireAsync(node, "x");
@@ -50,7 +61,10 @@ public sealed class LockTests
 
         var answer = await node.SendAsync(verb, target, null, headers);
 
-        Assert.Equal((400, "malformed", "not-applied", field), (answer.Status, answer.Code, answer.Outcome, answer.Field));
+        Assert.Equal(
+            (400, "malformed", "not-applied", field),
+            (answer.Status, answer.Code, answer.Outcome, answer.Field)
+        );
         Assert.Equal(before, node.Store.Applied);
     }
 
@@ -79,16 +93,28 @@ public sealed class LockTests
         var held = await node.SendAsync("PUT", "/v1/locks/a%2Fb?ttl=30s&owner=x");
         Assert.Equal(
             (200, "a/b", "x", 1L, 1L),
-            (held.Status, Text(held, "name"), Text(held, "owner"), Number(held, "fence"), Number(held, "lease")));
+            (held.Status, Text(held, "name"), Text(held, "owner"), Number(held, "fence"), Number(held, "lease"))
+        );
 
         var refused = await node.SendAsync("PUT", "/v1/locks/a/b?owner=y");
         Assert.Equal((409, "held", "not-applied"), (refused.Status, refused.Code, refused.Outcome));
-        Assert.Equal(("x", 1L, Text(held, "since")), (Text(refused, "holder"), Number(refused, "fence"), Text(refused, "since")));
+        Assert.Equal(
+            ("x", 1L, Text(held, "since")),
+            (Text(refused, "holder"), Number(refused, "fence"), Text(refused, "since"))
+        );
 
         var again = await node.SendAsync("PUT", "/v1/locks/a/b?owner=x");
         Assert.Equal((200, held.Text), (again.Status, again.Text));
         var shown = await node.GetAsync("/v1/locks/a/b");
-        Assert.Equal((200, "x", 1L, 0), (shown.Status, Text(shown, "owner"), Number(shown, "fence"), shown.Json.GetProperty("waiters").GetArrayLength()));
+        Assert.Equal(
+            (200, "x", 1L, 0),
+            (
+                shown.Status,
+                Text(shown, "owner"),
+                Number(shown, "fence"),
+                shown.Json.GetProperty("waiters").GetArrayLength()
+            )
+        );
         Assert.Equal("[\"a/b\"]", (await node.GetAsync("/v1/leases/1")).Json.GetProperty("locks").GetRawText());
         Assert.Equal(1, node.Store.Applied.Revision);
     }
@@ -107,14 +133,29 @@ public sealed class LockTests
         var first = await node.GetAsync("/v1/locks?prefix=jobs/&limit=1");
         var second = await node.GetAsync($"/v1/locks?prefix=jobs/&limit=1&start={Text(first, "next")}");
 
-        Assert.Equal(["jobs/a x", "jobs/b ", "other x"], all.Json.GetProperty("items").EnumerateArray().Select(found =>
-            $"{found.GetProperty("name")} {(found.TryGetProperty("owner", out var owner) ? owner : default)}"));
-        Assert.Equal(["jobs/a", "jobs/b"], new[] { first, second }.Select(page => Assert.Single(page.Json.GetProperty("items").EnumerateArray()).GetProperty("name").GetString()));
-        Assert.Equal((true, false), (first.Json.TryGetProperty("next", out _), second.Json.TryGetProperty("next", out _)));
+        Assert.Equal(
+            ["jobs/a x", "jobs/b ", "other x"],
+            all.Json.GetProperty("items")
+                .EnumerateArray()
+                .Select(found =>
+                    $"{found.GetProperty("name")} {(found.TryGetProperty("owner", out var owner) ? owner : default)}"
+                )
+        );
+        Assert.Equal(
+            ["jobs/a", "jobs/b"],
+            new[] { first, second }.Select(page =>
+                Assert.Single(page.Json.GetProperty("items").EnumerateArray()).GetProperty("name").GetString()
+            )
+        );
+        Assert.Equal(
+            (true, false),
+            (first.Json.TryGetProperty("next", out _), second.Json.TryGetProperty("next", out _))
+        );
         Assert.Equal((400, "limit"), await FieldAsync("/v1/locks?limit=0"));
         Assert.Equal((400, "owner"), await FieldAsync("/v1/locks?owner=x"));
 
-        async Task<(int, string?)> FieldAsync(string target) => await node.GetAsync(target) is var refused ? (refused.Status, refused.Field) : default;
+        async Task<(int, string?)> FieldAsync(string target) =>
+            await node.GetAsync(target) is var refused ? (refused.Status, refused.Field) : default;
     }
 
     [Fact]
@@ -128,7 +169,10 @@ public sealed class LockTests
             var fence = Number(await AcquireAsync(node, "x"), "fence");
             Assert.Equal((409, "held"), await CodeAsync(node.SendAsync("DELETE", "/v1/locks/a?owner=y")));
             Assert.Equal((409, "held"), await CodeAsync(node.SendAsync("DELETE", $"/v1/locks/a?fence={fence + 1}")));
-            Assert.Equal((409, "held"), await CodeAsync(node.SendAsync("DELETE", $"/v1/locks/a?owner=x&fence={fence + 1}")));
+            Assert.Equal(
+                (409, "held"),
+                await CodeAsync(node.SendAsync("DELETE", $"/v1/locks/a?owner=x&fence={fence + 1}"))
+            );
 
             var released = await node.SendAsync("DELETE", $"/v1/locks/a?{string.Format(null, by, fence)}");
 
@@ -148,8 +192,14 @@ public sealed class LockTests
         var fresh = await AcquireAsync(node, "y");
         var other = await node.PutAsync("a", "late", $"Raft-Fence: a;{Number(stale, "fence")}");
 
-        Assert.Equal((412, "fenced", "not-applied", "Raft-Fence"), (nobody.Status, nobody.Code, nobody.Outcome, nobody.Field));
-        Assert.Equal((412, "fenced", "not-applied", "Raft-Fence"), (other.Status, other.Code, other.Outcome, other.Field));
+        Assert.Equal(
+            (412, "fenced", "not-applied", "Raft-Fence"),
+            (nobody.Status, nobody.Code, nobody.Outcome, nobody.Field)
+        );
+        Assert.Equal(
+            (412, "fenced", "not-applied", "Raft-Fence"),
+            (other.Status, other.Code, other.Outcome, other.Field)
+        );
         Assert.Equal(201, (await node.PutAsync("a", "y", $"Raft-Fence: a;{Number(fresh, "fence")}")).Status);
         Assert.Equal("y", (await node.GetAsync("/v1/kv/a")).Text);
     }
@@ -162,11 +212,17 @@ public sealed class LockTests
         var held = await node.SendAsync("PUT", "/v1/locks/a?owner=x&guard=jobs/&guard=cron");
         var fence = $"Raft-Fence: a;{Number(held, "fence")}";
 
-        foreach (var (verb, target) in new[]
-        {
-            ("PUT", "/v1/kv/jobs/1"), ("PUT", "/v1/kv/jobs/2?ttl=1h"), ("DELETE", "/v1/kv/jobs/1"), ("DELETE", "/v1/kv?prefix=j"),
-            ("DELETE", "/v1/kv?all=true"), ("PUT", "/v1/kv/cronos"),
-        })
+        foreach (
+            var (verb, target) in new[]
+            {
+                ("PUT", "/v1/kv/jobs/1"),
+                ("PUT", "/v1/kv/jobs/2?ttl=1h"),
+                ("DELETE", "/v1/kv/jobs/1"),
+                ("DELETE", "/v1/kv?prefix=j"),
+                ("DELETE", "/v1/kv?all=true"),
+                ("PUT", "/v1/kv/cronos"),
+            }
+        )
         {
             var refused = await node.SendAsync(verb, target, verb == "PUT" ? "new" : null);
             Assert.Equal((412, "fenced", "not-applied"), (refused.Status, refused.Code, refused.Outcome));
@@ -198,8 +254,16 @@ public sealed class LockTests
         var whileFree = Text(await node.PutAsync("jobs/1", "v"), "detail")!;
         var stale = Text(await node.PutAsync("jobs/1", "v", $"Raft-Fence: a%2Fb;{Number(held, "fence")}"), "detail")!;
 
-        Assert.StartsWith("what it writes is guarded by the lock 'a/b', which is held with fence 1", whileHeld, StringComparison.Ordinal);
-        Assert.StartsWith("what it writes is guarded by the lock 'a/b', which is not held", whileFree, StringComparison.Ordinal);
+        Assert.StartsWith(
+            "what it writes is guarded by the lock 'a/b', which is held with fence 1",
+            whileHeld,
+            StringComparison.Ordinal
+        );
+        Assert.StartsWith(
+            "what it writes is guarded by the lock 'a/b', which is not held",
+            whileFree,
+            StringComparison.Ordinal
+        );
         Assert.StartsWith("nobody holds the lock 'a/b'", stale, StringComparison.Ordinal);
         const string Way = "DELETE /v1/locks/a%2Fb?force=true&guard=drop";
         Assert.Contains(Way, whileFree, StringComparison.Ordinal);
@@ -227,7 +291,10 @@ public sealed class LockTests
         await using var node = await TestNode.LeaderAsync();
         node.Consensus.LoseLeader();
 
-        Assert.Equal((503, "no-leader"), await CodeAsync(node.SendAsync("PUT", "/v1/locks/a", null, "Raft-Wait: 50ms")));
+        Assert.Equal(
+            (503, "no-leader"),
+            await CodeAsync(node.SendAsync("PUT", "/v1/locks/a", null, "Raft-Wait: 50ms"))
+        );
         Assert.Equal(0, node.Store.Applied.Revision);
     }
 

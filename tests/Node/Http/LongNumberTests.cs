@@ -95,8 +95,14 @@ public sealed class LongNumberTests
         return await ReadAsync(node);
     }
 
-    private static async Task<int> AddAsync(TestNode node, string by) => (await node.SendAsync(
-        "POST", "/v1/txn", $$"""{"then":[{"op":"add","table":"t","key":"k","column":"n","by":{{by}}}]}""")).Status;
+    private static async Task<int> AddAsync(TestNode node, string by) =>
+        (
+            await node.SendAsync(
+                "POST",
+                "/v1/txn",
+                $$"""{"then":[{"op":"add","table":"t","key":"k","column":"n","by":{{by}}}]}"""
+            )
+        ).Status;
 
     private static async Task<TestNode> StartAsync(string table)
     {

@@ -12,7 +12,12 @@ public sealed class MembersTests
     [InlineData("POST", "/v1/members/n1", 405, "method-not-allowed")]
     [InlineData("GET", "/v1/members/n1", 405, "method-not-allowed")]
     [InlineData("DELETE", "/v1/member/n1", 404, "no-such-resource")]
-    public async Task Unknown_member_resource_or_verb_is_refused_and_changes_nothing(string verb, string target, int status, string code)
+    public async Task Unknown_member_resource_or_verb_is_refused_and_changes_nothing(
+        string verb,
+        string target,
+        int status,
+        string code
+    )
     {
         await using var node = await TestNode.LeaderAsync();
         node.Consensus.AnswerToChange = change => throw new InvalidOperationException($"asked for {change}");
@@ -28,7 +33,11 @@ public sealed class MembersTests
         await using var node = await TestNode.LeaderAsync();
         node.Consensus.AnswerToChange = change => throw new InvalidOperationException($"asked for {change}");
 
-        var answer = await node.SendAsync("POST", "/v1/members", New.Replace("n9", new string('n', 5000), StringComparison.Ordinal));
+        var answer = await node.SendAsync(
+            "POST",
+            "/v1/members",
+            New.Replace("n9", new string('n', 5000), StringComparison.Ordinal)
+        );
 
         Assert.Equal((413, "too-large", "not-applied"), (answer.Status, answer.Code, answer.Outcome));
     }
@@ -47,7 +56,10 @@ public sealed class MembersTests
             Assert.Equal((200, "n1"), (answer.Status, answer["Raft-Leader"]));
             var members = answer.Json.GetProperty("members").EnumerateArray().ToArray();
             Assert.Equal(["n1", "n2"], members.Select(member => member.GetProperty("id").GetString()));
-            Assert.Equal(("voter", "auto"), (members[0].GetProperty("role").GetString(), members[0].GetProperty("promote").GetString()));
+            Assert.Equal(
+                ("voter", "auto"),
+                (members[0].GetProperty("role").GetString(), members[0].GetProperty("promote").GetString())
+            );
             Assert.Equal(0, answer.Json.GetProperty("index").GetInt64());
         }
     }
@@ -64,9 +76,15 @@ public sealed class MembersTests
         };
 
         Assert.Equal(201, (await node.SendAsync("POST", "/v1/members", New)).Status);
-        Assert.Equal(200, (await node.SendAsync("POST", "/v1/members", New.Replace("}", ""","promote":"never"}"""))).Status);
+        Assert.Equal(
+            200,
+            (await node.SendAsync("POST", "/v1/members", New.Replace("}", ""","promote":"never"}"""))).Status
+        );
         var member = new Member("n9", new Uri("http://127.0.0.1:8009"), new IPEndPoint(IPAddress.Loopback, 7009));
-        Assert.Equal([new MemberChange.Add(member, Promotion.Auto), new MemberChange.Add(member, Promotion.Never)], asked);
+        Assert.Equal(
+            [new MemberChange.Add(member, Promotion.Auto), new MemberChange.Add(member, Promotion.Never)],
+            asked
+        );
     }
 
     [Fact]
@@ -82,26 +100,40 @@ public sealed class MembersTests
             return new MembershipAnswer.Done(ConfigurationAt.Initial([leader.Self]), Changed: true);
         };
 
-        Assert.Equal(200, (await follower.SendAsync("PATCH", "/v1/members/n2", """{"role":"learner","promote":"manual"}""")).Status);
+        Assert.Equal(
+            200,
+            (await follower.SendAsync("PATCH", "/v1/members/n2", """{"role":"learner","promote":"manual"}""")).Status
+        );
         Assert.Equal(200, (await follower.SendAsync("DELETE", "/v1/members/n2")).Status);
         Assert.Equal(
-            [new MemberChange.Alter("n2") { Role = MemberRole.Learner, Promotion = Promotion.Manual }, new MemberChange.Remove("n2")], asked);
+            [
+                new MemberChange.Alter("n2") { Role = MemberRole.Learner, Promotion = Promotion.Manual },
+                new MemberChange.Remove("n2"),
+            ],
+            asked
+        );
     }
 
-    public static TheoryData<MembershipRejection, int, string, bool> Refusals => new()
-    {
-        { MembershipRejection.ChangeInProgress, 409, "change-in-progress", true },
-        { MembershipRejection.NoSuchMember, 404, "no-such-member", false },
-        { MembershipRejection.MemberExists, 409, "member-exists", false },
-        { MembershipRejection.AddressTaken, 409, "address-taken", false },
-        { MembershipRejection.WouldLoseQuorum, 409, "would-lose-quorum", false },
-        { MembershipRejection.LearnerBehind, 409, "learner-behind", true },
-        { MembershipRejection.TooManyMembers, 409, "too-many-members", false },
-    };
+    public static TheoryData<MembershipRejection, int, string, bool> Refusals =>
+        new()
+        {
+            { MembershipRejection.ChangeInProgress, 409, "change-in-progress", true },
+            { MembershipRejection.NoSuchMember, 404, "no-such-member", false },
+            { MembershipRejection.MemberExists, 409, "member-exists", false },
+            { MembershipRejection.AddressTaken, 409, "address-taken", false },
+            { MembershipRejection.WouldLoseQuorum, 409, "would-lose-quorum", false },
+            { MembershipRejection.LearnerBehind, 409, "learner-behind", true },
+            { MembershipRejection.TooManyMembers, 409, "too-many-members", false },
+        };
 
     [Theory]
     [MemberData(nameof(Refusals))]
-    public async Task A_refusal_says_why_and_that_nothing_was_done(MembershipRejection reason, int status, string code, bool retryable)
+    public async Task A_refusal_says_why_and_that_nothing_was_done(
+        MembershipRejection reason,
+        int status,
+        string code,
+        bool retryable
+    )
     {
         await using var node = await TestNode.LeaderAsync();
         node.Consensus.AnswerToChange = _ => new MembershipAnswer.Refused(reason, "because");
@@ -135,8 +167,18 @@ public sealed class MembersTests
     [InlineData("POST", "/v1/members", """{"id":"n9","url":"ftp://127.0.0.1:1","peer":"127.0.0.1:2"}""", "url")]
     [InlineData("POST", "/v1/members", """{"id":"n9","url":"http://0.0.0.0:1","peer":"127.0.0.1:2"}""", "url")]
     [InlineData("POST", "/v1/members", """{"id":"n9","url":"http://127.0.0.1:1","peer":"here"}""", "peer")]
-    [InlineData("POST", "/v1/members", """{"id":"n9","url":"http://127.0.0.1:1","peer":"127.0.0.1:2","role":"voter"}""", "role")]
-    [InlineData("POST", "/v1/members", """{"id":"n9","url":"http://127.0.0.1:1","peer":"127.0.0.1:2","promote":"soon"}""", "promote")]
+    [InlineData(
+        "POST",
+        "/v1/members",
+        """{"id":"n9","url":"http://127.0.0.1:1","peer":"127.0.0.1:2","role":"voter"}""",
+        "role"
+    )]
+    [InlineData(
+        "POST",
+        "/v1/members",
+        """{"id":"n9","url":"http://127.0.0.1:1","peer":"127.0.0.1:2","promote":"soon"}""",
+        "promote"
+    )]
     [InlineData("POST", "/v1/members", """{"id":"n9","id":"n8"}""", "id")]
     [InlineData("POST", "/v1/members", """{"id":9}""", "id")]
     [InlineData("POST", "/v1/members", """{"name":"n9"}""", "name")]
@@ -158,7 +200,12 @@ public sealed class MembersTests
     [InlineData("POST", "/v1/members", """{"id":null,"url":"http://127.0.0.1:1","peer":"127.0.0.1:2"}""", "id")]
     [InlineData("POST", "/v1/members", """{"id":"","url":"http://127.0.0.1:1","peer":"127.0.0.1:2"}""", "id")]
     [InlineData("POST", "/v1/members", """{"id":"n9","url":"http://127.0.0.1","peer":"127.0.0.1:0"}""", "peer")]
-    public async Task Malformed_member_request_is_refused_by_name(string verb, string target, string? body, string field)
+    public async Task Malformed_member_request_is_refused_by_name(
+        string verb,
+        string target,
+        string? body,
+        string field
+    )
     {
         await using var node = await TestNode.LeaderAsync();
         node.Consensus.AnswerToChange = change => throw new InvalidOperationException($"asked for {change}");

@@ -42,12 +42,14 @@ public sealed class MemoryRoomTests
     public async Task Transaction_that_defaults_make_too_long_is_refused()
     {
         await using var node = await TestNode.LeaderAsync();
-        var columns = Enumerable.Range(0, 2).Select(
-            at => $$"""{"name":"c{{at}}","type":"string","default":"{{_long[..40_000]}}"}""");
+        var columns = Enumerable
+            .Range(0, 2)
+            .Select(at => $$"""{"name":"c{{at}}","type":"string","default":"{{_long[..40_000]}}"}""");
         var defined = await node.SendAsync("PUT", "/v1/tables/t", $$"""{"columns":[{{string.Join(',', columns)}}]}""");
         Assert.Equal(201, defined.Status);
-        var puts = Enumerable.Range(0, 1000).Select(
-            at => $$$"""{"op":"put","table":"t","key":"{{{at}}}","value":{}}""");
+        var puts = Enumerable
+            .Range(0, 1000)
+            .Select(at => $$$"""{"op":"put","table":"t","key":"{{{at}}}","value":{}}""");
 
         var refused = await node.SendAsync("POST", "/v1/txn", $$"""{"then":[{{string.Join(',', puts)}}]}""");
 
@@ -61,11 +63,15 @@ public sealed class MemoryRoomTests
     public async Task Long_defaults_without_a_leader_take_the_room_of_bodies(string verb, string target, string body)
     {
         await using var node = await TestNode.LeaderAsync();
-        await node.SendAsync("PUT", "/v1/tables/t", $$"""
+        await node.SendAsync(
+            "PUT",
+            "/v1/tables/t",
+            $$"""
             {"leaderless":{},"conflicts":"merge","columns":[
               {"name":"n","type":"number","merge":"sum","default":0},
               {"name":"s","type":"string","default":"{{_long}}"}]}
-            """);
+            """
+        );
         var room = node.Services.Budgets.Bodies;
         await Eventually.HoldsAsync("the definition's room is back", () => room.Used == 0);
         var others = room.Leave(0);
@@ -133,10 +139,15 @@ public sealed class MemoryRoomTests
         Assert.Equal("overloaded", (await node.GetAsync("/v1/kv/long")).Code);
         Assert.Equal("overloaded", (await node.GetAsync("/v1/kv?prefix=l")).Code);
         Assert.Equal(
-            "overloaded", (await node.SendAsync("POST", "/v1/txn", """{"then":[{"op":"get","key":"long"}]}""")).Code);
+            "overloaded",
+            (await node.SendAsync("POST", "/v1/txn", """{"then":[{"op":"get","key":"long"}]}""")).Code
+        );
         Assert.Equal(429, (await node.SendAsync("POST", "/v3/kv/range", """{"key":"bG9uZw=="}""")).Status);
         var write = node.SendAsync(
-            "POST", "/v1/txn", """{"then":[{"op":"put","key":"short","value":"v"},{"op":"get","key":"long"}]}""");
+            "POST",
+            "/v1/txn",
+            """{"then":[{"op":"put","key":"short","value":"v"},{"op":"get","key":"long"}]}"""
+        );
         await Eventually.HoldsAsync("the transaction is done", () => node.Store.Applied.Revision == 2);
         Assert.Equal("v", (await node.GetAsync("/v1/kv/short")).Text);
         Assert.False(write.IsCompleted);
@@ -176,7 +187,10 @@ public sealed class MemoryRoomTests
         using var others = answers.Leave(1 << 20);
 
         using var unread = await node.Http2.GetAsync(
-            new Uri("/v1/kv/long", UriKind.Relative), HttpCompletionOption.ResponseHeadersRead, Cancellation);
+            new Uri("/v1/kv/long", UriKind.Relative),
+            HttpCompletionOption.ResponseHeadersRead,
+            Cancellation
+        );
 
         Assert.Equal("overloaded", (await node.GetAsync("/v1/kv/long")).Code);
         Assert.Equal(1 << 20, (await unread.Content.ReadAsByteArrayAsync(Cancellation)).Length);

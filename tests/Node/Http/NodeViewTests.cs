@@ -11,12 +11,20 @@ public sealed class NodeViewTests
     [Fact]
     public async Task Node_tells_its_settings_and_how_far_back_it_remembers()
     {
-        await using var node = await TestNode.LeaderAsync(options => options with
-        {
-            ElectionTimeout = TimeSpan.FromMilliseconds(700),
-            KeepRevisions = 5,
-            SpecifiedValues = [("election-timeout", "700ms"), ("auth-token", "hunter2"), ("tls-key", "/etc/hunter2"), ("idempotency-keys", "9")],
-        });
+        await using var node = await TestNode.LeaderAsync(options =>
+            options with
+            {
+                ElectionTimeout = TimeSpan.FromMilliseconds(700),
+                KeepRevisions = 5,
+                SpecifiedValues =
+                [
+                    ("election-timeout", "700ms"),
+                    ("auth-token", "hunter2"),
+                    ("tls-key", "/etc/hunter2"),
+                    ("idempotency-keys", "9"),
+                ],
+            }
+        );
         await node.PutAsync("a", "1");
 
         var answer = await node.GetAsync("/v1/node");
@@ -24,14 +32,26 @@ public sealed class NodeViewTests
         var json = answer.Json;
         Assert.Equal(
             ("n1", 8, 700),
-            (json.GetProperty("node").GetString(), json.GetProperty("protocol").GetInt32(),
-                json.GetProperty("electionTimeoutMs").GetDouble()));
-        Assert.Equal((86_400_000, 5), (json.GetProperty("keepHistoryMs").GetInt64(), json.GetProperty("keepRevisions").GetInt64()));
+            (
+                json.GetProperty("node").GetString(),
+                json.GetProperty("protocol").GetInt32(),
+                json.GetProperty("electionTimeoutMs").GetDouble()
+            )
+        );
+        Assert.Equal(
+            (86_400_000, 5),
+            (json.GetProperty("keepHistoryMs").GetInt64(), json.GetProperty("keepRevisions").GetInt64())
+        );
         Assert.Equal(1, json.GetProperty("history").GetProperty("revision").GetInt64());
-        Assert.InRange(json.GetProperty("now").GetDateTimeOffset(), DateTimeOffset.UtcNow.AddMinutes(-1), DateTimeOffset.UtcNow.AddMinutes(1));
+        Assert.InRange(
+            json.GetProperty("now").GetDateTimeOffset(),
+            DateTimeOffset.UtcNow.AddMinutes(-1),
+            DateTimeOffset.UtcNow.AddMinutes(1)
+        );
         Assert.Equal(
             ["auth-token=(hidden)", "election-timeout=700ms", "idempotency-keys=9", "tls-key=(hidden)"],
-            json.GetProperty("options").EnumerateObject().Select(option => $"{option.Name}={option.Value}").Order());
+            json.GetProperty("options").EnumerateObject().Select(option => $"{option.Name}={option.Value}").Order()
+        );
         Assert.DoesNotContain("hunter2", answer.Text, StringComparison.Ordinal);
     }
 

@@ -15,12 +15,17 @@ public sealed class OpenApiTests
     public void It_has_every_route_and_verb_and_no_other()
     {
         var document = ApiDocument.Root;
-        var written = document.GetProperty("paths").EnumerateObject()
-            .SelectMany(path => path.Value.EnumerateObject()
-                .Where(verb => verb.Name != "parameters")
-                .Select(verb => $"{verb.Name.ToUpperInvariant()} {path.Name}"));
-        var routed = NodeFeatures.AllRoutes
-            .SelectMany(route => route.Verbs.Select(verb => $"{verb.Verb} {route.Path}"));
+        var written = document
+            .GetProperty("paths")
+            .EnumerateObject()
+            .SelectMany(path =>
+                path.Value.EnumerateObject()
+                    .Where(verb => verb.Name != "parameters")
+                    .Select(verb => $"{verb.Name.ToUpperInvariant()} {path.Name}")
+            );
+        var routed = NodeFeatures.AllRoutes.SelectMany(route =>
+            route.Verbs.Select(verb => $"{verb.Verb} {route.Path}")
+        );
 
         Assert.Equal(routed.Order(StringComparer.Ordinal), written.Order(StringComparer.Ordinal));
     }
@@ -29,12 +34,20 @@ public sealed class OpenApiTests
     public void It_has_every_problem_and_no_other()
     {
         var document = ApiDocument.Root;
-        var written = document.GetProperty("components").GetProperty("schemas").GetProperty("Problem")
-            .GetProperty("properties").GetProperty("code").GetProperty("enum").EnumerateArray().Select(code => code.GetString()!);
+        var written = document
+            .GetProperty("components")
+            .GetProperty("schemas")
+            .GetProperty("Problem")
+            .GetProperty("properties")
+            .GetProperty("code")
+            .GetProperty("enum")
+            .EnumerateArray()
+            .Select(code => code.GetString()!);
 
         Assert.Equal(
             Enum.GetValues<ProblemCode>().Select(code => HttpCodes.Text(code).Code).Order(StringComparer.Ordinal),
-            written.Order(StringComparer.Ordinal));
+            written.Order(StringComparer.Ordinal)
+        );
     }
 
     [Fact]
@@ -43,32 +56,73 @@ public sealed class OpenApiTests
         var document = ApiDocument.Root;
         foreach (var path in document.GetProperty("paths").EnumerateObject())
         {
-            foreach (var place in path.Value.EnumerateObject().Select(member => member.Name == "parameters" ? member.Value
-                : member.Value.TryGetProperty("parameters", out var own) ? own : default).Where(list => list.ValueKind == JsonValueKind.Array))
+            foreach (
+                var place in path
+                    .Value.EnumerateObject()
+                    .Select(member =>
+                        member.Name == "parameters" ? member.Value
+                        : member.Value.TryGetProperty("parameters", out var own) ? own
+                        : default
+                    )
+                    .Where(list => list.ValueKind == JsonValueKind.Array)
+            )
             {
-                var names = place.EnumerateArray().Select(parameter => ApiDocument.Resolve(parameter))
-                    .Select(parameter => $"{parameter.GetProperty("in")} {parameter.GetProperty("name")}").ToList();
+                var names = place
+                    .EnumerateArray()
+                    .Select(parameter => ApiDocument.Resolve(parameter))
+                    .Select(parameter => $"{parameter.GetProperty("in")} {parameter.GetProperty("name")}")
+                    .ToList();
                 Assert.True(names.Distinct().Count() == names.Count, $"{path.Name}: {string.Join(", ", names)}");
             }
         }
 
-        var operations = document.GetProperty("paths").EnumerateObject().SelectMany(path => path.Value.EnumerateObject())
-            .Where(verb => verb.Name != "parameters").Select(verb => verb.Value.GetProperty("operationId").GetString()).ToList();
+        var operations = document
+            .GetProperty("paths")
+            .EnumerateObject()
+            .SelectMany(path => path.Value.EnumerateObject())
+            .Where(verb => verb.Name != "parameters")
+            .Select(verb => verb.Value.GetProperty("operationId").GetString())
+            .ToList();
         Assert.Equal(operations.Distinct().Count(), operations.Count);
         Assert.Equal(
-            document.GetProperty("components").GetProperty("schemas").GetProperty("Problem").GetProperty("properties").GetProperty("code").GetProperty("enum").GetArrayLength(),
-            Assert.Single(document.GetProperty("paths").GetProperty("/problems/{code}").GetProperty("parameters").EnumerateArray())
-                .GetProperty("schema").GetProperty("enum").GetArrayLength());
+            document
+                .GetProperty("components")
+                .GetProperty("schemas")
+                .GetProperty("Problem")
+                .GetProperty("properties")
+                .GetProperty("code")
+                .GetProperty("enum")
+                .GetArrayLength(),
+            Assert
+                .Single(
+                    document
+                        .GetProperty("paths")
+                        .GetProperty("/problems/{code}")
+                        .GetProperty("parameters")
+                        .EnumerateArray()
+                )
+                .GetProperty("schema")
+                .GetProperty("enum")
+                .GetArrayLength()
+        );
     }
 
     [Fact]
     public void It_has_every_request_header_and_every_parameter_of_a_range()
     {
         var document = ApiDocument.Root;
-        var headers = document.GetProperty("components").GetProperty("parameters").EnumerateObject()
+        var headers = document
+            .GetProperty("components")
+            .GetProperty("parameters")
+            .EnumerateObject()
             .Where(parameter => parameter.Value.GetProperty("in").GetString() == "header")
             .Select(parameter => parameter.Value.GetProperty("name").GetString()!);
-        var range = document.GetProperty("paths").GetProperty("/v1/kv").GetProperty("get").GetProperty("parameters").EnumerateArray()
+        var range = document
+            .GetProperty("paths")
+            .GetProperty("/v1/kv")
+            .GetProperty("get")
+            .GetProperty("parameters")
+            .EnumerateArray()
             .Select(parameter => ApiDocument.Resolve(parameter))
             .Where(parameter => parameter.GetProperty("in").GetString() == "query")
             .Select(parameter => parameter.GetProperty("name").GetString()!);
@@ -99,7 +153,10 @@ public sealed class OpenApiTests
                 foreach (var answer in verb.Value.GetProperty("responses").EnumerateObject())
                 {
                     var headers = ApiDocument.Resolve(answer.Value).GetProperty("headers");
-                    Assert.True(headers.TryGetProperty("Raft-Session", out _), $"{verb.Name} {path.Name} {answer.Name}");
+                    Assert.True(
+                        headers.TryGetProperty("Raft-Session", out _),
+                        $"{verb.Name} {path.Name} {answer.Name}"
+                    );
                 }
             }
         }
@@ -113,7 +170,10 @@ public sealed class OpenApiTests
         {
             var answer = await node.GetAsync($"/problems/{HttpCodes.Text(code).Code}");
 
-            Assert.Equal((200, HttpCodes.StatusOf(code)), (answer.Status, answer.Json.GetProperty("status").GetInt32()));
+            Assert.Equal(
+                (200, HttpCodes.StatusOf(code)),
+                (answer.Status, answer.Json.GetProperty("status").GetInt32())
+            );
         }
     }
 
@@ -127,7 +187,10 @@ public sealed class OpenApiTests
 
         Assert.Equal(0, OpenApiCommand.Run([], NodeFeatures.AllRoutes, printed, TextWriter.Null));
         Assert.Equal(printed.ToArray(), answer.Bytes);
-        Assert.Equal(("application/json", "3.1.0"), (answer["Content-Type"], answer.Json.GetProperty("openapi").GetString()));
+        Assert.Equal(
+            ("application/json", "3.1.0"),
+            (answer["Content-Type"], answer.Json.GetProperty("openapi").GetString())
+        );
     }
 
     [Fact]
@@ -139,17 +202,35 @@ public sealed class OpenApiTests
         Assert.Contains("standard output", error.ToString(), StringComparison.Ordinal);
     }
 
-    /// <summary>Generated clients depend on every word of the golden file: a change may add words, and takes none away.</summary>
+    /// <summary>
+    /// Generated clients depend on every word of the golden file: a change may add words, and takes none away.
+    /// </summary>
     [Fact]
     public void Routes_parameters_and_statuses_are_those_that_clients_know()
     {
-        var lines = ApiDocument.Operations.Select(operation => string.Join(
-            " | ",
-            $"{operation.Path} {operation.Verb} {operation.Json.GetProperty("operationId")}",
-            string.Join(' ', operation.Json.GetProperty("parameters").EnumerateArray().Select(ApiDocument.Resolve)
-                .Select(parameter => $"{(parameter.GetProperty("in").ValueEquals("query") ? "?" : "")}{parameter.GetProperty("name")}")),
-            string.Join(' ', operation.Json.GetProperty("responses").EnumerateObject().Select(response => response.Name))))
-            .Order(StringComparer.Ordinal).ToArray();
+        var lines = ApiDocument
+            .Operations.Select(operation =>
+                string.Join(
+                    " | ",
+                    $"{operation.Path} {operation.Verb} {operation.Json.GetProperty("operationId")}",
+                    string.Join(
+                        ' ',
+                        operation
+                            .Json.GetProperty("parameters")
+                            .EnumerateArray()
+                            .Select(ApiDocument.Resolve)
+                            .Select(parameter =>
+                                $"{(parameter.GetProperty("in").ValueEquals("query") ? "?" : "")}{parameter.GetProperty("name")}"
+                            )
+                    ),
+                    string.Join(
+                        ' ',
+                        operation.Json.GetProperty("responses").EnumerateObject().Select(response => response.Name)
+                    )
+                )
+            )
+            .Order(StringComparer.Ordinal)
+            .ToArray();
         var golden = Path.Combine(Repository.Root, "tests/Node/Http/golden/endpoints.txt");
         if (Environment.GetEnvironmentVariable("RAFT_REWRITE_GOLDEN") == "1")
         {
@@ -162,7 +243,8 @@ public sealed class OpenApiTests
     [Fact]
     public void Every_problem_is_named_by_some_operation()
     {
-        var named = ApiDocument.Operations.SelectMany(operation => operation.Json.GetProperty("responses").EnumerateObject())
+        var named = ApiDocument
+            .Operations.SelectMany(operation => operation.Json.GetProperty("responses").EnumerateObject())
             .SelectMany(response => ApiDocument.CodesOf(response.Value));
 
         Assert.Empty(Enum.GetValues<ProblemCode>().Select(code => HttpCodes.Text(code).Code).Except(named));
@@ -175,8 +257,14 @@ public sealed class OpenApiTests
         var limit = Parameter.InQuery("limit", Schema.Int, "The most things.");
         var twins = Schema.OneOf(Schema.Named("Thing", Schema.Int), Schema.Named("Thing", Schema.Text));
 
-        Assert.Equal("GET /things/{id}: its InPath parameters are not those of the path", Refusal("/things/{id}", spec));
-        Assert.Equal("GET /things: a parameter is there twice", Refusal("/things", spec with { Parameters = [limit, limit] }));
+        Assert.Equal(
+            "GET /things/{id}: its InPath parameters are not those of the path",
+            Refusal("/things/{id}", spec)
+        );
+        Assert.Equal(
+            "GET /things: a parameter is there twice",
+            Refusal("/things", spec with { Parameters = [limit, limit] })
+        );
         Assert.Equal("HEAD /things: the id getThing is taken", Refusal("/things", spec with { HeadId = spec.Id }));
         Assert.Equal("two schemas are named Thing", Refusal("/things", spec with { Body = Body.Json(twins) }));
 
@@ -184,7 +272,11 @@ public sealed class OpenApiTests
         {
             // Routes are numbered as they are made, and the real ones must come first.
             var handler = Routes.Changes.Verbs[0].Handler;
-            return Assert.Throws<InvalidOperationException>(() => OpenApiDocument.Generate([new(path, RouteVerb.Get(handler, () => spec))])).Message;
+            return Assert
+                .Throws<InvalidOperationException>(() =>
+                    OpenApiDocument.Generate([new(path, RouteVerb.Get(handler, () => spec))])
+                )
+                .Message;
         }
     }
 
@@ -195,14 +287,32 @@ public sealed class OpenApiTests
     [InlineData("Cluster", "members", true, """{"type":"array","items":{"$ref":"#/components/schemas/Member"}}""")]
     [InlineData("Member", "role", true, """{"type":"string","enum":["voter","learner"]}""")]
     [InlineData("Member", "lag", true, """{"type":["integer","null"],"format":"int64"}""")]
-    [InlineData("ListedMember", "lag", false, """{"type":"integer","format":"int64","description":"How many entries it lacks."}""")]
-    [InlineData("Members", "id", false, """{"type":"number","description":"clusterId as an unsigned number of 64 bits, which JavaScript rounds."}""")]
-    public void Member_of_a_record_is_described_as_it_is_written(string name, string member, bool isRequired, string expected)
+    [InlineData(
+        "ListedMember",
+        "lag",
+        false,
+        """{"type":"integer","format":"int64","description":"How many entries it lacks."}"""
+    )]
+    [InlineData(
+        "Members",
+        "id",
+        false,
+        """{"type":"number","description":"clusterId as an unsigned number of 64 bits, which JavaScript rounds."}"""
+    )]
+    public void Member_of_a_record_is_described_as_it_is_written(
+        string name,
+        string member,
+        bool isRequired,
+        string expected
+    )
     {
         var schema = ApiDocument.Find($"#/components/schemas/{name}");
 
         Assert.Equal(expected, JsonSerializer.Serialize(schema.GetProperty("properties").GetProperty(member)));
-        Assert.Equal(isRequired, schema.GetProperty("required").EnumerateArray().Any(required => required.ValueEquals(member)));
+        Assert.Equal(
+            isRequired,
+            schema.GetProperty("required").EnumerateArray().Any(required => required.ValueEquals(member))
+        );
     }
 
     private static void Collect(JsonElement element, List<string> references)

@@ -8,20 +8,21 @@ namespace RaftCluster.Tests.Node.Http;
 public sealed class OpeningTests
 {
     /// <summary>what comes, what is spoken (null: the connection ended too early to tell)</summary>
-    public static TheoryData<string, string?> Begins => new()
-    {
-        { "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "Http2" },
-        { "GET / HTTP/1.1\r\n", "Other" },
-        { "PUT / HTTP/1.1\r\n", "Other" },
-        { "PRI * HTTP/1.1\r\n", "Other" },
-        { "PRI * HTTP/2.1\r\n", "Other" },
-        { "x", "Other" },
-        { "PRI * HTTP/2", "Other" },
-        { "", null },
-        { "\u0016\u0003\u0001\u0002", "Tls" },
-        { "\u0016\0\0\0", "Other" },
-        { "\u0016", "Other" },
-    };
+    public static TheoryData<string, string?> Begins =>
+        new()
+        {
+            { "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "Http2" },
+            { "GET / HTTP/1.1\r\n", "Other" },
+            { "PUT / HTTP/1.1\r\n", "Other" },
+            { "PRI * HTTP/1.1\r\n", "Other" },
+            { "PRI * HTTP/2.1\r\n", "Other" },
+            { "x", "Other" },
+            { "PRI * HTTP/2", "Other" },
+            { "", null },
+            { "\u0016\u0003\u0001\u0002", "Tls" },
+            { "\u0016\0\0\0", "Other" },
+            { "\u0016", "Other" },
+        };
 
     [Theory]
     [MemberData(nameof(Begins))]

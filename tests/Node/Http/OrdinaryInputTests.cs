@@ -11,7 +11,11 @@ public sealed class OrdinaryInputTests
     [InlineData("PUT", "/v1/subscriptions/s", """{"from":0.0}""", 201)]
     [InlineData("POST", "/v1/txn", """{"if":[{"key":"a","revision":0.00}],"then":[{"op":"get","key":"a"}]}""", 200)]
     public async Task Numbers_may_have_a_fraction_of_zeros_and_words_any_case(
-        string verb, string target, string body, int status)
+        string verb,
+        string target,
+        string body,
+        int status
+    )
     {
         await using var node = await TestNode.LeaderAsync();
 

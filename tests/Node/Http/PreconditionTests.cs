@@ -4,28 +4,29 @@ namespace RaftCluster.Tests.Node.Http;
 public sealed class PreconditionTests
 {
     /// <summary>key, condition, whether a write is accepted</summary>
-    public static TheoryData<string, string, bool> Conditions => new()
-    {
-        { "a", "If-Match: \"2\"", true },
-        { "a", "If-Match: \"1\"", false },
-        { "a", "If-Match: \"1\", \"2\"", true },
-        { "a", "If-Match:\"1\" ,\"2\"", true },
-        { "a", "If-Match: W/\"2\"", false },
-        { "a", "If-Match: \"02\"", false },
-        { "a", "If-Match: \"abc\"", false },
-        { "a", "If-Match: *", true },
-        { "b", "If-Match: *", false },
-        { "b", "If-Match: \"2\"", false },
-        { "a", "If-None-Match: *", false },
-        { "b", "If-None-Match: *", true },
-        { "a", "If-None-Match: \"2\"", false },
-        { "a", "If-None-Match: W/\"2\"", false },
-        { "a", "If-None-Match: \"1\"", true },
-        { "a", "If-None-Match: \"abc\", \"1\"", true },
-        { "a", "If-Match: \"2\",", true },
-        { "a", "If-Match: , ,\"1\",, \"2\" ,", true },
-        { "b", "If-None-Match: \"2\"", true },
-    };
+    public static TheoryData<string, string, bool> Conditions =>
+        new()
+        {
+            { "a", "If-Match: \"2\"", true },
+            { "a", "If-Match: \"1\"", false },
+            { "a", "If-Match: \"1\", \"2\"", true },
+            { "a", "If-Match:\"1\" ,\"2\"", true },
+            { "a", "If-Match: W/\"2\"", false },
+            { "a", "If-Match: \"02\"", false },
+            { "a", "If-Match: \"abc\"", false },
+            { "a", "If-Match: *", true },
+            { "b", "If-Match: *", false },
+            { "b", "If-Match: \"2\"", false },
+            { "a", "If-None-Match: *", false },
+            { "b", "If-None-Match: *", true },
+            { "a", "If-None-Match: \"2\"", false },
+            { "a", "If-None-Match: W/\"2\"", false },
+            { "a", "If-None-Match: \"1\"", true },
+            { "a", "If-None-Match: \"abc\", \"1\"", true },
+            { "a", "If-Match: \"2\",", true },
+            { "a", "If-Match: , ,\"1\",, \"2\" ,", true },
+            { "b", "If-None-Match: \"2\"", true },
+        };
 
     [Theory, Long]
     [MemberData(nameof(Conditions))]
@@ -36,7 +37,12 @@ public sealed class PreconditionTests
         var answer = await node.PutAsync(key, "new", condition);
 
         AssertDecided(node, answer, key, accepted);
-        Assert.Equal(accepted ? "new" : key == "a" ? "two" : "absent", await ValueAsync(node, key));
+        Assert.Equal(
+            accepted ? "new"
+                : key == "a" ? "two"
+                : "absent",
+            await ValueAsync(node, key)
+        );
     }
 
     [Theory]
@@ -94,11 +100,18 @@ public sealed class PreconditionTests
         var tag = (await node.SendAsync("PUT", "/v1/tables/t/rows/r", """{"n":1}"""))["ETag"];
         Assert.Equal(304, (await node.GetAsync("/v1/tables/t/rows/r", $"If-None-Match: {tag}")).Status);
 
-        await node.SendAsync("PUT", "/v1/tables/t", """{"columns":[{"name":"n","type":"number"},{"name":"m","type":"number","default":2}]}""");
+        await node.SendAsync(
+            "PUT",
+            "/v1/tables/t",
+            """{"columns":[{"name":"n","type":"number"},{"name":"m","type":"number","default":2}]}"""
+        );
 
         Assert.Equal("""{"n":1,"m":2}""", (await node.GetAsync("/v1/tables/t/rows/r", $"If-None-Match: {tag}")).Text);
         // The row itself is as it was: a write that is meant for it goes on.
-        Assert.Equal(200, (await node.SendAsync("PUT", "/v1/tables/t/rows/r", """{"n":3,"m":4}""", $"If-Match: {tag}")).Status);
+        Assert.Equal(
+            200,
+            (await node.SendAsync("PUT", "/v1/tables/t/rows/r", """{"n":3,"m":4}""", $"If-Match: {tag}")).Status
+        );
     }
 
     [Fact]

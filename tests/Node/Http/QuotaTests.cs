@@ -6,17 +6,26 @@ namespace RaftCluster.Tests.Node.Http;
 public sealed class QuotaTests
 {
     /// <summary>verb, target, body: what would make the table too large</summary>
-    public static TheoryData<string, string, string> TooMuch => new()
-    {
-        { "PUT", "/v1/tables/t/rows/c", """{"n":1}""" },
-        { "POST", "/v1/tables/t/rows", """{"n":1}""" },
-        { "POST", "/v1/txn", """{"then":[{"op":"put","table":"t","key":"c","value":{"n":1}}]}""" },
-        { "POST", "/v1/txn", """{"then":[{"op":"put","key":"x","value":"1"},{"op":"put","table":"t","key":"c","value":{"n":1}}]}""" },
-        { "PUT", "/v1/tables/t/rows/c?ttl=30s", """{"n":1}""" },
-    };
+    public static TheoryData<string, string, string> TooMuch =>
+        new()
+        {
+            { "PUT", "/v1/tables/t/rows/c", """{"n":1}""" },
+            { "POST", "/v1/tables/t/rows", """{"n":1}""" },
+            { "POST", "/v1/txn", """{"then":[{"op":"put","table":"t","key":"c","value":{"n":1}}]}""" },
+            {
+                "POST",
+                "/v1/txn",
+                """{"then":[{"op":"put","key":"x","value":"1"},{"op":"put","table":"t","key":"c","value":{"n":1}}]}"""
+            },
+            { "PUT", "/v1/tables/t/rows/c?ttl=30s", """{"n":1}""" },
+        };
 
     [Theory, MemberData(nameof(TooMuch))]
-    public async Task Write_beyond_the_quota_is_refused_by_name_and_changes_nothing(string verb, string target, string body)
+    public async Task Write_beyond_the_quota_is_refused_by_name_and_changes_nothing(
+        string verb,
+        string target,
+        string body
+    )
     {
         await using var node = await StartAsync("""{"columns":[{"name":"n","type":"number"}],"maxRows":2}""");
         var revision = node.Store.Applied.Revision;
@@ -24,7 +33,10 @@ public sealed class QuotaTests
         var answer = await node.SendAsync(verb, target, body, "Content-Type: application/json");
 
         Assert.Equal((507, "quota-exceeded", "not-applied"), (answer.Status, answer.Code, answer.Outcome));
-        Assert.Equal("table 't' may hold 2 rows (maxRows), and holds 2: this would make it 3", answer.Json.GetProperty("detail").GetString());
+        Assert.Equal(
+            "table 't' may hold 2 rows (maxRows), and holds 2: this would make it 3",
+            answer.Json.GetProperty("detail").GetString()
+        );
         Assert.False(answer.Json.GetProperty("retryable").GetBoolean());
         Assert.Equal(revision, node.Store.Applied.Revision);
     }
@@ -32,10 +44,15 @@ public sealed class QuotaTests
     [Fact]
     public async Task Write_that_fits_the_quota_or_makes_room_succeeds()
     {
-        await using var node = await StartAsync("""{"columns":[{"name":"n","type":"number"}],"maxRows":2,"maxBytes":100}""");
+        await using var node = await StartAsync(
+            """{"columns":[{"name":"n","type":"number"}],"maxRows":2,"maxBytes":100}"""
+        );
 
         Assert.Equal(200, (await node.SendAsync("PUT", "/v1/tables/t/rows/a", """{"n":7}""")).Status);
-        Assert.Equal(507, (await node.SendAsync("PUT", "/v1/tables/t/rows/a", $$"""{"n":{{new string('1', 90)}}}""")).Status);
+        Assert.Equal(
+            507,
+            (await node.SendAsync("PUT", "/v1/tables/t/rows/a", $$"""{"n":{{new string('1', 90)}}}""")).Status
+        );
         Assert.Equal(200, (await node.SendAsync("DELETE", "/v1/tables/t/rows/a")).Status);
         Assert.Equal(201, (await node.SendAsync("PUT", "/v1/tables/t/rows/c", """{"n":7}""")).Status);
     }
@@ -50,7 +67,10 @@ public sealed class QuotaTests
         Assert.Equal((507, 507, "true"), (first.Status, again.Status, again["Raft-Replayed"]));
 
         var definition = await node.GetAsync("/v1/tables/t");
-        Assert.Equal((2, 1000), (definition.Json.GetProperty("maxRows").GetInt64(), definition.Json.GetProperty("maxBytes").GetInt64()));
+        Assert.Equal(
+            (2, 1000),
+            (definition.Json.GetProperty("maxRows").GetInt64(), definition.Json.GetProperty("maxBytes").GetInt64())
+        );
         Assert.Equal(200, (await node.SendAsync("PUT", "/v1/tables/t", definition.Text)).Status);
 
         var list = (await node.GetAsync("/v1/tables")).Json.GetProperty("items").EnumerateArray().ToList();
@@ -58,15 +78,16 @@ public sealed class QuotaTests
     }
 
     /// <summary>verb, target, body: what would make kv too large</summary>
-    public static TheoryData<string, string, string> TooMuchForKv => new()
-    {
-        { "PUT", "/v1/kv/c", "1" },
-        { "PUT", "/v1/kv/c?ttl=30s", "1" },
-        { "PUT", "/v1/tables/kv/rows/c", "1" },
-        { "POST", "/v1/tables/kv/rows", "1" },
-        { "POST", "/v1/txn", """{"then":[{"op":"put","key":"c","value":"1"}]}""" },
-        { "POST", "/v1/txn", """{"then":[{"op":"add","key":"c"}]}""" },
-    };
+    public static TheoryData<string, string, string> TooMuchForKv =>
+        new()
+        {
+            { "PUT", "/v1/kv/c", "1" },
+            { "PUT", "/v1/kv/c?ttl=30s", "1" },
+            { "PUT", "/v1/tables/kv/rows/c", "1" },
+            { "POST", "/v1/tables/kv/rows", "1" },
+            { "POST", "/v1/txn", """{"then":[{"op":"put","key":"c","value":"1"}]}""" },
+            { "POST", "/v1/txn", """{"then":[{"op":"add","key":"c"}]}""" },
+        };
 
     [Theory, MemberData(nameof(TooMuchForKv))]
     public async Task Kv_has_a_quota_too_and_every_write_holds_to_it(string verb, string target, string body)
@@ -77,7 +98,10 @@ public sealed class QuotaTests
         var answer = await node.SendAsync(verb, target, body);
 
         Assert.Equal((507, "quota-exceeded", "not-applied"), (answer.Status, answer.Code, answer.Outcome));
-        Assert.Equal("table 'kv' may hold 2 rows (maxRows), and holds 2: this would make it 3", answer.Json.GetProperty("detail").GetString());
+        Assert.Equal(
+            "table 'kv' may hold 2 rows (maxRows), and holds 2: this would make it 3",
+            answer.Json.GetProperty("detail").GetString()
+        );
         Assert.Equal(revision, node.Store.Applied.Revision);
     }
 
@@ -86,12 +110,19 @@ public sealed class QuotaTests
     {
         await using var node = await StartKvAsync("""{"maxRows":2}""");
 
-        var answer = await node.SendAsync("POST", "/v1/batch", """
+        var answer = await node.SendAsync(
+            "POST",
+            "/v1/batch",
+            """
             {"items":[{"op":"put","key":"c","value":"1"},{"op":"put","key":"a","value":"2"},{"op":"delete","key":"a"},
               {"op":"put","key":"c","value":"1"},{"then":[{"op":"put","key":"d","value":"1"}]},{"op":"put","key":"e","value":"1","idempotencyKey":"e"}]}
-            """);
+            """
+        );
 
-        Assert.Equal([507, 200, 200, 201, 507, 507], answer.Json.GetProperty("items").EnumerateArray().Select(item => item.GetProperty("status").GetInt32()));
+        Assert.Equal(
+            [507, 200, 200, 201, 507, 507],
+            answer.Json.GetProperty("items").EnumerateArray().Select(item => item.GetProperty("status").GetInt32())
+        );
         Assert.Equal(200, (await node.SendAsync("DELETE", "/v1/kv?all=true")).Status);
     }
 
@@ -99,18 +130,25 @@ public sealed class QuotaTests
     public async Task Quota_of_kv_is_set_shown_changed_on_a_condition_and_removed()
     {
         await using var node = await TestNode.LeaderAsync();
-        Assert.Equal("""{"name":"kv","builtIn":true,"key":"given","rows":0,"bytes":0}""", (await node.GetAsync("/v1/tables/kv")).Text);
+        Assert.Equal(
+            """{"name":"kv","builtIn":true,"key":"given","rows":0,"bytes":0}""",
+            (await node.GetAsync("/v1/tables/kv")).Text
+        );
         await node.SendAsync("PUT", "/v1/kv/a", "12");
 
         // kv was there before: this makes no table.
         var set = await node.SendAsync("PUT", "/v1/tables/kv", """{"name":"kv","maxRows":1,"maxBytes":null}""");
         Assert.Equal((200, """{"revision":2,"version":1}""", "\"2\""), (set.Status, set.Text, set["ETag"]));
-        const string shown = """{"name":"kv","builtIn":true,"key":"given","maxRows":1,"rows":1,"bytes":3,"revision":2,"created":2,"version":1}""";
+        const string shown =
+            """{"name":"kv","builtIn":true,"key":"given","maxRows":1,"rows":1,"bytes":3,"revision":2,"created":2,"version":1}""";
         var read = await node.GetAsync("/v1/tables/kv", "If-None-Match: \"2\"");
         // What it holds changes without a new definition, so there is no entity tag.
         Assert.Equal((200, shown, ""), (read.Status, read.Text, read["ETag"] ?? ""));
         Assert.Equal($$"""{"revision":2,"items":[{{shown}}]}""", (await node.GetAsync("/v1/tables")).Text);
-        Assert.Equal("""{"revision":1,"items":[{"name":"kv","builtIn":true,"key":"given"}]}""", (await node.GetAsync("/v1/tables?rev=1")).Text);
+        Assert.Equal(
+            """{"revision":1,"items":[{"name":"kv","builtIn":true,"key":"given"}]}""",
+            (await node.GetAsync("/v1/tables?rev=1")).Text
+        );
         Assert.Equal(507, (await node.SendAsync("PUT", "/v1/kv/b", "1")).Status);
         Assert.Equal("""{"key":"given","maxRows":1}""", (await node.GetAsync("/v1/tables/$tables/rows/kv")).Text);
         Assert.Equal("12", (await node.GetAsync("/v1/tables/kv/rows/a")).Text);
@@ -120,7 +158,9 @@ public sealed class QuotaTests
         Assert.Equal(200, (await node.SendAsync("PUT", "/v1/tables/kv", "{}", "If-Match: \"2\"")).Status);
         Assert.Equal(201, (await node.SendAsync("PUT", "/v1/kv/b", "1")).Status);
         Assert.Equal(
-            """{"name":"kv","builtIn":true,"key":"given","rows":2,"bytes":5,"revision":3,"created":2,"version":2}""", (await node.GetAsync("/v1/tables/kv")).Text);
+            """{"name":"kv","builtIn":true,"key":"given","rows":2,"bytes":5,"revision":3,"created":2,"version":2}""",
+            (await node.GetAsync("/v1/tables/kv")).Text
+        );
     }
 
     [Theory]
@@ -173,5 +213,9 @@ public sealed class QuotaTests
     }
 
     private static (string?, long, long) Use(JsonElement table) =>
-        (table.GetProperty("name").GetString(), table.GetProperty("rows").GetInt64(), table.GetProperty("bytes").GetInt64());
+        (
+            table.GetProperty("name").GetString(),
+            table.GetProperty("rows").GetInt64(),
+            table.GetProperty("bytes").GetInt64()
+        );
 }

@@ -11,24 +11,25 @@ namespace RaftCluster.Tests.Node.Http;
 public sealed class RangeTests
 {
     /// <summary>query, keys</summary>
-    public static TheoryData<string, string> Queries => new()
-    {
-        { "", "a a/1 a/2 b c" },
-        { "prefix=", "a a/1 a/2 b c" },
-        { "prefix=a", "a a/1 a/2" },
-        { "prefix=a%2F", "a/1 a/2" },
-        { "prefix=x", "" },
-        { "start=a/2", "a/2 b c" },
-        { "end=a/2", "a a/1" },
-        { "start=a/1&end=c", "a/1 a/2 b" },
-        { "start=b&end=b", "" },
-        { "start=b&end=", "b c" },
-        { "order=desc", "c b a/2 a/1 a" },
-        { "order=desc&start=a/1&end=c&limit=2", "b a/2" },
-        { "limit=2", "a a/1" },
-        { "rev=2", "a a/1" },
-        { "prefix=a&rev=1", "a" },
-    };
+    public static TheoryData<string, string> Queries =>
+        new()
+        {
+            { "", "a a/1 a/2 b c" },
+            { "prefix=", "a a/1 a/2 b c" },
+            { "prefix=a", "a a/1 a/2" },
+            { "prefix=a%2F", "a/1 a/2" },
+            { "prefix=x", "" },
+            { "start=a/2", "a/2 b c" },
+            { "end=a/2", "a a/1" },
+            { "start=a/1&end=c", "a/1 a/2 b" },
+            { "start=b&end=b", "" },
+            { "start=b&end=", "b c" },
+            { "order=desc", "c b a/2 a/1 a" },
+            { "order=desc&start=a/1&end=c&limit=2", "b a/2" },
+            { "limit=2", "a a/1" },
+            { "rev=2", "a a/1" },
+            { "prefix=a&rev=1", "a" },
+        };
 
     [Theory]
     [MemberData(nameof(Queries))]
@@ -42,7 +43,9 @@ public sealed class RangeTests
         Assert.Equal(keys, Keys(answer));
         Assert.Equal(5, answer.Revision);
         Assert.Equal("0", answer["Raft-Staleness"]);
-        var count = (await node.GetAsync($"/v1/kv?count=true&{query.Replace("limit=2", "", StringComparison.Ordinal)}")).Json;
+        var count = (
+            await node.GetAsync($"/v1/kv?count=true&{query.Replace("limit=2", "", StringComparison.Ordinal)}")
+        ).Json;
         if (!query.Contains("limit", StringComparison.Ordinal))
         {
             Assert.Equal(keys.Length == 0 ? 0 : keys.Split(' ').Length, count.GetProperty("count").GetInt64());
@@ -54,15 +57,26 @@ public sealed class RangeTests
     {
         await using var node = await TestNode.LeaderAsync();
         await FillAsync(node, """{"op":"put","key":"many/KEY","value":"v"}""");
-        var both = await node.SendAsync("POST", "/v1/txn", """{"then":[{"op":"range","prefix":"many/","limit":1},{"op":"deleteRange","prefix":"many/"}]}""");
+        var both = await node.SendAsync(
+            "POST",
+            "/v1/txn",
+            """{"then":[{"op":"range","prefix":"many/","limit":1},{"op":"deleteRange","prefix":"many/"}]}"""
+        );
         Assert.Contains("1200", both.Json.GetProperty("results")[1].GetRawText(), StringComparison.Ordinal);
         Assert.False(node.Store.IsSettled);
         Assert.Equal("", Keys(await node.GetAsync("/v1/kv")));
         _ = node.Store.Settle(long.MaxValue, long.MaxValue, TestContext.Current.CancellationToken);
 
         await FillAsync(node, """{"op":"put","key":"more/KEY","value":"v"}""");
-        var request = new DeleteRangeRequest { Key = ByteString.CopyFromUtf8("more/"), RangeEnd = ByteString.CopyFromUtf8("more0") };
-        Assert.Equal(1_200, (await new EtcdClient(node).CallAsync<DeleteRangeResponse>("KV/DeleteRange", request)).Deleted);
+        var request = new DeleteRangeRequest
+        {
+            Key = ByteString.CopyFromUtf8("more/"),
+            RangeEnd = ByteString.CopyFromUtf8("more0"),
+        };
+        Assert.Equal(
+            1_200,
+            (await new EtcdClient(node).CallAsync<DeleteRangeResponse>("KV/DeleteRange", request)).Deleted
+        );
         Assert.False(node.Store.IsSettled);
         Assert.Equal("", Keys(await node.GetAsync("/v1/kv")));
     }
@@ -87,10 +101,16 @@ public sealed class RangeTests
 
         var gone = await node.SendAsync("DELETE", "/v1/kv?prefix=many/");
 
-        Assert.Equal((200, before + 2, 1_200), (gone.Status, gone.Revision, gone.Json.GetProperty("deleted").GetInt64()));
+        Assert.Equal(
+            (200, before + 2, 1_200),
+            (gone.Status, gone.Revision, gone.Json.GetProperty("deleted").GetInt64())
+        );
         Assert.Equal(isOlder, node.Store.IsSettled);
         Assert.Equal("stays", Keys(await node.GetAsync("/v1/kv")));
-        Assert.Equal(1_200, (await node.GetAsync($"/v1/kv?count=true&prefix=many/&rev={before}")).Json.GetProperty("count").GetInt64());
+        Assert.Equal(
+            1_200,
+            (await node.GetAsync($"/v1/kv?count=true&prefix=many/&rev={before}")).Json.GetProperty("count").GetInt64()
+        );
     }
 
     [Fact]
@@ -117,7 +137,12 @@ public sealed class RangeTests
         foreach (var part in Enumerable.Range(1_000, 1_200).Chunk(600))
         {
             var items = string.Join(',', part.Select(key => item.Replace("KEY", $"{key}", StringComparison.Ordinal)));
-            var answer = await node.SendAsync("POST", "/v1/batch", $$"""{"items":[{{items}}]}""", "Content-Type: application/json");
+            var answer = await node.SendAsync(
+                "POST",
+                "/v1/batch",
+                $$"""{"items":[{{items}}]}""",
+                "Content-Type: application/json"
+            );
             Assert.True(answer.Status == 200, answer.Text);
             revision = answer.Revision;
         }
@@ -134,8 +159,14 @@ public sealed class RangeTests
 
         var items = (await node.GetAsync("/v1/kv")).Json.GetProperty("items");
 
-        Assert.Equal("""{"key":"t","value":"\"x\" <€>\n","contentType":"text/plain","revision":1,"created":1,"version":1}""", items[0].GetRawText());
-        Assert.Equal("""{"key":"u","value64":"/wA=","contentType":null,"revision":2,"created":2,"version":1}""", items[1].GetRawText());
+        Assert.Equal(
+            """{"key":"t","value":"\"x\" <€>\n","contentType":"text/plain","revision":1,"created":1,"version":1}""",
+            items[0].GetRawText()
+        );
+        Assert.Equal(
+            """{"key":"u","value64":"/wA=","contentType":null,"revision":2,"created":2,"version":1}""",
+            items[1].GetRawText()
+        );
         var keys = (await node.GetAsync("/v1/kv?keys=true")).Json.GetProperty("items");
         Assert.Equal("""{"key":"t","revision":1,"created":1,"version":1}""", keys[0].GetRawText());
     }
@@ -155,10 +186,16 @@ public sealed class RangeTests
         string? next = null;
         do
         {
-            var answer = await node.GetAsync($"/v1/kv?prefix=k&limit=3&order={order}{(next is null ? "" : $"&after={next}")}");
+            var answer = await node.GetAsync(
+                $"/v1/kv?prefix=k&limit=3&order={order}{(next is null ? "" : $"&after={next}")}"
+            );
             Assert.Equal(10, answer.Json.GetProperty("revision").GetInt64());
-            seen.AddRange(answer.Json.GetProperty("items").EnumerateArray().Select(
-                item => $"{item.GetProperty("key")}={item.GetProperty("value")}"));
+            seen.AddRange(
+                answer
+                    .Json.GetProperty("items")
+                    .EnumerateArray()
+                    .Select(item => $"{item.GetProperty("key")}={item.GetProperty("value")}")
+            );
             next = answer.Json.GetProperty("next").GetString();
 
             // Behind, before and among the rows that are still to come.
@@ -166,8 +203,7 @@ public sealed class RangeTests
             await node.PutAsync("k55", "new");
             await node.PutAsync("k9", "new");
             await node.SendAsync("DELETE", "/v1/kv/k5");
-        }
-        while (next is not null);
+        } while (next is not null);
 
         var all = Enumerable.Range(0, 10).Select(row => $"k{row}=old");
         Assert.Equal(order == "asc" ? all : all.Reverse(), seen);
@@ -190,7 +226,14 @@ public sealed class RangeTests
 
         var next = (await node.GetAsync($"/v1/kv?{first}")).Json.GetProperty("next").GetString();
 
-        Assert.Equal(200, (await node.GetAsync($"/v1/kv?{first.Replace("limit=2", "limit=1", StringComparison.Ordinal)}&after={next}")).Status);
+        Assert.Equal(
+            200,
+            (
+                await node.GetAsync(
+                    $"/v1/kv?{first.Replace("limit=2", "limit=1", StringComparison.Ordinal)}&after={next}"
+                )
+            ).Status
+        );
         var refused = await node.GetAsync($"/v1/kv?{second}&after={next}");
         Assert.Equal((400, "after"), (refused.Status, refused.Field));
         for (var at = 0; at < next!.Length; at++)
@@ -212,7 +255,11 @@ public sealed class RangeTests
 
         using var request = new HttpRequestMessage(HttpMethod.Get, "/v1/kv");
         request.Headers.Add("Accept", "application/x-ndjson");
-        using var response = await node.Http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, TestContext.Current.CancellationToken);
+        using var response = await node.Http.SendAsync(
+            request,
+            HttpCompletionOption.ResponseHeadersRead,
+            TestContext.Current.CancellationToken
+        );
         Assert.Equal("application/x-ndjson", response.Content.Headers.ContentType!.MediaType);
         for (var row = 0; row < 200; row++)
         {
@@ -223,7 +270,8 @@ public sealed class RangeTests
         Assert.Equal("", lines[^1]);
         Assert.Equal(
             Enumerable.Range(0, 200).Select(row => $"k{row:000}"),
-            lines[..^1].Select(line => JsonDocument.Parse(line).RootElement.GetProperty("key").GetString()!));
+            lines[..^1].Select(line => JsonDocument.Parse(line).RootElement.GetProperty("key").GetString()!)
+        );
     }
 
     [Fact]
@@ -269,7 +317,10 @@ public sealed class RangeTests
     }
 
     private static string Keys(Answer answer) =>
-        string.Join(' ', answer.Json.GetProperty("items").EnumerateArray().Select(item => item.GetProperty("key").GetString()));
+        string.Join(
+            ' ',
+            answer.Json.GetProperty("items").EnumerateArray().Select(item => item.GetProperty("key").GetString())
+        );
 
     private static async Task<TestNode> FiveRowsAsync()
     {

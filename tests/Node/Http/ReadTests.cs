@@ -18,7 +18,10 @@ public sealed class ReadTests
 
         var answer = await follower.GetAsync($"/v1/kv/a?{query}");
 
-        Assert.Equal(("v", "0", "n2", "follower"), (answer.Text, answer["Raft-Staleness"], answer["Raft-Node"], answer["Raft-Role"]));
+        Assert.Equal(
+            ("v", "0", "n2", "follower"),
+            (answer.Text, answer["Raft-Staleness"], answer["Raft-Node"], answer["Raft-Role"])
+        );
         Assert.True(follower.Consensus.Confirmed > before);
     }
 
@@ -35,12 +38,17 @@ public sealed class ReadTests
         await leader.PutAsync("a", "new");
 
         var refused = await follower.GetAsync($"/v1/kv/a?consistency={consistency}&fallback=fail&wait=50ms");
-        Assert.Equal((503, "not-caught-up", "not-applied", "1"), (refused.Status, refused.Code, refused.Outcome, refused["Retry-After"]));
+        Assert.Equal(
+            (503, "not-caught-up", "not-applied", "1"),
+            (refused.Status, refused.Code, refused.Outcome, refused["Retry-After"])
+        );
 
         // Its peers are out of its reach, but the leader's API is not.
         var forwarded = await follower.GetAsync($"/v1/kv/a?consistency={consistency}&wait=20s");
-        Assert.Equal(("new", "n2", "follower", "n1"), (
-            forwarded.Text, forwarded["Raft-Node"], forwarded["Raft-Role"], forwarded["Raft-Leader"]));
+        Assert.Equal(
+            ("new", "n2", "follower", "n1"),
+            (forwarded.Text, forwarded["Raft-Node"], forwarded["Raft-Role"], forwarded["Raft-Leader"])
+        );
         Assert.Equal("old", (await follower.GetAsync("/v1/kv/a?consistency=local")).Text);
     }
 
@@ -54,7 +62,10 @@ public sealed class ReadTests
         follower.Consensus.IsCutOff = true;
         var token = (await leader.PutAsync("a", "new"))["Raft-Session"]!;
 
-        var refused = await follower.GetAsync("/v1/kv/a?consistency=session&fallback=fail&wait=50ms", $"Raft-Session: {token}");
+        var refused = await follower.GetAsync(
+            "/v1/kv/a?consistency=session&fallback=fail&wait=50ms",
+            $"Raft-Session: {token}"
+        );
         Assert.Equal((503, "not-caught-up"), (refused.Status, refused.Code));
         Assert.Equal(token, refused["Raft-Session"]);
 

@@ -20,7 +20,9 @@ public sealed class RemovalMemoryTests : IAsyncLifetime
         for (var row = 0; row < Rows; row++)
         {
             Assert.Equal(
-                201, (await _node.SendAsync("PUT", $"/v1/tables/t/rows/a{row:d2}?lease={_lease}", "{}")).Status);
+                201,
+                (await _node.SendAsync("PUT", $"/v1/tables/t/rows/a{row:d2}?lease={_lease}", "{}")).Status
+            );
         }
     }
 
@@ -30,7 +32,10 @@ public sealed class RemovalMemoryTests : IAsyncLifetime
     [InlineData("DELETE", "/v1/tables/t/rows?all=true", null)]
     [InlineData("DELETE", "/v1/tables/t", null)]
     [InlineData(
-        "POST", "/v1/txn", """{"then":[{"op":"deleteRange","table":"t","prefix":"a"},{"op":"add","key":"n"}]}""")]
+        "POST",
+        "/v1/txn",
+        """{"then":[{"op":"deleteRange","table":"t","prefix":"a"},{"op":"add","key":"n"}]}"""
+    )]
     public async Task Removal_of_too_many_keys_is_refused_and_goes_in_parts(string verb, string target, string? body)
     {
         await _node.SendAsync("PUT", "/v1/tables/t/rows/a99?ttl=1h", "{}");
@@ -68,7 +73,10 @@ public sealed class RemovalMemoryTests : IAsyncLifetime
         var before = _node.Store.Applied.Revision;
 
         var answer = await _node.SendAsync(
-            "POST", "/v1/batch", """{"items":[{"then":[{"op":"deleteRange","table":"t","prefix":"a"}]}]}""");
+            "POST",
+            "/v1/batch",
+            """{"items":[{"then":[{"op":"deleteRange","table":"t","prefix":"a"}]}]}"""
+        );
 
         Assert.Contains("too-large", answer.Text, StringComparison.Ordinal);
         Assert.Equal(before, _node.Store.Applied.Revision);
@@ -79,13 +87,17 @@ public sealed class RemovalMemoryTests : IAsyncLifetime
     {
         var before = _node.Store.Applied.Index;
 
-        var answer = await _node.SendAsync("POST", "/v1/batch", """
+        var answer = await _node.SendAsync(
+            "POST",
+            "/v1/batch",
+            """
             {"items":[
               {"op":"put","table":"t","key":"a0x","value":{}},
               {"then":[{"op":"deleteRange","table":"t","prefix":"a0"}]},
               {"then":[{"op":"deleteRange","table":"t","prefix":"a1"}]},
               {"op":"put","table":"t","key":"a1x","value":{}}]}
-            """);
+            """
+        );
 
         Assert.Equal(200, answer.Status);
         Assert.InRange(_node.Store.Applied.Index - before, 4, long.MaxValue);
@@ -113,8 +125,10 @@ public sealed class RemovalMemoryTests : IAsyncLifetime
         var before = _node.Store.Applied.Revision;
 
         var answer = await _node.SendAsync(
-            verb, target.Replace("LEASE", _lease, StringComparison.Ordinal),
-            body?.Replace("LEASE", _lease, StringComparison.Ordinal));
+            verb,
+            target.Replace("LEASE", _lease, StringComparison.Ordinal),
+            body?.Replace("LEASE", _lease, StringComparison.Ordinal)
+        );
 
         Assert.Equal((200, before + 4), (answer.Status, _node.Store.Applied.Revision));
         Assert.Equal(Rows, answer.Json.TryGetProperty("count", out var count) ? count.GetInt32() : Rows);
@@ -145,7 +159,9 @@ public sealed class RemovalMemoryTests : IAsyncLifetime
 
         bool IsLarge(Operation operation) =>
             _node.Services.WriteMemoryLimits.IsLarge(
-                _node.Store, EntryCodec.EncodeTransaction(Transaction.Of(operation)));
+                _node.Store,
+                EntryCodec.EncodeTransaction(Transaction.Of(operation))
+            );
     }
 
     [Theory]
@@ -157,7 +173,10 @@ public sealed class RemovalMemoryTests : IAsyncLifetime
     [InlineData("POST", "/v1/batch", """{"items":[{"op":"put","key":"b","value":"v","lease":LEASE}]}""")]
     [InlineData("POST", "/v3/kv/put", """{"key":"Yg==","lease":LEASE}""")]
     public async Task Full_lease_takes_new_values_and_a_new_row_when_others_have_left(
-        string verb, string target, string body)
+        string verb,
+        string target,
+        string body
+    )
     {
         var before = _node.Store.Applied.Revision;
 
@@ -169,8 +188,11 @@ public sealed class RemovalMemoryTests : IAsyncLifetime
         await PutAsync();
         Assert.Equal(before + 1, _node.Store.Applied.Revision);
 
-        Task<Answer> PutAsync() => _node.SendAsync(
-            verb, target.Replace("LEASE", _lease, StringComparison.Ordinal),
-            body.Replace("LEASE", _lease, StringComparison.Ordinal));
+        Task<Answer> PutAsync() =>
+            _node.SendAsync(
+                verb,
+                target.Replace("LEASE", _lease, StringComparison.Ordinal),
+                body.Replace("LEASE", _lease, StringComparison.Ordinal)
+            );
     }
 }

@@ -15,7 +15,11 @@ public sealed class ReplacedLeaderTests
     [InlineData("/v1/kv/a", "Accept: */*", false, 504)]
     [InlineData("/v1/kv/a", "Idempotency-Key: k", true, 504)]
     public async Task Request_to_a_silent_leader_ends_when_another_leads(
-        string target, string header, bool isNextOverloaded, int status)
+        string target,
+        string header,
+        bool isNextOverloaded,
+        int status
+    )
     {
         var (leader, follower) = await TestNode.PairAsync(options => options with { Wait = TimeSpan.FromMinutes(30) });
         await using var first = leader;

@@ -43,21 +43,31 @@ public sealed class RowChangeTests
         Assert.Equal(404, (await node.SendAsync("PATCH", Row, """{"note":"x"}""", Json)).Status);
 
         var made = await node.SendAsync(
-            "PATCH", Row,
-            """[{"op":"add","column":"stock","by":5},{"op":"addElement","column":"tags","value":1},{"op":"add","column":"stock"}]""", Json);
+            "PATCH",
+            Row,
+            """[{"op":"add","column":"stock","by":5},{"op":"addElement","column":"tags","value":1},{"op":"add","column":"stock"}]""",
+            Json
+        );
         Assert.Equal((201, "[5,6]"), (made.Status, made.Json.GetProperty("sums").GetRawText()));
         await node.SendAsync("PATCH", Row, """{"note":"x","sizes":{"s":{"n":1},"m":2}}""", Json);
         await node.SendAsync("PATCH", Row, """{"sizes":{"s":{"o":2},"m":null}}""", Json);
         await node.SendAsync(
-            "PATCH", Row,
+            "PATCH",
+            Row,
             """[{"op":"addElement","column":"tags","value":"b"},{"op":"removeElement","column":"tags","value":1.0}]""",
-            Json);
+            Json
+        );
         var added = await node.SendAsync(
-            "POST", "/v1/txn", """{"then":[{"op":"add","table":"t","key":"a","column":"stock","by":-2}]}""");
+            "POST",
+            "/v1/txn",
+            """{"then":[{"op":"add","table":"t","key":"a","column":"stock","by":-2}]}"""
+        );
 
         Assert.Equal(4, added.Json.GetProperty("results")[0].GetProperty("value").GetInt32());
         Assert.Equal(
-            """{"stock":4,"tags":["b"],"sizes":{"s":{"n":1,"o":2}},"note":"x"}""", (await node.GetAsync(Row)).Text);
+            """{"stock":4,"tags":["b"],"sizes":{"s":{"n":1,"o":2}},"note":"x"}""",
+            (await node.GetAsync(Row)).Text
+        );
     }
 
     [Theory, Long]
@@ -86,14 +96,20 @@ public sealed class RowChangeTests
         const string add = """[{"op":"add","column":"stock"}]""";
         await using var node = await StartAsync(Merged);
         Assert.Equal("Idempotency-Key", (await node.SendAsync("PATCH", Row, add, Json, "Idempotency-Key: k")).Field);
-        Assert.Equal(201,
-            (await node.SendAsync("PATCH", Row, add, Json, "Idempotency-Key: k", "Idempotency-Repeat: false")).Status);
+        Assert.Equal(
+            201,
+            (await node.SendAsync("PATCH", Row, add, Json, "Idempotency-Key: k", "Idempotency-Repeat: false")).Status
+        );
         var context = $"Raft-Resolve: {(await node.GetAsync(Row))["Raft-Context"]}";
 
-        Assert.Equal("unknown",
-            (await node.SendAsync("PATCH", Row, add, Json, "Idempotency-Key: k", "Idempotency-Repeat: true")).Outcome);
         Assert.Equal(
-            "unknown", (await node.SendAsync("PUT", Row, Whole(2), context, "Idempotency-Repeat: true")).Outcome);
+            "unknown",
+            (await node.SendAsync("PATCH", Row, add, Json, "Idempotency-Key: k", "Idempotency-Repeat: true")).Outcome
+        );
+        Assert.Equal(
+            "unknown",
+            (await node.SendAsync("PUT", Row, Whole(2), context, "Idempotency-Repeat: true")).Outcome
+        );
         Assert.Equal(1, (await node.GetAsync(Row)).Json.GetProperty("stock").GetInt32());
         Assert.Equal(200, (await node.SendAsync("PUT", Row, Whole(2), "Idempotency-Repeat: true")).Status);
     }
@@ -165,9 +181,10 @@ public sealed class RowChangeTests
             await node.SendAsync("DELETE", Row);
         }
 
-        string[] headers = mine == "create"
-            ? ["Idempotency-Repeat: maybe"]
-            : ["Idempotency-Repeat: maybe", $"Raft-Resolve: {(await node.GetAsync(Row))["Raft-Context"]}"];
+        string[] headers =
+            mine == "create"
+                ? ["Idempotency-Repeat: maybe"]
+                : ["Idempotency-Repeat: maybe", $"Raft-Resolve: {(await node.GetAsync(Row))["Raft-Context"]}"];
         var (verb, body) = mine == "delete" ? ("DELETE", null) : ("PUT", """{"n":2}""");
         Assert.InRange((await node.SendAsync(verb, Row, body, headers)).Status, 200, 201);
         await node.SendAsync(theirs, Row, theirs == "PUT" ? """{"n":3}""" : null);
@@ -184,7 +201,11 @@ public sealed class RowChangeTests
     [InlineData("POST", "/v1/tables/t/rows", "{}", 504)]
     [InlineData("DELETE", Row, null, 404)]
     public async Task Repeat_makes_no_second_row_and_denies_no_first_attempt(
-        string verb, string target, string? body, int status)
+        string verb,
+        string target,
+        string? body,
+        int status
+    )
     {
         await using var node = await StartAsync("""{"leaderless":{}}""");
         var answer = await node.SendAsync(verb, target, body, "Idempotency-Repeat: true");
@@ -252,7 +273,9 @@ public sealed class RowChangeTests
     {
         await using var node = await StartAsync($$"""{"leaderless":{"ttl":"10h"},"conflicts":"{{rule}}"}""");
         Assert.Equal(
-            "10h", (await node.GetAsync("/v1/tables/t")).Json.GetProperty("leaderless").GetProperty("ttl").GetString());
+            "10h",
+            (await node.GetAsync("/v1/tables/t")).Json.GetProperty("leaderless").GetProperty("ttl").GetString()
+        );
         await node.SendAsync("PUT", Row, """{"v":1}""");
         await node.SendAsync("PUT", "/v1/tables/t/rows/b?ttl=never", """{"v":1}""");
         Assert.Equal(10, await HoursLeftAsync(node));
@@ -275,8 +298,9 @@ public sealed class RowChangeTests
 
         Assert.Equal("1", (await node.SendAsync("PUT", Row, """{"v":2}"""))["Raft-Conflicts"]);
         Assert.Equal(
-            1, (await node.GetAsync("/v1/tables/t/rows")).Json.GetProperty("items")[0].GetProperty(
-                "conflicts").GetInt32());
+            1,
+            (await node.GetAsync("/v1/tables/t/rows")).Json.GetProperty("items")[0].GetProperty("conflicts").GetInt32()
+        );
         Assert.False((await node.SendAsync("DELETE", Row, null, first)).Json.GetProperty("deleted").GetBoolean());
         Assert.Equal("""{"v":2}""", (await node.GetAsync(Row)).Text);
         Assert.Equal("ttl", (await node.SendAsync("PATCH", Row)).Field);
@@ -287,8 +311,10 @@ public sealed class RowChangeTests
 
     private static async Task<double> HoursLeftAsync(TestNode node) =>
         Math.Round(
-            TimeSpan.FromMilliseconds(
-                long.Parse((await node.GetAsync(Row))["Raft-Ttl"]!, CultureInfo.InvariantCulture)).TotalHours);
+            TimeSpan
+                .FromMilliseconds(long.Parse((await node.GetAsync(Row))["Raft-Ttl"]!, CultureInfo.InvariantCulture))
+                .TotalHours
+        );
 
     private static async Task<TestNode> StartAsync(string definition)
     {

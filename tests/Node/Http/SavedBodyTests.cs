@@ -6,16 +6,17 @@ namespace RaftCluster.Tests.Node.Http;
 public sealed class SavedBodyTests
 {
     /// <summary>Encoding, whether it has a byte-order mark, what the request says of it.</summary>
-    public static TheoryData<string, bool, string> Saved => new()
-    {
-        { "utf-8", true, "application/json" },
-        { "utf-8", false, "application/json; charset=\"UTF-8\"" },
-        { "utf-16", true, "application/json" },
-        { "utf-16", false, "application/json; charset=utf-16" },
-        { "utf-16BE", true, "application/x-www-form-urlencoded" },
-        { "utf-16BE", false, "application/json; charset=utf-16be" },
-        { "utf-32", true, "application/json" },
-    };
+    public static TheoryData<string, bool, string> Saved =>
+        new()
+        {
+            { "utf-8", true, "application/json" },
+            { "utf-8", false, "application/json; charset=\"UTF-8\"" },
+            { "utf-16", true, "application/json" },
+            { "utf-16", false, "application/json; charset=utf-16" },
+            { "utf-16BE", true, "application/x-www-form-urlencoded" },
+            { "utf-16BE", false, "application/json; charset=utf-16be" },
+            { "utf-32", true, "application/json" },
+        };
 
     [Theory, Long]
     [MemberData(nameof(Saved))]
@@ -25,18 +26,27 @@ public sealed class SavedBodyTests
         await using var first = leader;
         await using var second = follower;
         var encoding = Encoding.GetEncoding(name);
-        foreach (var (verb, target, json, status) in ((string, string, string, int)[])
-        [
-            ("PUT", "/v1/tables/t", """{"columns":[{"name":"n","type":"string"}]}""", 201),
-            ("PUT", "/v1/tables/t/rows/r", """{"n":"grün"}""", 201),
-            ("POST", "/v1/txn", """{"then":[{"op":"put","key":"a","value":"ü"}]}""", 200),
-            ("POST", "/v1/batch", """{"items":[{"op":"put","key":"b","value":"ü"}]}""", 200),
-            ("POST", "/v1/leases", """{"ttl":"10s","owner":"ü"}""", 201),
-        ])
+        foreach (
+            var (verb, target, json, status) in ((string, string, string, int)[])
+                [
+                    ("PUT", "/v1/tables/t", """{"columns":[{"name":"n","type":"string"}]}""", 201),
+                    ("PUT", "/v1/tables/t/rows/r", """{"n":"grün"}""", 201),
+                    ("POST", "/v1/txn", """{"then":[{"op":"put","key":"a","value":"ü"}]}""", 200),
+                    ("POST", "/v1/batch", """{"items":[{"op":"put","key":"b","value":"ü"}]}""", 200),
+                    ("POST", "/v1/leases", """{"ttl":"10s","owner":"ü"}""", 201),
+                ]
+        )
         {
             byte[] body = [.. isMarked ? encoding.GetPreamble() : [], .. encoding.GetBytes(json)];
 
-            var answer = await TestNode.SendAsync(follower.Http, verb, target, body, $"Content-Type: {type}", "Raft-Wait: 20s");
+            var answer = await TestNode.SendAsync(
+                follower.Http,
+                verb,
+                target,
+                body,
+                $"Content-Type: {type}",
+                "Raft-Wait: 20s"
+            );
 
             Assert.True(status == answer.Status, $"{verb} {target}: {answer.Text}");
         }
@@ -58,7 +68,12 @@ public sealed class SavedBodyTests
 
     [Theory]
     [InlineData("POST", "/v1/cluster/leader", """{"to":"\ud800"}""", "to")]
-    [InlineData("PUT", "/v1/tables/t9", """{"columns":[{"name":"a","type":"string","default":"\ud83d"}]}""", "columns[0].default")]
+    [InlineData(
+        "PUT",
+        "/v1/tables/t9",
+        """{"columns":[{"name":"a","type":"string","default":"\ud83d"}]}""",
+        "columns[0].default"
+    )]
     [InlineData("POST", "/v1/compact", """{"olderThan":"\ud800"}""", "olderThan")]
     [InlineData("POST", "/v1/members", """{"id":"\ud800"}""", "body")]
     public async Task Half_a_character_is_refused_by_its_place(string verb, string target, string body, string field)
@@ -67,6 +82,9 @@ public sealed class SavedBodyTests
 
         var answer = await node.SendAsync(verb, target, body, "Content-Type: application/json");
 
-        Assert.Equal((400, "malformed", "not-applied", field), (answer.Status, answer.Code, answer.Outcome, answer.Field));
+        Assert.Equal(
+            (400, "malformed", "not-applied", field),
+            (answer.Status, answer.Code, answer.Outcome, answer.Field)
+        );
     }
 }

@@ -120,7 +120,8 @@ public sealed class SlicedResponseTests
         await using var node = await TestNode.LeaderAsync();
         await node.SendAsync("PUT", "/v1/tables/t", """{"leaderless":{}}""");
         await Task.WhenAll(
-            Enumerable.Range(0, 200).Select(at => node.SendAsync("PUT", $"/v1/tables/t/rows/{at}", "{}")));
+            Enumerable.Range(0, 200).Select(at => node.SendAsync("PUT", $"/v1/tables/t/rows/{at}", "{}"))
+        );
         var expected = (await node.GetAsync($"/v1/tables/t/rows?keys=true{query}")).Text;
 
         using var others = node.Services.Budgets.Responses.Fill();
@@ -138,8 +139,9 @@ public sealed class SlicedResponseTests
         const string Column = """{"name":"n","type":"number","default":1}""";
         await using var node = await TestNode.LeaderAsync();
         await node.SendAsync("PUT", "/v1/tables/t", $$"""{"columns":[{{Column}}]}""");
-        var puts = Enumerable.Range(0, 200).Select(
-            static at => $$"""{"op":"put","table":"t","key":"{{at}}","value":{},"ttl":"1h"}""");
+        var puts = Enumerable
+            .Range(0, 200)
+            .Select(static at => $$"""{"op":"put","table":"t","key":"{{at}}","value":{},"ttl":"1h"}""");
         await node.SendAsync("POST", "/v1/txn", $$"""{"then":[{{string.Join(',', puts)}}]}""");
         var text = new string('v', 50_000);
         var added = $$"""{"name":"a","type":"string","default":"{{text}}"}""";
@@ -159,8 +161,10 @@ public sealed class SlicedResponseTests
         var list = body is null ? answer.RootElement : answer.RootElement.GetProperty("results")[0];
         Assert.Equal(
             Enumerable.Repeat(text, 200),
-            list.GetProperty("items").EnumerateArray()
-                .Select(static item => item.GetProperty("value").GetProperty("a").GetString()));
+            list.GetProperty("items")
+                .EnumerateArray()
+                .Select(static item => item.GetProperty("value").GetProperty("a").GetString())
+        );
         await Eventually.HoldsAsync("the room is back", () => room.Used == 0);
     }
 
@@ -175,12 +179,19 @@ public sealed class SlicedResponseTests
             await leader.PutAsync("long", _long);
 
             var answer = await follower.SendAsync(
-                "POST", "/v1/txn", $$"""{"then":[{{Get}},{{Get}},{{Get}},{"op":"add","key":"n"}]}""");
+                "POST",
+                "/v1/txn",
+                $$"""{"then":[{{Get}},{{Get}},{{Get}},{"op":"add","key":"n"}]}"""
+            );
 
             Assert.Equal(
                 [_long, _long, _long],
-                answer.Json.GetProperty("results").EnumerateArray().Take(3)
-                    .Select(static result => result.GetProperty("row").GetProperty("value").GetString()));
+                answer
+                    .Json.GetProperty("results")
+                    .EnumerateArray()
+                    .Take(3)
+                    .Select(static result => result.GetProperty("row").GetProperty("value").GetString())
+            );
         }
     }
 
@@ -190,7 +201,11 @@ public sealed class SlicedResponseTests
     [InlineData("POST", "/v3/kv/range", """{"key":"YQ==","range_end":"Yg=="}""", 429)]
     [InlineData("POST", "/v1/txn", """{"then":[{"op":"add","key":"n"}]}""", 200)]
     public async Task Reads_of_many_rows_are_refused_while_waiting_ones_hold_many(
-        string verb, string target, string? body, int status)
+        string verb,
+        string target,
+        string? body,
+        int status
+    )
     {
         await using var node = await TestNode.LeaderAsync();
         var room = node.Services.Budgets.WaitingRows.Fill();
@@ -233,8 +248,12 @@ public sealed class SlicedResponseTests
         Assert.Equal(42, first.GetProperty("items").GetArrayLength());
         Assert.Equal(
             Enumerable.Range(10, 60).Select(static key => $"{key}"),
-            first.GetProperty("items").EnumerateArray().Concat(second.GetProperty("items").EnumerateArray())
-                .Select(static item => item.GetProperty("key").GetString()));
+            first
+                .GetProperty("items")
+                .EnumerateArray()
+                .Concat(second.GetProperty("items").EnumerateArray())
+                .Select(static item => item.GetProperty("key").GetString())
+        );
         Assert.Null(second.GetProperty("next").GetString());
     }
 
@@ -243,7 +262,10 @@ public sealed class SlicedResponseTests
     [InlineData("GET", "/v1/kv", null)]
     [InlineData("POST", "/v1/txn", """{"then":[{"op":"get","key":"a"},{"op":"get","key":"a"}]}""")]
     public async Task Client_that_reads_nothing_loses_its_room_once_that_is_full(
-        string verb, string target, string? body)
+        string verb,
+        string target,
+        string? body
+    )
     {
         await using var node = await TestNode.LeaderAsync();
         await node.PutAsync("a", new string('v', 1 << 20));
@@ -274,12 +296,17 @@ public sealed class SlicedResponseTests
         {
             var value = $$"""{"n":{{version}}}""";
             await Task.WhenAll(
-                Enumerable.Range(10, count).Select(key => node.SendAsync("PUT", $"/v1/tables/t/rows/{key}", value)));
+                Enumerable.Range(10, count).Select(key => node.SendAsync("PUT", $"/v1/tables/t/rows/{key}", value))
+            );
         }
     }
 
     private static NodeOptions Patient(NodeOptions options) =>
-        options with { FeedProgress = TimeSpan.FromMilliseconds(100), FeedStall = TimeSpan.FromMinutes(10) };
+        options with
+        {
+            FeedProgress = TimeSpan.FromMilliseconds(100),
+            FeedStall = TimeSpan.FromMinutes(10),
+        };
 
     private static async Task PutShortRowsAsync(TestNode node, int count, string prefix)
     {
@@ -296,15 +323,17 @@ public sealed class SlicedResponseTests
     {
         var changes = new List<string>();
         using var feed = await FeedReader.OpenAsync(node.Http, query, headers: "Accept: text/event-stream");
-        for (var reached = -1L; reached < node.Store.Applied.Revision;)
+        for (var reached = -1L; reached < node.Store.Applied.Revision; )
         {
             var next = (await feed.NextAsync())!;
             reached = next.Id ?? reached;
             if (next.Name == "change")
             {
-                changes.AddRange(next.Data.TryGetProperty("changes", out var many)
-                    ? many.EnumerateArray().Select(static change => change.GetRawText())
-                    : [next.Data.GetRawText()]);
+                changes.AddRange(
+                    next.Data.TryGetProperty("changes", out var many)
+                        ? many.EnumerateArray().Select(static change => change.GetRawText())
+                        : [next.Data.GetRawText()]
+                );
             }
         }
 

@@ -21,7 +21,10 @@ public sealed class SnapshotTests
 
         using var reader = BackupReader.Open(new MemoryStream(bytes), "b");
         reader.ReadFiles(_ => new MemoryStream());
-        Assert.Equal((2, 1, "n1", "raft"), (reader.Header.Revision, reader.Header.Epoch, reader.Header.Node, reader.Header.Cluster));
+        Assert.Equal(
+            (2, 1, "n1", "raft"),
+            (reader.Header.Revision, reader.Header.Epoch, reader.Header.Node, reader.Header.Cluster)
+        );
         Assert.Equal(node.Store.Applied, reader.Header.Position);
         Assert.Equal(0, node.Copies.InUse);
     }
@@ -40,7 +43,10 @@ public sealed class SnapshotTests
         var future = await node.GetAsync("/v1/snapshot?since=3");
         Assert.Equal((400, "since"), (future.Status, future.Field));
         Assert.Contains("this node stands at 2", future.Text, StringComparison.Ordinal);
-        Assert.Equal((400, "since"), (await node.GetAsync("/v1/snapshot?since=x")) is var wrong ? (wrong.Status, wrong.Field) : default);
+        Assert.Equal(
+            (400, "since"),
+            (await node.GetAsync("/v1/snapshot?since=x")) is var wrong ? (wrong.Status, wrong.Field) : default
+        );
         Assert.Equal(400, (await node.GetAsync("/v1/snapshot?from=1")).Status);
         Assert.Equal(405, (await node.SendAsync("POST", "/v1/snapshot", "{}")).Status);
     }
@@ -56,7 +62,10 @@ public sealed class SnapshotTests
 
         await node.SendAsync("POST", "/v1/compact", """{"revision":4}""", "Content-Type: application/json");
         var gone = await node.GetAsync("/v1/snapshot?since=3");
-        Assert.Equal((410, "compacted", 4), (gone.Status, gone.Code, gone.Json.GetProperty("oldestRevision").GetInt64()));
+        Assert.Equal(
+            (410, "compacted", 4),
+            (gone.Status, gone.Code, gone.Json.GetProperty("oldestRevision").GetInt64())
+        );
         Assert.Contains("take a full backup", gone.Text, StringComparison.Ordinal);
         Assert.Equal(410, (await node.GetAsync("/v1/snapshot?since=0")).Status);
         await BackupAsync(node, "/v1/snapshot?since=4", http2: false);
@@ -71,7 +80,10 @@ public sealed class SnapshotTests
         {
             await leader.PutAsync("a", "1");
             var (headers, _, _) = await BackupAsync(follower, "/v1/snapshot", http2: false);
-            Assert.Equal(("1", "n2", "follower"), (headers["Raft-Revision"], headers["Raft-Node"], headers["Raft-Role"]));
+            Assert.Equal(
+                ("1", "n2", "follower"),
+                (headers["Raft-Revision"], headers["Raft-Node"], headers["Raft-Role"])
+            );
 
             follower.Consensus.IsCutOff = true;
             var refused = await follower.GetAsync("/v1/snapshot", "Raft-Wait: 50ms");
@@ -87,7 +99,10 @@ public sealed class SnapshotTests
         await using var node = await TestNode.LeaderAsync();
         var gate = new TaskCompletionSource();
         node.Copies.Gate = gate.Task;
-        var first = Enumerable.Range(0, BackupSource.MaxConcurrent).Select(_ => BackupAsync(node, "/v1/snapshot", http2: false)).ToList();
+        var first = Enumerable
+            .Range(0, BackupSource.MaxConcurrent)
+            .Select(_ => BackupAsync(node, "/v1/snapshot", http2: false))
+            .ToList();
         while (node.Copies.InUse < BackupSource.MaxConcurrent)
         {
             await Task.Yield();
@@ -121,14 +136,20 @@ public sealed class SnapshotTests
             "/backups",
             new BackupFolderFile("/backups/b.raftbackup", Core.Backups.BackupFiles.Header with { Revision = 7 }, 99),
             DateTimeOffset.UnixEpoch,
-            "no room");
+            "no room"
+        );
         var backup = (await node.GetAsync("/v1/cluster")).Json.GetProperty("backup");
         Assert.Equal(
             """{"folder":"/backups","file":"b.raftbackup","kind":"full","at":"2026-01-02T03:04:05Z","revision":7,"bytes":99,"next":"1970-01-01T00:00:00Z","error":"no room"}""",
-            backup.GetRawText());
+            backup.GetRawText()
+        );
     }
 
-    private static async Task<(Dictionary<string, string> Headers, byte[] Bytes, string Digest)> BackupAsync(TestNode node, string target, bool http2)
+    private static async Task<(Dictionary<string, string> Headers, byte[] Bytes, string Digest)> BackupAsync(
+        TestNode node,
+        string target,
+        bool http2
+    )
     {
         var http = http2 ? node.Http2 : node.Http;
         using var request = new HttpRequestMessage(HttpMethod.Get, target)
@@ -139,8 +160,13 @@ public sealed class SnapshotTests
         using var response = await http.SendAsync(request, TestContext.Current.CancellationToken);
         Assert.Equal(HttpStatusCode.OK, response.StatusCode);
         var bytes = await response.Content.ReadAsByteArrayAsync(TestContext.Current.CancellationToken);
-        var headers = response.Headers.Concat(response.Content.Headers)
-            .ToDictionary(header => header.Key, header => string.Join(", ", header.Value), StringComparer.OrdinalIgnoreCase);
+        var headers = response
+            .Headers.Concat(response.Content.Headers)
+            .ToDictionary(
+                header => header.Key,
+                header => string.Join(", ", header.Value),
+                StringComparer.OrdinalIgnoreCase
+            );
         return (headers, bytes, Assert.Single(response.TrailingHeaders.GetValues("Content-Digest")));
     }
 }

@@ -3,7 +3,9 @@ using System.Text.Json;
 
 namespace RaftCluster.Tests.Node.Http;
 
-/// <summary>A table as a plain list of columns and a sorted list of rows, each a list of texts: what the node is compared with.</summary>
+/// <summary>
+/// A table as a plain list of columns and a sorted list of rows, each a list of texts: what the node is compared with.
+/// </summary>
 internal sealed class TableModel
 {
     private readonly SortedDictionary<string, Dictionary<string, string>> _rows = new(StringComparer.Ordinal);
@@ -17,17 +19,22 @@ internal sealed class TableModel
         foreach (var column in columns)
         {
             var before = _columns.Find(other => other.Name == column.Name);
-            var fits = isNew
-                || (before is null
-                    ? column.Nullable || column.Default is not null
-                    : (column.Type == before.Type || column.Type == "any") && (column.Nullable || !before.Nullable));
+            var fits =
+                isNew
+                || (
+                    before is null
+                        ? column.Nullable || column.Default is not null
+                        : (column.Type == before.Type || column.Type == "any") && (column.Nullable || !before.Nullable)
+                );
             if (!fits)
             {
                 return false;
             }
         }
 
-        foreach (var column in columns.Where(column => !isNew && _columns.TrueForAll(other => other.Name != column.Name)))
+        foreach (
+            var column in columns.Where(column => !isNew && _columns.TrueForAll(other => other.Name != column.Name))
+        )
         {
             _earlier.Remove(column.Name);
             if (column.Default is not null)
@@ -44,12 +51,18 @@ internal sealed class TableModel
     /// <returns>Whether its columns are right.</returns>
     public bool Put(string key, Dictionary<string, string> row)
     {
-        if (row.Any(member => !Fits(member)) || _columns.Exists(column => !row.ContainsKey(column.Name) && column is { Nullable: false, Default: null }))
+        if (
+            row.Any(member => !Fits(member))
+            || _columns.Exists(column => !row.ContainsKey(column.Name) && column is { Nullable: false, Default: null })
+        )
         {
             return false;
         }
 
-        _rows[key] = _columns.ToDictionary(column => column.Name, column => row.GetValueOrDefault(column.Name) ?? column.Default ?? "null");
+        _rows[key] = _columns.ToDictionary(
+            column => column.Name,
+            column => row.GetValueOrDefault(column.Name) ?? column.Default ?? "null"
+        );
         return true;
     }
 
@@ -88,7 +101,9 @@ internal sealed class TableModel
 
     public bool Delete(string key) => _rows.Remove(key);
 
-    /// <summary>The rows that a filter lets through, as they are shown; null when the filter is wrong in this table.</summary>
+    /// <summary>
+    /// The rows that a filter lets through, as they are shown; null when the filter is wrong in this table.
+    /// </summary>
     public List<(string Key, string Row)>? Where(string? column, string comparison, string value)
     {
         var of = _columns.Find(each => each.Name == column);
@@ -103,12 +118,29 @@ internal sealed class TableModel
             return null;
         }
 
-        return [.. _rows.Where(row => column is null || Holds(Shown(row.Value, of!), comparison))
-            .Select(row => (row.Key, "{" + string.Join(',', _columns.Select(each => $"\"{each.Name}\":{Shown(row.Value, each)}")) + "}"))];
+        return
+        [
+            .. _rows
+                .Where(row => column is null || Holds(Shown(row.Value, of!), comparison))
+                .Select(row =>
+                    (
+                        row.Key,
+                        "{"
+                            + string.Join(',', _columns.Select(each => $"\"{each.Name}\":{Shown(row.Value, each)}"))
+                            + "}"
+                    )
+                ),
+        ];
 
         // In a column of any type text is compared with what was written.
-        bool Holds(string member, string how) => TableModel.Holds(
-            member, how, of!.Type == "any" && value != "null" && value[0] != '"' && member[0] == '"' ? JsonSerializer.Serialize(value) : value);
+        bool Holds(string member, string how) =>
+            TableModel.Holds(
+                member,
+                how,
+                of!.Type == "any" && value != "null" && value[0] != '"' && member[0] == '"'
+                    ? JsonSerializer.Serialize(value)
+                    : value
+            );
     }
 
     private string Shown(Dictionary<string, string> row, ModelColumn column) =>
@@ -116,30 +148,32 @@ internal sealed class TableModel
             ? value
             : _earlier.GetValueOrDefault(column.Name) ?? "null";
 
-    private bool Fits(KeyValuePair<string, string> member) => _columns.Find(column => column.Name == member.Key) is { } column
+    private bool Fits(KeyValuePair<string, string> member) =>
+        _columns.Find(column => column.Name == member.Key) is { } column
         && (member.Value == "null" ? column.Nullable : IsOf(member.Value, column.Type));
 
     private static bool IsOf(string value, string type) => type == "any" || TypeOf(value) == type;
 
-    public static string TypeOf(string value) => value[0] switch
-    {
-        '"' => "string",
-        '{' => "object",
-        '[' => "array",
-        't' or 'f' => "boolean",
-        _ => "number",
-    };
+    public static string TypeOf(string value) =>
+        value[0] switch
+        {
+            '"' => "string",
+            '{' => "object",
+            '[' => "array",
+            't' or 'f' => "boolean",
+            _ => "number",
+        };
 
     private static bool Holds(string left, string comparison, string right)
     {
         var (one, other) = (JsonDocument.Parse(left).RootElement, JsonDocument.Parse(right).RootElement);
         int? order = (one.ValueKind, other.ValueKind) switch
         {
-            (JsonValueKind.Number, JsonValueKind.Number) =>
-                decimal.Parse(left, CultureInfo.InvariantCulture).CompareTo(decimal.Parse(right, CultureInfo.InvariantCulture)),
+            (JsonValueKind.Number, JsonValueKind.Number) => decimal.Parse(left, CultureInfo.InvariantCulture)
+                .CompareTo(decimal.Parse(right, CultureInfo.InvariantCulture)),
             (JsonValueKind.String, JsonValueKind.String) => string.CompareOrdinal(one.GetString(), other.GetString()),
-            (JsonValueKind.True or JsonValueKind.False, JsonValueKind.True or JsonValueKind.False) =>
-                one.GetBoolean().CompareTo(other.GetBoolean()),
+            (JsonValueKind.True or JsonValueKind.False, JsonValueKind.True or JsonValueKind.False) => one.GetBoolean()
+                .CompareTo(other.GetBoolean()),
             _ => null,
         };
         var equal = order is null ? JsonElement.DeepEquals(one, other) : order == 0;
@@ -158,5 +192,6 @@ internal sealed class TableModel
 /// <summary>A column of <see cref="TableModel"/>.</summary>
 internal sealed record ModelColumn(string Name, string Type, bool Nullable, string? Default)
 {
-    public string Json => $"{{\"name\":\"{Name}\",\"type\":\"{Type}\",\"nullable\":{(Nullable ? "true" : "false")}{(Default is null ? "" : $",\"default\":{Default}")}}}";
+    public string Json =>
+        $"{{\"name\":\"{Name}\",\"type\":\"{Type}\",\"nullable\":{(Nullable ? "true" : "false")}{(Default is null ? "" : $",\"default\":{Default}")}}}";
 }

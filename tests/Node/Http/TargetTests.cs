@@ -7,29 +7,30 @@ namespace RaftCluster.Tests.Node.Http;
 public sealed class TargetTests
 {
     /// <summary>the path's tail, the key as a range shows it</summary>
-    public static TheoryData<string, string> Keys => new()
-    {
-        { "a/b", "a/b" },
-        { "a%2Fb", "a/b" },
-        { "a%2fb", "a/b" },
-        { "a//b", "a//b" },
-        { "/a", "/a" },
-        { "a/", "a/" },
-        { "../a", "../a" },
-        { "a/../../b", "a/../../b" },
-        { "./a/.", "./a/." },
-        { "%2E%2E/a", "../a" },
-        { "a%20b", "a b" },
-        { "a+b", "a+b" },
-        { "a%3Fb", "a?b" },
-        { "a%23b", "a#b" },
-        { "a%25b", "a%b" },
-        { "a%2525", "a%25" },
-        { "%E2%82%AC", "€" },
-        { "a\\b", "a\\b" },
-        { "a:b@c;d=e,f", "a:b@c;d=e,f" },
-        { "%01%7F", "\u0001\u007f" },
-    };
+    public static TheoryData<string, string> Keys =>
+        new()
+        {
+            { "a/b", "a/b" },
+            { "a%2Fb", "a/b" },
+            { "a%2fb", "a/b" },
+            { "a//b", "a//b" },
+            { "/a", "/a" },
+            { "a/", "a/" },
+            { "../a", "../a" },
+            { "a/../../b", "a/../../b" },
+            { "./a/.", "./a/." },
+            { "%2E%2E/a", "../a" },
+            { "a%20b", "a b" },
+            { "a+b", "a+b" },
+            { "a%3Fb", "a?b" },
+            { "a%23b", "a#b" },
+            { "a%25b", "a%b" },
+            { "a%2525", "a%25" },
+            { "%E2%82%AC", "€" },
+            { "a\\b", "a\\b" },
+            { "a:b@c;d=e,f", "a:b@c;d=e,f" },
+            { "%01%7F", "\u0001\u007f" },
+        };
 
     [Theory, Long]
     [MemberData(nameof(Keys))]
@@ -56,7 +57,10 @@ public sealed class TargetTests
         using var client = await ConnectAsync(node);
         await using var stream = new NetworkStream(client);
 
-        await stream.WriteAsync(Encoding.Latin1.GetBytes($"PUT /v1/kv/a HTTP/1.1\r\nHost: x\r\n{rest}"), TestContext.Current.CancellationToken);
+        await stream.WriteAsync(
+            Encoding.Latin1.GetBytes($"PUT /v1/kv/a HTTP/1.1\r\nHost: x\r\n{rest}"),
+            TestContext.Current.CancellationToken
+        );
         client.Shutdown(SocketShutdown.Send);
 
         // The server ends the connection without an answer, since its client broke off.
@@ -73,7 +77,10 @@ public sealed class TargetTests
     {
         await using var node = await TestNode.LeaderAsync();
 
-        var answer = await SendAsync(node, $"PUT /v1/kv/a HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n{chunks}");
+        var answer = await SendAsync(
+            node,
+            $"PUT /v1/kv/a HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n{chunks}"
+        );
 
         Assert.StartsWith("HTTP/1.1 400 ", answer);
         Assert.Contains("\"outcome\":\"not-applied\"", answer);
@@ -88,7 +95,9 @@ public sealed class TargetTests
 
         // Only the head goes out: an answer proves that nobody waited for the body.
         var answer = await SendAsync(
-            node, $"PUT /v1/kv/a HTTP/1.1\r\nHost: x\r\nContent-Length: {1 << 30}\r\nExpect: 100-continue\r\n\r\n");
+            node,
+            $"PUT /v1/kv/a HTTP/1.1\r\nHost: x\r\nContent-Length: {1 << 30}\r\nExpect: 100-continue\r\n\r\n"
+        );
 
         Assert.StartsWith("HTTP/1.1 413 ", answer);
         Assert.Contains("\"code\":\"too-large\"", answer);
@@ -117,8 +126,10 @@ public sealed class TargetTests
         var tooLong = await SendAsync(node, $"GET /v1/kv/{new string('k', 20_000)} HTTP/1.1\r\nHost: x\r\n\r\n");
         Assert.StartsWith("HTTP/1.1 414 ", tooLong);
         Assert.Contains("\"outcome\":\"not-applied\"", tooLong, StringComparison.Ordinal);
-        Assert.StartsWith("HTTP/1.1 431 ", await SendAsync(
-            node, $"GET /v1/kv/a HTTP/1.1\r\nHost: x\r\nX: {new string('x', 40_000)}\r\n\r\n"));
+        Assert.StartsWith(
+            "HTTP/1.1 431 ",
+            await SendAsync(node, $"GET /v1/kv/a HTTP/1.1\r\nHost: x\r\nX: {new string('x', 40_000)}\r\n\r\n")
+        );
     }
 
     [Fact]
@@ -126,7 +137,9 @@ public sealed class TargetTests
     {
         await using var node = await TestNode.LeaderAsync();
         using var client = await ConnectAsync(node);
-        foreach (var octet in "PUT /v1/kv/slow HTTP/1.1\r\nHost: x\r\nContent-Length: 2\r\nConnection: close\r\n\r\nok"u8.ToArray())
+        foreach (
+            var octet in "PUT /v1/kv/slow HTTP/1.1\r\nHost: x\r\nContent-Length: 2\r\nConnection: close\r\n\r\nok"u8.ToArray()
+        )
         {
             await client.SendAsync(new[] { octet });
         }
@@ -173,9 +186,13 @@ public sealed class TargetTests
             answer.Append((char)octet[0]);
         }
 
-        var length = answer.ToString().Split("\r\n")
+        var length = answer
+            .ToString()
+            .Split("\r\n")
             .Where(line => line.StartsWith("Content-Length: ", StringComparison.Ordinal))
-            .Select(line => int.Parse(line.AsSpan("Content-Length: ".Length), System.Globalization.CultureInfo.InvariantCulture))
+            .Select(line =>
+                int.Parse(line.AsSpan("Content-Length: ".Length), System.Globalization.CultureInfo.InvariantCulture)
+            )
             .Single();
         var body = new byte[length];
         await stream.ReadExactlyAsync(body);

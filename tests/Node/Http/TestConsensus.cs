@@ -9,8 +9,12 @@ namespace RaftCluster.Tests.Node.Http;
 /// Agreement as a test wants it: the leader applies at once and passes its entries to the followers that are not cut
 /// off. What it answers can be scripted.
 /// </summary>
-internal sealed partial class TestConsensus(Member self, ImmutableArray<Member> members, IStateMachine store, TimeProvider time)
-    : IConsensus
+internal sealed partial class TestConsensus(
+    Member self,
+    ImmutableArray<Member> members,
+    IStateMachine store,
+    TimeProvider time
+) : IConsensus
 {
     private readonly Lock _applying = new();
     private readonly Member _self = self;
@@ -84,20 +88,44 @@ internal sealed partial class TestConsensus(Member self, ImmutableArray<Member> 
 
     public int StateVersion { get; set; }
 
-    /// <summary>Whether this follower has the leader propose plain writes, instead of sending it their requests.</summary>
+    /// <summary>
+    /// Whether this follower has the leader propose plain writes, instead of sending it their requests.
+    /// </summary>
     public bool ForwardsProposals { get; set; }
 
     public async ValueTask<Proposal[]?> ProposeToAsync(
-        Member leader, IReadOnlyList<ReadOnlyMemory<byte>> transactions, TimeSpan wait, CancellationToken cancellation) =>
-        ForwardsProposals ? [await Peers[0].ProposeAsync(transactions.Single(), Durability.Quorum, cancellation)] : null;
+        Member leader,
+        IReadOnlyList<ReadOnlyMemory<byte>> transactions,
+        TimeSpan wait,
+        CancellationToken cancellation
+    ) =>
+        ForwardsProposals
+            ? [await Peers[0].ProposeAsync(transactions.Single(), Durability.Quorum, cancellation)]
+            : null;
 
-    private ConsensusStatus Seen => new(
-        _self, Leadership.Role, Leadership.Leader, Leadership.Term, _log.Count, _log.Count, store.Applied.Index,
-        [.. members.Concat(Joined).Select(member => new MemberStatus(new ConfiguredMember(member, MemberRole.Voter, Promotion.Auto), member == _self ? store.Applied.Index : null, null))])
-    {
-        IsDrained = IsDrained,
-        StateVersion = StateVersion,
-    };
+    private ConsensusStatus Seen =>
+        new(
+            _self,
+            Leadership.Role,
+            Leadership.Leader,
+            Leadership.Term,
+            _log.Count,
+            _log.Count,
+            store.Applied.Index,
+            [
+                .. members
+                    .Concat(Joined)
+                    .Select(member => new MemberStatus(
+                        new ConfiguredMember(member, MemberRole.Voter, Promotion.Auto),
+                        member == _self ? store.Applied.Index : null,
+                        null
+                    )),
+            ]
+        )
+        {
+            IsDrained = IsDrained,
+            StateVersion = StateVersion,
+        };
 
     public long LedTerm => Leadership is { Role: Role.Leader, Term: var term } ? term : 0;
 
@@ -123,12 +151,14 @@ internal sealed partial class TestConsensus(Member self, ImmutableArray<Member> 
     }
 
     /// <summary>What is held is done at once: nothing here shares an entry.</summary>
-    public void ProposeDeferred()
-    {
-    }
+    public void ProposeDeferred() { }
 
     public async ValueTask<Proposal> ProposeAsync(
-        ReadOnlyMemory<byte> transaction, Durability durability, CancellationToken cancellation, bool deferred = false)
+        ReadOnlyMemory<byte> transaction,
+        Durability durability,
+        CancellationToken cancellation,
+        bool deferred = false
+    )
     {
         if (!deferred)
         {
@@ -185,7 +215,11 @@ internal sealed partial class TestConsensus(Member self, ImmutableArray<Member> 
                 transactions[at] = EntryCodec.EncodeTransaction(commands[at]);
             }
 
-            Apply(_log.Count + 1, Leadership.Term, EntryCodec.ComposeEntry(RequestId.From(Guid.NewGuid()), EntryTime(), transactions));
+            Apply(
+                _log.Count + 1,
+                Leadership.Term,
+                EntryCodec.ComposeEntry(RequestId.From(Guid.NewGuid()), EntryTime(), transactions)
+            );
             foreach (var follower in Peers.Where(peer => !peer.IsCutOff))
             {
                 Pass(follower);
@@ -210,7 +244,8 @@ internal sealed partial class TestConsensus(Member self, ImmutableArray<Member> 
         while (true)
         {
             var moved = _moved.Task;
-            var leader = Leadership.Role == Role.Leader ? this : Peers.Find(peer => peer.Leadership.Role == Role.Leader);
+            var leader =
+                Leadership.Role == Role.Leader ? this : Peers.Find(peer => peer.Leadership.Role == Role.Leader);
             if (!IsCutOff && leader is { IsCutOff: false })
             {
                 Confirmed++;
@@ -271,7 +306,11 @@ internal sealed partial class TestConsensus(Member self, ImmutableArray<Member> 
     {
         lock (_applying)
         {
-            Apply(_log.Count + 1, Leadership.Term, EntryCodec.ComposeEntry(RequestId.From(Guid.NewGuid()), EntryTime(), transactions));
+            Apply(
+                _log.Count + 1,
+                Leadership.Term,
+                EntryCodec.ComposeEntry(RequestId.From(Guid.NewGuid()), EntryTime(), transactions)
+            );
         }
     }
 

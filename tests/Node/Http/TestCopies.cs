@@ -30,7 +30,11 @@ internal sealed class TestCopies(RowStore store, string folder) : IRowSnapshots
         var position = store.Checkpoint(copy);
         InUse++;
         await Gate.WaitAsync(token);
-        return new RowSnapshot(copy, position,
-            [.. new DirectoryInfo(copy).GetFiles().Select(file => (file.Name, file.Length))], () => InUse--);
+        return new RowSnapshot(
+            copy,
+            position,
+            [.. new DirectoryInfo(copy).GetFiles().Select(file => (file.Name, file.Length))],
+            () => InUse--
+        );
     }
 }

@@ -35,8 +35,13 @@ internal sealed class TestNode : IAsyncDisposable
     private readonly ApiServer _server;
 
     private TestNode(
-        TemporaryFolder folder, RowStore store, TestConsensus consensus, LeaseService leases, ApiServer server, Member self) =>
-        (_folder, Store, Consensus, Leases, _server, Self) = (folder, store, consensus, leases, server, self);
+        TemporaryFolder folder,
+        RowStore store,
+        TestConsensus consensus,
+        LeaseService leases,
+        ApiServer server,
+        Member self
+    ) => (_folder, Store, Consensus, Leases, _server, Self) = (folder, store, consensus, leases, server, self);
 
     public RowStore Store { get; }
 
@@ -77,9 +82,12 @@ internal sealed class TestNode : IAsyncDisposable
     /// <param name="history">Its cluster's history; null for the one of all tests.</param>
     /// <param name="prepare">Gives it rows before it leads.</param>
     public static async Task<TestNode> LeaderAsync(
-        Func<NodeOptions, NodeOptions>? change = null, IVolume? volume = null, AuditLog? audit = null,
+        Func<NodeOptions, NodeOptions>? change = null,
+        IVolume? volume = null,
+        AuditLog? audit = null,
         History? history = null,
-        Action<TestNode>? prepare = null)
+        Action<TestNode>? prepare = null
+    )
     {
         for (var tries = 0; ; tries++)
         {
@@ -99,7 +107,9 @@ internal sealed class TestNode : IAsyncDisposable
     }
 
     /// <summary>Starts a leader and a follower.</summary>
-    public static async Task<(TestNode Leader, TestNode Follower)> PairAsync(Func<NodeOptions, NodeOptions>? change = null)
+    public static async Task<(TestNode Leader, TestNode Follower)> PairAsync(
+        Func<NodeOptions, NodeOptions>? change = null
+    )
     {
         var members = Members(2);
         var leader = await StartAsync(members[0], members, change);
@@ -110,7 +120,13 @@ internal sealed class TestNode : IAsyncDisposable
     }
 
     public static async Task<TestNode> StartAsync(
-        Member self, ImmutableArray<Member> members, Func<NodeOptions, NodeOptions>? change = null, IVolume? volume = null, AuditLog? audit = null, History? history = null)
+        Member self,
+        ImmutableArray<Member> members,
+        Func<NodeOptions, NodeOptions>? change = null,
+        IVolume? volume = null,
+        AuditLog? audit = null,
+        History? history = null
+    )
     {
         var options = new NodeOptions
         {
@@ -125,7 +141,10 @@ internal sealed class TestNode : IAsyncDisposable
         };
         options = change?.Invoke(options) ?? options;
         var folder = new TemporaryFolder();
-        var store = RowStore.Open(Path.Combine(folder.Path, "rows"), new RowStoreOptions { BlockCacheBytes = 8 << 20, WriteBufferBytes = 8 << 20 });
+        var store = RowStore.Open(
+            Path.Combine(folder.Path, "rows"),
+            new RowStoreOptions { BlockCacheBytes = 8 << 20, WriteBufferBytes = 8 << 20 }
+        );
         var consensus = new TestConsensus(self, members, store, TimeProvider.System);
         if (options.Site is not null)
         {
@@ -141,18 +160,46 @@ internal sealed class TestNode : IAsyncDisposable
         var backups = new BackupSource(options, History, consensus, store, copies, TimeProvider.System);
         var space = volume is null
             ? null
-            : new NodeSpace(self.Id, folder.Path, () => "rows", options.DiskReserve, volume, new QuickTime(), NullLogger.Instance);
-        consensus.Room = space is null ? null : new DiskAdmission(self.Id, store, _ => space.Current, static () => null);
+            : new NodeSpace(
+                self.Id,
+                folder.Path,
+                () => "rows",
+                options.DiskReserve,
+                volume,
+                new QuickTime(),
+                NullLogger.Instance
+            );
+        consensus.Room = space is null
+            ? null
+            : new DiskAdmission(self.Id, store, _ => space.Current, static () => null);
         var diagnosis = new NodeDiagnosis(TimeProvider.System);
         var leaderless = new LeaderlessNode(
-            LeaderlessOptions.Of(options, folder.Path, space) with { Log = new PlacementLog(consensus) },
-            new OnlyHolder(self.Id), store, TimeProvider.System, NullLogger.Instance);
+            LeaderlessOptions.Of(options, folder.Path, space) with
+            {
+                Log = new PlacementLog(consensus),
+            },
+            new OnlyHolder(self.Id),
+            store,
+            TimeProvider.System,
+            NullLogger.Instance
+        );
         backups.GatherCopies = leaderless.StartBackupAsync;
         var logged = new Platform.Security.LogLines();
         var server = await NodeHost.StartApiAsync(
-            options, history ?? History, consensus, store, leases, backups, () => node?.NotWritable, logged.Factory,
-            TimeProvider.System, space, diagnosis,
-            audit ?? AuditLog.Of(folder.Path, self.Id), leaderless: leaderless);
+            options,
+            history ?? History,
+            consensus,
+            store,
+            leases,
+            backups,
+            () => node?.NotWritable,
+            logged.Factory,
+            TimeProvider.System,
+            space,
+            diagnosis,
+            audit ?? AuditLog.Of(folder.Path, self.Id),
+            leaderless: leaderless
+        );
         return node = new TestNode(folder, store, consensus, leases, server, self)
         {
             Logged = logged,
@@ -169,8 +216,16 @@ internal sealed class TestNode : IAsyncDisposable
     public static ImmutableArray<Member> Members(int count)
     {
         var ports = FreePorts.Find(2 * count);
-        return [.. Enumerable.Range(0, count).Select(at => new Member(
-            $"n{at + 1}", new Uri($"http://127.0.0.1:{ports[at]}"), new IPEndPoint(IPAddress.Loopback, ports[count + at])))];
+        return
+        [
+            .. Enumerable
+                .Range(0, count)
+                .Select(at => new Member(
+                    $"n{at + 1}",
+                    new Uri($"http://127.0.0.1:{ports[at]}"),
+                    new IPEndPoint(IPAddress.Loopback, ports[count + at])
+                )),
+        ];
     }
 
     /// <summary>Sends a request; headers are written <c>"Name: value"</c>.</summary>
@@ -187,16 +242,25 @@ internal sealed class TestNode : IAsyncDisposable
     {
         var cancellation = TestContext.Current.CancellationToken;
         await Eventually.HoldsAsync(
-            "the leases are loaded", TimeSpan.Zero, () => Leases.LeadsAsync(cancellation).AsTask());
+            "the leases are loaded",
+            TimeSpan.Zero,
+            () => Leases.LeadsAsync(cancellation).AsTask()
+        );
         await Leases.WhenEnded(lease).WaitAsync(cancellation);
     }
 
     public static async Task<Answer> SendAsync(
-        HttpClient http, string verb, string target, byte[]? body, params string[] headers)
+        HttpClient http,
+        string verb,
+        string target,
+        byte[]? body,
+        params string[] headers
+    )
     {
         var uri = new Uri(
             http.BaseAddress!.GetLeftPart(UriPartial.Authority) + target,
-            new UriCreationOptions { DangerousDisablePathAndQueryCanonicalization = true });
+            new UriCreationOptions { DangerousDisablePathAndQueryCanonicalization = true }
+        );
         using var request = new HttpRequestMessage(new HttpMethod(verb), uri)
         {
             Version = http.DefaultRequestVersion,
@@ -214,8 +278,13 @@ internal sealed class TestNode : IAsyncDisposable
 
         using var response = await http.SendAsync(request);
         var bytes = await response.Content.ReadAsByteArrayAsync();
-        var read = response.Headers.Concat(response.Content.Headers)
-            .ToDictionary(header => header.Key, header => string.Join(", ", header.Value), StringComparer.OrdinalIgnoreCase);
+        var read = response
+            .Headers.Concat(response.Content.Headers)
+            .ToDictionary(
+                header => header.Key,
+                header => string.Join(", ", header.Value),
+                StringComparer.OrdinalIgnoreCase
+            );
         return new Answer((int)response.StatusCode, read, bytes, response.Version);
     }
 
@@ -264,16 +333,19 @@ internal sealed class TestNode : IAsyncDisposable
         _folder.Dispose();
     }
 
-    private static HttpClient Client(Uri url, NodeSecurity security, Version version) => new(new SocketsHttpHandler
-    {
-        AllowAutoRedirect = false,
-        SslOptions = security.Certificates?.ToItself() ?? new(),
-    })
-    {
-        BaseAddress = security.AddressOf(url),
-        DefaultRequestVersion = version,
-        DefaultVersionPolicy = HttpVersionPolicy.RequestVersionExact,
-    };
+    private static HttpClient Client(Uri url, NodeSecurity security, Version version) =>
+        new(
+            new SocketsHttpHandler
+            {
+                AllowAutoRedirect = false,
+                SslOptions = security.Certificates?.ToItself() ?? new(),
+            }
+        )
+        {
+            BaseAddress = security.AddressOf(url),
+            DefaultRequestVersion = version,
+            DefaultVersionPolicy = HttpVersionPolicy.RequestVersionExact,
+        };
 }
 
 /// <summary>An answer, read whole.</summary>

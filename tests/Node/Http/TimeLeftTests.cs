@@ -33,25 +33,37 @@ public sealed class TimeLeftTests : IAsyncLifetime
         _ = await _leader.PutAsync("c", "stays");
         var node = leads ? _leader : _follower;
         using var client = new RaftClusterClient(
-            new RaftClusterOptions { Endpoints = [node.Self.Url], FollowLeader = false });
+            new RaftClusterOptions { Endpoints = [node.Self.Url], FollowLeader = false }
+        );
         var most = await RemainingAsync(lease);
 
         // A follower leaves the time out if the machine stands still while it asks.
         var row = await UntilAsync(
-            async () => (await client.GetAsync("b", cancellation: Cancellation)).Row!, row => row.TimeLeft is not null);
+            async () => (await client.GetAsync("b", cancellation: Cancellation)).Row!,
+            row => row.TimeLeft is not null
+        );
         var rows = await UntilAsync(
             async () => await client.ListAsync(new RangeQuery(), cancellation: Cancellation).ToListAsync(Cancellation),
-            rows => rows[1].TimeLeft is not null);
+            rows => rows[1].TimeLeft is not null
+        );
         var read = await UntilAsync(
             async () =>
-                (await node.SendAsync(
-                    "POST", "/v1/txn", """{"then":[{"op":"get","key":"b"},{"op":"range","prefix":"b"}]}""")).Json,
-            json => json.GetRawText().Contains("ttlMs", StringComparison.Ordinal));
+                (
+                    await node.SendAsync(
+                        "POST",
+                        "/v1/txn",
+                        """{"then":[{"op":"get","key":"b"},{"op":"range","prefix":"b"}]}"""
+                    )
+                ).Json,
+            json => json.GetRawText().Contains("ttlMs", StringComparison.Ordinal)
+        );
 
         var least = await RemainingAsync(lease);
         Assert.Equal(lease, row.Lease);
-        Assert.Equal([("a", null, false), ("b", lease, true), ("c", null, false)],
-            rows.Select(each => (each.Key, each.Lease, each.TimeLeft is not null)));
+        Assert.Equal(
+            [("a", null, false), ("b", lease, true), ("c", null, false)],
+            rows.Select(each => (each.Key, each.Lease, each.TimeLeft is not null))
+        );
         long[] told =
         [
             (long)row.TimeLeft!.Value.TotalMilliseconds,
@@ -80,26 +92,33 @@ public sealed class TimeLeftTests : IAsyncLifetime
     public async Task Long_list_and_list_of_leases_have_each_lease_once()
     {
         const int count = 1100;
-        var puts = Enumerable.Range(0, count).Select(
-            at => $$"""{"op":"put","key":"k{{at:0000}}","value":"{{new string('v', 300)}}","ttl":"1h"}""");
+        var puts = Enumerable
+            .Range(0, count)
+            .Select(at => $$"""{"op":"put","key":"k{{at:0000}}","value":"{{new string('v', 300)}}","ttl":"1h"}""");
         foreach (var some in puts.Chunk(100))
         {
-            Assert.Equal(200,
-                (await _leader.SendAsync("POST", "/v1/batch", $$"""{"items":[{{string.Join(',', some)}}]}""")).Status);
+            Assert.Equal(
+                200,
+                (await _leader.SendAsync("POST", "/v1/batch", $$"""{"items":[{{string.Join(',', some)}}]}""")).Status
+            );
         }
 
         var rows = await UntilAsync(
             async () =>
                 (await _follower.GetAsync("/v1/kv?limit=2000")).Json.GetProperty("items").EnumerateArray().ToList(),
-            rows => rows.TrueForAll(row => row.TryGetProperty("ttlMs", out _)));
+            rows => rows.TrueForAll(row => row.TryGetProperty("ttlMs", out _))
+        );
         var prompt = new Prompt { Endpoints = _follower.Self.Url.ToString() };
         Assert.Equal(ExitCodes.Ok, await prompt.RunAsync("lease", "list"));
 
-        Assert.Equal(Enumerable.Range(0, count).Select(at => $"k{at:0000}"),
-            rows.Select(row => row.GetProperty("key").GetString()));
+        Assert.Equal(
+            Enumerable.Range(0, count).Select(at => $"k{at:0000}"),
+            rows.Select(row => row.GetProperty("key").GetString())
+        );
         Assert.Equal(
             rows.Select(row => row.GetProperty("lease").GetInt64()).Order().Select(id => $"{id} 1h -"),
-            prompt.Lines[..^1].Select(line => line.Split('\t')).Select(cells => $"{cells[0]} {cells[2]} {cells[3]}"));
+            prompt.Lines[..^1].Select(line => line.Split('\t')).Select(cells => $"{cells[0]} {cells[2]} {cells[3]}")
+        );
     }
 
     [Theory]
@@ -126,8 +145,10 @@ public sealed class TimeLeftTests : IAsyncLifetime
         Assert.Equal(ExitCodes.Ok, await import.RunAsync($"import - --table to {option}".Trim().Split(' ')));
 
         using var client = new RaftClusterClient(node.Self.Url);
-        var rows = await client.Table("to").ListAsync(new RangeQuery(), cancellation: Cancellation).ToListAsync(
-            Cancellation);
+        var rows = await client
+            .Table("to")
+            .ListAsync(new RangeQuery(), cancellation: Cancellation)
+            .ToListAsync(Cancellation);
         Assert.Equal([("a", expires), ("b", false)], rows.Select(row => (row.Key, row.TimeLeft is not null)));
         var had = JsonDocument.Parse(list.Lines[0]).RootElement.GetProperty("ttlMs").GetInt64();
         Assert.InRange(rows[0].TimeLeft?.TotalMilliseconds ?? had, Hour / 2, had);

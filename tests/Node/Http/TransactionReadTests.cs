@@ -1,21 +1,42 @@
 namespace RaftCluster.Tests.Node.Http;
 
-/// <summary>A transaction that only reads holds up no writes: it does not go through the log, and answers as if it did.</summary>
+/// <summary>
+/// A transaction that only reads holds up no writes: it does not go through the log, and answers as if it did.
+/// </summary>
 public sealed class TransactionReadTests
 {
     /// <summary>transaction, header</summary>
-    public static TheoryData<string, string> Reads => new()
-    {
-        { "{}", "Accept: */*" },
-        { """{"then":[{"op":"get","key":"k/1"},{"op":"get","key":"none"},{"op":"get","table":"t","key":"r"}]}""", "Accept: */*" },
-        { """{"then":[{"op":"range","prefix":"k/"},{"op":"range","prefix":"k/","limit":2},{"op":"range","prefix":"k/","limit":2,"keys":true,"order":"desc"}]}""", "Accept: */*" },
-        { """{"then":[{"op":"range","prefix":"k/","count":true},{"op":"range","start":"k/1","end":"k/3","count":true},{"op":"range","prefix":"x","count":true}]}""", "Accept: */*" },
-        { """{"if":[{"key":"k/1","version":1},{"key":"k/2","value":"2"}],"then":[{"op":"get","key":"k/2"}],"else":[{"op":"get","key":"k/3"}]}""", "Accept: */*" },
-        { """{"if":[{"key":"k/1","exists":false}],"then":[{"op":"get","key":"k/2"}],"else":[{"op":"range","table":"t"}]}""", "Accept: */*" },
-        { """{"if":[{"table":"t","key":"r","column":"n","value":1}],"then":[{"op":"get","table":"t","key":"r"}]}""", "Accept: */*" },
-        { """{"then":[{"op":"get","table":"none","key":"r"}]}""", "Accept: */*" },
-        { """{"then":[{"op":"get","key":"k/1"}]}""", "Raft-Fence: jobs;7" },
-    };
+    public static TheoryData<string, string> Reads =>
+        new()
+        {
+            { "{}", "Accept: */*" },
+            {
+                """{"then":[{"op":"get","key":"k/1"},{"op":"get","key":"none"},{"op":"get","table":"t","key":"r"}]}""",
+                "Accept: */*"
+            },
+            {
+                """{"then":[{"op":"range","prefix":"k/"},{"op":"range","prefix":"k/","limit":2},{"op":"range","prefix":"k/","limit":2,"keys":true,"order":"desc"}]}""",
+                "Accept: */*"
+            },
+            {
+                """{"then":[{"op":"range","prefix":"k/","count":true},{"op":"range","start":"k/1","end":"k/3","count":true},{"op":"range","prefix":"x","count":true}]}""",
+                "Accept: */*"
+            },
+            {
+                """{"if":[{"key":"k/1","version":1},{"key":"k/2","value":"2"}],"then":[{"op":"get","key":"k/2"}],"else":[{"op":"get","key":"k/3"}]}""",
+                "Accept: */*"
+            },
+            {
+                """{"if":[{"key":"k/1","exists":false}],"then":[{"op":"get","key":"k/2"}],"else":[{"op":"range","table":"t"}]}""",
+                "Accept: */*"
+            },
+            {
+                """{"if":[{"table":"t","key":"r","column":"n","value":1}],"then":[{"op":"get","table":"t","key":"r"}]}""",
+                "Accept: */*"
+            },
+            { """{"then":[{"op":"get","table":"none","key":"r"}]}""", "Accept: */*" },
+            { """{"then":[{"op":"get","key":"k/1"}]}""", "Raft-Fence: jobs;7" },
+        };
 
     [Theory]
     [MemberData(nameof(Reads))]
@@ -48,15 +69,29 @@ public sealed class TransactionReadTests
     public async Task A_large_one_stays_out_of_the_log_whatever_it_is_called()
     {
         await using var node = await TestNode.LeaderAsync();
-        node.Consensus.Do([.. Enumerable.Range(0, 3000).Select(at => new RaftCluster.StateMachine.Command.Put(
-            "kv", System.Text.Encoding.UTF8.GetBytes($"k/{at:d4}"), default, null, RaftCluster.StateMachine.Precondition.None))]);
+        node.Consensus.Do([
+            .. Enumerable
+                .Range(0, 3000)
+                .Select(at => new RaftCluster.StateMachine.Command.Put(
+                    "kv",
+                    System.Text.Encoding.UTF8.GetBytes($"k/{at:d4}"),
+                    default,
+                    null,
+                    RaftCluster.StateMachine.Precondition.None
+                )),
+        ]);
         var proposed = node.Consensus.Proposed;
 
         var answer = await TransactAsync(
-            node, """{"then":[{"op":"range","prefix":"k/","count":true},{"op":"range","start":"k/0999","count":true}]}""", "Idempotency-Key: one");
+            node,
+            """{"then":[{"op":"range","prefix":"k/","count":true},{"op":"range","start":"k/0999","count":true}]}""",
+            "Idempotency-Key: one"
+        );
 
         Assert.Equal(
-            """{"succeeded":true,"revision":3000,"results":[{"op":"range","count":3000,"more":false},{"op":"range","count":2001,"more":false}]}""", answer.Text);
+            """{"succeeded":true,"revision":3000,"results":[{"op":"range","count":3000,"more":false},{"op":"range","count":2001,"more":false}]}""",
+            answer.Text
+        );
         Assert.Equal(proposed, node.Consensus.Proposed);
     }
 
@@ -69,10 +104,18 @@ public sealed class TransactionReadTests
         follower.Consensus.IsCutOff = true;
         await leader.PutAsync("a", "new");
 
-        var asked = TransactAsync(follower, """{"then":[{"op":"get","key":"a"}]}""", "Raft-Consistency: local", "Raft-Wait: 20s");
+        var asked = TransactAsync(
+            follower,
+            """{"then":[{"op":"get","key":"a"}]}""",
+            "Raft-Consistency: local",
+            "Raft-Wait: 20s"
+        );
         follower.Consensus.Reconnect();
 
-        Assert.Equal("new", (await asked).Json.GetProperty("results")[0].GetProperty("row").GetProperty("value").GetString());
+        Assert.Equal(
+            "new",
+            (await asked).Json.GetProperty("results")[0].GetProperty("row").GetProperty("value").GetString()
+        );
     }
 
     [Fact]
@@ -84,7 +127,10 @@ public sealed class TransactionReadTests
 
         var answer = await TransactAsync(node, $$"""{"then":[{{get}},{{get}},{{get}},{{get}}]}""");
 
-        Assert.Equal((413, "too-large", "not-applied", "then[3]"), (answer.Status, answer.Code, answer.Outcome, answer.Field));
+        Assert.Equal(
+            (413, "too-large", "not-applied", "then[3]"),
+            (answer.Status, answer.Code, answer.Outcome, answer.Field)
+        );
     }
 
     private static Task<Answer> TransactAsync(TestNode node, string transaction, params string[] headers) =>

@@ -1,6 +1,9 @@
 namespace RaftCluster.Tests.Node.Http;
 
-/// <summary>Transactions: together or not at all, in order, in one revision. <c>a</c> is at revision 1, <c>n</c> (5) at 2, table t at 3 with row r at 4.</summary>
+/// <summary>
+/// Transactions: together or not at all, in order, in one revision. <c>a</c> is at revision 1, <c>n</c> (5) at 2, table
+/// t at 3 with row r at 4.
+/// </summary>
 public sealed class TransactionTests
 {
     [Fact]
@@ -8,7 +11,9 @@ public sealed class TransactionTests
     {
         await using var node = await SomeRowsAsync();
 
-        var answer = await TransactAsync(node, """
+        var answer = await TransactAsync(
+            node,
+            """
             {"then":[
               {"op":"put","key":"b","value":"two","contentType":"text/plain"},
               {"op":"get","key":"b"},
@@ -25,7 +30,8 @@ public sealed class TransactionTests
               {"op":"delete","key":"a"},
               {"op":"get","key":"a"},
               {"op":"deleteRange","start":"b","end":"d"}]}
-            """);
+            """
+        );
 
         Assert.Equal(200, answer.Status);
         Assert.Equal(
@@ -47,42 +53,44 @@ public sealed class TransactionTests
             {"op":"get","row":null},
             {"op":"deleteRange","deleted":2}]}
             """.Replace("\n", "", StringComparison.Ordinal),
-            answer.Text);
+            answer.Text
+        );
         Assert.Equal(5, node.Store.Applied.Revision);
         Assert.Equal("7.5", (await node.GetAsync("/v1/kv/n")).Text);
     }
 
     /// <summary>condition, whether it holds</summary>
-    public static TheoryData<string, bool> Conditions => new()
-    {
-        { """{"key":"a","revision":1}""", true },
-        { """{"key":"a","revision":2}""", false },
-        { """{"key":"a","revision":2,"op":"lt"}""", true },
-        { """{"key":"none","revision":0}""", true },
-        { """{"key":"a","version":1,"op":"ge"}""", true },
-        { """{"key":"a","created":1,"op":"ne"}""", false },
-        { """{"key":"a","exists":true}""", true },
-        { """{"key":"none","exists":true}""", false },
-        { """{"key":"none","exists":true,"op":"ne"}""", true },
-        { """{"key":"a","value":"one"}""", true },
-        { """{"key":"a","value":"two"}""", false },
-        { """{"key":"a","value64":"b25l"}""", true },
-        { """{"key":"n","value":"10","op":"ge"}""", true },
-        { """{"key":"n","value":10,"op":"ge"}""", false },
-        { """{"key":"n","value":5.0}""", true },
-        { """{"key":"none","value":1,"op":"lt"}""", true },
-        { """{"key":"a","value":1,"op":"lt"}""", false },
-        { """{"key":"a","value":"onf","op":"lt"}""", true },
-        { """{"table":"t","key":"r","column":"n","value":1.0}""", true },
-        { """{"table":"t","key":"r","column":"n","value":1.5,"op":"lt"}""", true },
-        { """{"table":"t","key":"r","column":"o","value":null}""", true },
-        { """{"table":"t","key":"none","column":"s","value":null}""", true },
-        { """{"table":"t","key":"r","value":{"n":1.00,"s":"x"}}""", true },
-        { """{"table":"t","key":"r","value":{"s":"x"}}""", false },
-        { """{"table":"t","key":"none","value":{"s":"x"}}""", false },
-        { """{"table":"t","key":"r","revision":4}""", true },
-        { """{"table":"$tables","key":"t","revision":3}""", true },
-    };
+    public static TheoryData<string, bool> Conditions =>
+        new()
+        {
+            { """{"key":"a","revision":1}""", true },
+            { """{"key":"a","revision":2}""", false },
+            { """{"key":"a","revision":2,"op":"lt"}""", true },
+            { """{"key":"none","revision":0}""", true },
+            { """{"key":"a","version":1,"op":"ge"}""", true },
+            { """{"key":"a","created":1,"op":"ne"}""", false },
+            { """{"key":"a","exists":true}""", true },
+            { """{"key":"none","exists":true}""", false },
+            { """{"key":"none","exists":true,"op":"ne"}""", true },
+            { """{"key":"a","value":"one"}""", true },
+            { """{"key":"a","value":"two"}""", false },
+            { """{"key":"a","value64":"b25l"}""", true },
+            { """{"key":"n","value":"10","op":"ge"}""", true },
+            { """{"key":"n","value":10,"op":"ge"}""", false },
+            { """{"key":"n","value":5.0}""", true },
+            { """{"key":"none","value":1,"op":"lt"}""", true },
+            { """{"key":"a","value":1,"op":"lt"}""", false },
+            { """{"key":"a","value":"onf","op":"lt"}""", true },
+            { """{"table":"t","key":"r","column":"n","value":1.0}""", true },
+            { """{"table":"t","key":"r","column":"n","value":1.5,"op":"lt"}""", true },
+            { """{"table":"t","key":"r","column":"o","value":null}""", true },
+            { """{"table":"t","key":"none","column":"s","value":null}""", true },
+            { """{"table":"t","key":"r","value":{"n":1.00,"s":"x"}}""", true },
+            { """{"table":"t","key":"r","value":{"s":"x"}}""", false },
+            { """{"table":"t","key":"none","value":{"s":"x"}}""", false },
+            { """{"table":"t","key":"r","revision":4}""", true },
+            { """{"table":"$tables","key":"t","revision":3}""", true },
+        };
 
     [Theory, Long]
     [MemberData(nameof(Conditions))]
@@ -90,9 +98,12 @@ public sealed class TransactionTests
     {
         await using var node = await SomeRowsAsync();
 
-        var answer = await TransactAsync(node, $$"""
+        var answer = await TransactAsync(
+            node,
+            $$"""
             {"if":[{"key":"a","exists":true},{{condition}}],"then":[{"op":"put","key":"x","value":"then"}],"else":[{"op":"put","key":"x","value":"else"}]}
-            """);
+            """
+        );
 
         Assert.Equal((200, holds), (answer.Status, answer.Json.GetProperty("succeeded").GetBoolean()));
         Assert.Equal(holds ? "then" : "else", (await node.GetAsync("/v1/kv/x")).Text);
@@ -104,17 +115,21 @@ public sealed class TransactionTests
         await using var node = await SomeRowsAsync();
 
         Assert.Equal("""{"succeeded":true,"revision":4,"results":[]}""", (await TransactAsync(node, "{}")).Text);
-        Assert.Equal("""{"succeeded":false,"revision":4,"results":[]}""", (await TransactAsync(node, """{"if":[{"key":"a","exists":false}]}""")).Text);
+        Assert.Equal(
+            """{"succeeded":false,"revision":4,"results":[]}""",
+            (await TransactAsync(node, """{"if":[{"key":"a","exists":false}]}""")).Text
+        );
     }
 
     /// <summary>operation that fails after a put, status, code</summary>
-    public static TheoryData<string, int, string> Failures => new()
-    {
-        { """{"op":"add","key":"a"}""", 409, "conflict" },
-        { """{"op":"add","table":"t","key":"r","column":"o"}""", 409, "conflict" },
-        { """{"op":"patch","key":"a","value":{}}""", 409, "conflict" },
-        { """{"op":"put","key":"y","value":"z","lease":99}""", 404, "lease-absent" },
-    };
+    public static TheoryData<string, int, string> Failures =>
+        new()
+        {
+            { """{"op":"add","key":"a"}""", 409, "conflict" },
+            { """{"op":"add","table":"t","key":"r","column":"o"}""", 409, "conflict" },
+            { """{"op":"patch","key":"a","value":{}}""", 409, "conflict" },
+            { """{"op":"put","key":"y","value":"z","lease":99}""", 404, "lease-absent" },
+        };
 
     [Theory]
     [MemberData(nameof(Failures))]
@@ -126,11 +141,19 @@ public sealed class TransactionTests
 
         foreach (var branch in new[] { "then", "else" })
         {
-            var answer = await TransactAsync(node, $$"""
-                {"if":[{"key":"a","exists":{{(branch == "then" ? "true" : "false")}}}],"{{branch}}":[{"op":"put","key":"x","value":"y"},{{operation}}]}
-                """);
+            var answer = await TransactAsync(
+                node,
+                $$"""
+                {"if":[{"key":"a","exists":{{(
+                    branch == "then" ? "true" : "false"
+                )}}}],"{{branch}}":[{"op":"put","key":"x","value":"y"},{{operation}}]}
+                """
+            );
 
-            Assert.Equal((status, code, "not-applied", $"{branch}[1]"), (answer.Status, answer.Code, answer.Outcome, answer.Field));
+            Assert.Equal(
+                (status, code, "not-applied", $"{branch}[1]"),
+                (answer.Status, answer.Code, answer.Outcome, answer.Field)
+            );
         }
 
         Assert.Equal(before, node.Store.Applied.Revision);
@@ -143,32 +166,51 @@ public sealed class TransactionTests
         await using var node = await SomeRowsAsync();
         await node.SendAsync("PUT", "/v1/tables/e", """{"key":"revision"}""");
 
-        var answer = await TransactAsync(node, """
+        var answer = await TransactAsync(
+            node,
+            """
             {"then":[{"op":"put","table":"e","value":{"x":1},"ttl":"1h"},{"op":"put","value":"v","ttl":"60m"},{"op":"put","table":"t","value":{"s":"y"}}]}
-            """);
+            """
+        );
 
         var results = answer.Json.GetProperty("results");
-        Assert.Equal("""{"op":"put","revision":6,"version":1,"key":"0000000000000000006","lease":6}""", results[0].GetRawText());
+        Assert.Equal(
+            """{"op":"put","revision":6,"version":1,"key":"0000000000000000006","lease":6}""",
+            results[0].GetRawText()
+        );
         Assert.Equal(6, results[1].GetProperty("lease").GetInt64());
         Assert.Equal("v", (await node.GetAsync($"/v1/kv/{results[1].GetProperty("key").GetString()}")).Text);
-        Assert.Equal("""{"s":"y","n":null,"o":null}""", (await node.GetAsync($"/v1/tables/t/rows/{results[2].GetProperty("key").GetString()}")).Text);
+        Assert.Equal(
+            """{"s":"y","n":null,"o":null}""",
+            (await node.GetAsync($"/v1/tables/t/rows/{results[2].GetProperty("key").GetString()}")).Text
+        );
     }
 
     [Fact]
     public async Task A_column_that_came_later_counts_as_what_it_shows()
     {
         await using var node = await SomeRowsAsync();
-        await node.SendAsync("PUT", "/v1/tables/t", """
+        await node.SendAsync(
+            "PUT",
+            "/v1/tables/t",
+            """
             {"columns":[{"name":"s","type":"string"},{"name":"n","type":"number","nullable":true},{"name":"o","type":"any","nullable":true},
               {"name":"m","type":"number","default":6.5}]}
-            """);
+            """
+        );
 
-        var answer = await TransactAsync(node, """
+        var answer = await TransactAsync(
+            node,
+            """
             {"if":[{"table":"t","key":"r","column":"m","value":6.50},{"table":"t","key":"r","value":{"s":"x","n":1,"m":6.5}}],
              "then":[{"op":"add","table":"t","key":"r","column":"m"}]}
-            """);
+            """
+        );
 
-        Assert.Equal("""{"succeeded":true,"revision":6,"results":[{"op":"add","value":7.5,"revision":6,"version":2}]}""", answer.Text);
+        Assert.Equal(
+            """{"succeeded":true,"revision":6,"results":[{"op":"add","value":7.5,"revision":6,"version":2}]}""",
+            answer.Text
+        );
         Assert.Equal("""{"s":"x","n":1,"o":null,"m":7.5}""", (await node.GetAsync("/v1/tables/t/rows/r")).Text);
     }
 
@@ -176,10 +218,17 @@ public sealed class TransactionTests
     public async Task Adding_makes_no_row_that_lacks_what_its_table_asks_for()
     {
         await using var node = await SomeRowsAsync();
-        await node.SendAsync("PUT", "/v1/tables/c", """{"columns":[{"name":"n","type":"number"},{"name":"o","type":"any","nullable":true}]}""");
+        await node.SendAsync(
+            "PUT",
+            "/v1/tables/c",
+            """{"columns":[{"name":"n","type":"number"},{"name":"o","type":"any","nullable":true}]}"""
+        );
 
         var refused = await TransactAsync(node, """{"then":[{"op":"add","table":"t","key":"none","column":"n"}]}""");
-        var made = await TransactAsync(node, """{"then":[{"op":"add","table":"c","key":"none","column":"n","by":2}]}""");
+        var made = await TransactAsync(
+            node,
+            """{"then":[{"op":"add","table":"c","key":"none","column":"n","by":2}]}"""
+        );
 
         Assert.Equal((404, "absent", "then[0]"), (refused.Status, refused.Code, refused.Field));
         Assert.Equal(200, made.Status);
@@ -193,74 +242,88 @@ public sealed class TransactionTests
         await using var first = leader;
         await using var second = follower;
 
-        var answer = await TransactAsync(follower, """{"then":[{"op":"put","key":"a","value":"v"},{"op":"put","key":"b","value":"w"}]}""", "Raft-Wait: 20s");
+        var answer = await TransactAsync(
+            follower,
+            """{"then":[{"op":"put","key":"a","value":"v"},{"op":"put","key":"b","value":"w"}]}""",
+            "Raft-Wait: 20s"
+        );
 
         Assert.Equal((200, "n2", 1), (answer.Status, answer["Raft-Node"], answer.Revision));
         Assert.Equal((1, 0), (leader.Consensus.Proposed, follower.Consensus.Proposed));
     }
 
     /// <summary>transaction, field</summary>
-    public static TheoryData<string, string> Malformed => new()
-    {
-        { "", "body" },
-        { "[]", "body" },
-        { """{"than":[]}""", "than" },
-        { """{"then":{}}""", "then" },
-        { """{"then":[],"then":[]}""", "then" },
-        { """{"then":[1]}""", "then[0]" },
-        { """{"then":[{"key":"a"}]}""", "then[0].op" },
-        { """{"then":[{"op":"push","key":"a"}]}""", "then[0].op" },
-        { """{"then":[{"op":"get","key":"a"},{"op":"get"}]}""", "then[1].key" },
-        { """{"then":[{"op":"get","key":""}]}""", "then[0].key" },
-        { """{"then":[{"op":"get","key":1}]}""", "then[0].key" },
-        { """{"then":[{"op":"get","key":"a","vaule":1}]}""", "then[0].vaule" },
-        { """{"then":[{"op":"put","key":"a"}]}""", "then[0].value" },
-        { """{"then":[{"op":"put","key":"a","value":{}}]}""", "then[0].value" },
-        { """{"then":[{"op":"put","key":"a","value":"x","value64":"eA=="}]}""", "then[0].value64" },
-        { """{"then":[{"op":"put","key":"a","value64":"e"}]}""", "then[0].value64" },
-        { """{"then":[{"op":"put","key":"a","value":"x","contentType":"a\nb"}]}""", "then[0].contentType" },
-        { """{"then":[{"op":"put","key":"a","value":"x","ttl":"5"}]}""", "then[0].ttl" },
-        { """{"then":[{"op":"put","key":"a","value":"x","ttl":"5s","lease":1}]}""", "then[0].lease" },
-        { """{"then":[{"op":"put","key":"a","value":"x","lease":0}]}""", "then[0].lease" },
-        { """{"then":[{"op":"put","key":"a","value":"x","ttl":"5s"}],"else":[{"op":"put","key":"a","value":"x","ttl":"6s"}]}""", "else[0].ttl" },
-        { """{"then":[{"op":"put","table":"t","key":"a","value":"x"}]}""", "then[0].value" },
-        { """{"then":[{"op":"put","table":"t","key":"a","value":{"s":1}}]}""", "then[0].value.s" },
-        { """{"else":[{"op":"put","table":"t","key":"a","value":{"z":1}}]}""", "else[0].value.z" },
-        { """{"then":[{"op":"put","table":"t","key":"a","value":{"s":"x","o":[{"b":1,"b":2}]}}]}""", "then[0].value.o[0].b" },
-        { """{"then":[{"op":"put","table":"$tables","key":"a","value":{}}]}""", "then[0].table" },
-        { """{"then":[{"op":"delete","table":"$locks","key":"a"}]}""", "then[0].table" },
-        { """{"then":[{"op":"get","table":"t t","key":"a"}]}""", "then[0].table" },
-        { """{"then":[{"op":"deleteRange"}]}""", "then[0]" },
-        { """{"then":[{"op":"deleteRange","prefix":"a","start":"b"}]}""", "then[0].prefix" },
-        { """{"then":[{"op":"range","start":"b","end":"a"}]}""", "then[0].end" },
-        { """{"then":[{"op":"range","limit":1001}]}""", "then[0].limit" },
-        { """{"then":[{"op":"range","order":"up"}]}""", "then[0].order" },
-        { """{"then":[{"op":"range","keys":1}]}""", "then[0].keys" },
-        { """{"then":[{"op":"patch","table":"t","key":"r","value":{"s":null}}]}""", "then[0].value.s" },
-        { """{"then":[{"op":"patch","table":"t","key":"r","value":3}]}""", "then[0].value" },
-        { """{"then":[{"op":"patch","table":"t","key":"r"}]}""", "then[0].value" },
-        { """{"then":[{"op":"add","key":"n","by":"1"}]}""", "then[0].by" },
-        { """{"then":[{"op":"add","table":"t","key":"r"}]}""", "then[0].column" },
-        { """{"then":[{"op":"add","table":"t","key":"r","column":"s"}]}""", "then[0].column" },
-        { """{"then":[{"op":"add","table":"t","key":"r","column":"z"}]}""", "then[0].column" },
-        { """{"if":[{"key":"a"}]}""", "if[0]" },
-        { """{"if":[{"key":"a","revision":1,"version":1}]}""", "if[0].version" },
-        { """{"if":[{"key":"a","revision":-1}]}""", "if[0].revision" },
-        { """{"if":[{"key":"a","revision":1.5}]}""", "if[0].revision" },
-        { """{"if":[{"key":"a","revision":1,"op":"is"}]}""", "if[0].op" },
-        { """{"if":[{"key":"a","exists":1}]}""", "if[0].exists" },
-        { """{"if":[{"key":"a","exists":true,"op":"lt"}]}""", "if[0].op" },
-        { """{"if":[{"key":"a","value":true}]}""", "if[0].value" },
-        { """{"if":[{"key":"a","exists":true},{"key":"r","table":"t","column":"n"}]}""", "if[1].value" },
-        { """{"if":[{"key":"r","table":"t","column":"z","value":1}]}""", "if[0].column" },
-        { """{"if":[{"key":"r","table":"t","column":"n","value":"1"}]}""", "if[0].value" },
-        { """{"if":[{"key":"r","table":"t","value":{"z":1}}]}""", "if[0].value.z" },
-        { """{"if":[{"key":"r","table":"t","value":{"s":"x"},"op":"ne"}]}""", "if[0].op" },
-        { """{"if":[{"key":"r","table":"f","value":{"s":"x"}}]}""", "if[0].value" },
-        { """{"if":[{"revision":1}]}""", "if[0].key" },
-        { """{"then":[{"op":"put","table":"e","key":"a","value":{}}]}""", "then[0].key" },
-        { """{"then":[{"op":"put","table":"e","value":{}},{"op":"put","table":"e","value":{}}]}""", "then[1].table" },
-    };
+    public static TheoryData<string, string> Malformed =>
+        new()
+        {
+            { "", "body" },
+            { "[]", "body" },
+            { """{"than":[]}""", "than" },
+            { """{"then":{}}""", "then" },
+            { """{"then":[],"then":[]}""", "then" },
+            { """{"then":[1]}""", "then[0]" },
+            { """{"then":[{"key":"a"}]}""", "then[0].op" },
+            { """{"then":[{"op":"push","key":"a"}]}""", "then[0].op" },
+            { """{"then":[{"op":"get","key":"a"},{"op":"get"}]}""", "then[1].key" },
+            { """{"then":[{"op":"get","key":""}]}""", "then[0].key" },
+            { """{"then":[{"op":"get","key":1}]}""", "then[0].key" },
+            { """{"then":[{"op":"get","key":"a","vaule":1}]}""", "then[0].vaule" },
+            { """{"then":[{"op":"put","key":"a"}]}""", "then[0].value" },
+            { """{"then":[{"op":"put","key":"a","value":{}}]}""", "then[0].value" },
+            { """{"then":[{"op":"put","key":"a","value":"x","value64":"eA=="}]}""", "then[0].value64" },
+            { """{"then":[{"op":"put","key":"a","value64":"e"}]}""", "then[0].value64" },
+            { """{"then":[{"op":"put","key":"a","value":"x","contentType":"a\nb"}]}""", "then[0].contentType" },
+            { """{"then":[{"op":"put","key":"a","value":"x","ttl":"5"}]}""", "then[0].ttl" },
+            { """{"then":[{"op":"put","key":"a","value":"x","ttl":"5s","lease":1}]}""", "then[0].lease" },
+            { """{"then":[{"op":"put","key":"a","value":"x","lease":0}]}""", "then[0].lease" },
+            {
+                """{"then":[{"op":"put","key":"a","value":"x","ttl":"5s"}],"else":[{"op":"put","key":"a","value":"x","ttl":"6s"}]}""",
+                "else[0].ttl"
+            },
+            { """{"then":[{"op":"put","table":"t","key":"a","value":"x"}]}""", "then[0].value" },
+            { """{"then":[{"op":"put","table":"t","key":"a","value":{"s":1}}]}""", "then[0].value.s" },
+            { """{"else":[{"op":"put","table":"t","key":"a","value":{"z":1}}]}""", "else[0].value.z" },
+            {
+                """{"then":[{"op":"put","table":"t","key":"a","value":{"s":"x","o":[{"b":1,"b":2}]}}]}""",
+                "then[0].value.o[0].b"
+            },
+            { """{"then":[{"op":"put","table":"$tables","key":"a","value":{}}]}""", "then[0].table" },
+            { """{"then":[{"op":"delete","table":"$locks","key":"a"}]}""", "then[0].table" },
+            { """{"then":[{"op":"get","table":"t t","key":"a"}]}""", "then[0].table" },
+            { """{"then":[{"op":"deleteRange"}]}""", "then[0]" },
+            { """{"then":[{"op":"deleteRange","prefix":"a","start":"b"}]}""", "then[0].prefix" },
+            { """{"then":[{"op":"range","start":"b","end":"a"}]}""", "then[0].end" },
+            { """{"then":[{"op":"range","limit":1001}]}""", "then[0].limit" },
+            { """{"then":[{"op":"range","order":"up"}]}""", "then[0].order" },
+            { """{"then":[{"op":"range","keys":1}]}""", "then[0].keys" },
+            { """{"then":[{"op":"patch","table":"t","key":"r","value":{"s":null}}]}""", "then[0].value.s" },
+            { """{"then":[{"op":"patch","table":"t","key":"r","value":3}]}""", "then[0].value" },
+            { """{"then":[{"op":"patch","table":"t","key":"r"}]}""", "then[0].value" },
+            { """{"then":[{"op":"add","key":"n","by":"1"}]}""", "then[0].by" },
+            { """{"then":[{"op":"add","table":"t","key":"r"}]}""", "then[0].column" },
+            { """{"then":[{"op":"add","table":"t","key":"r","column":"s"}]}""", "then[0].column" },
+            { """{"then":[{"op":"add","table":"t","key":"r","column":"z"}]}""", "then[0].column" },
+            { """{"if":[{"key":"a"}]}""", "if[0]" },
+            { """{"if":[{"key":"a","revision":1,"version":1}]}""", "if[0].version" },
+            { """{"if":[{"key":"a","revision":-1}]}""", "if[0].revision" },
+            { """{"if":[{"key":"a","revision":1.5}]}""", "if[0].revision" },
+            { """{"if":[{"key":"a","revision":1,"op":"is"}]}""", "if[0].op" },
+            { """{"if":[{"key":"a","exists":1}]}""", "if[0].exists" },
+            { """{"if":[{"key":"a","exists":true,"op":"lt"}]}""", "if[0].op" },
+            { """{"if":[{"key":"a","value":true}]}""", "if[0].value" },
+            { """{"if":[{"key":"a","exists":true},{"key":"r","table":"t","column":"n"}]}""", "if[1].value" },
+            { """{"if":[{"key":"r","table":"t","column":"z","value":1}]}""", "if[0].column" },
+            { """{"if":[{"key":"r","table":"t","column":"n","value":"1"}]}""", "if[0].value" },
+            { """{"if":[{"key":"r","table":"t","value":{"z":1}}]}""", "if[0].value.z" },
+            { """{"if":[{"key":"r","table":"t","value":{"s":"x"},"op":"ne"}]}""", "if[0].op" },
+            { """{"if":[{"key":"r","table":"f","value":{"s":"x"}}]}""", "if[0].value" },
+            { """{"if":[{"revision":1}]}""", "if[0].key" },
+            { """{"then":[{"op":"put","table":"e","key":"a","value":{}}]}""", "then[0].key" },
+            {
+                """{"then":[{"op":"put","table":"e","value":{}},{"op":"put","table":"e","value":{}}]}""",
+                "then[1].table"
+            },
+        };
 
     [Theory, Long]
     [MemberData(nameof(Malformed))]
@@ -273,7 +336,10 @@ public sealed class TransactionTests
 
         var answer = await TransactAsync(node, transaction);
 
-        Assert.Equal((400, "malformed", "not-applied", field), (answer.Status, answer.Code, answer.Outcome, answer.Field));
+        Assert.Equal(
+            (400, "malformed", "not-applied", field),
+            (answer.Status, answer.Code, answer.Outcome, answer.Field)
+        );
         Assert.Equal(before, node.Store.Applied);
     }
 
@@ -282,7 +348,10 @@ public sealed class TransactionTests
     {
         await using var node = await SomeRowsAsync();
 
-        var answer = await TransactAsync(node, """{"then":[{"op":"get","key":"a"},{"op":"get","table":"none","key":"a"}]}""");
+        var answer = await TransactAsync(
+            node,
+            """{"then":[{"op":"get","key":"a"},{"op":"get","table":"none","key":"a"}]}"""
+        );
 
         Assert.Equal((404, "table-absent", "then[1].table"), (answer.Status, answer.Code, answer.Field));
     }
@@ -299,13 +368,22 @@ public sealed class TransactionTests
         var conditions = string.Join(',', Enumerable.Repeat("""{"key":"a","exists":true}""", 1025));
         var tooManyConditions = await TransactAsync(node, $$"""{"if":[{{conditions}}]}""");
         Assert.Equal((400, "if"), (tooManyConditions.Status, tooManyConditions.Field));
-        var tooLong = await TransactAsync(node, $$"""{"then":[{"op":"put","key":"a","value":"{{new string('x', (1 << 20) + 1)}}"}]}""");
+        var tooLong = await TransactAsync(
+            node,
+            $$"""{"then":[{"op":"put","key":"a","value":"{{new string('x', (1 << 20) + 1)}}"}]}"""
+        );
         Assert.Equal((413, "then[0].value"), (tooLong.Status, tooLong.Field));
-        var body = await TransactAsync(node, $$"""{"then":[{"op":"put","key":"a","value":"{{new string('x', 4 << 20)}}"}]}""");
+        var body = await TransactAsync(
+            node,
+            $$"""{"then":[{"op":"put","key":"a","value":"{{new string('x', 4 << 20)}}"}]}"""
+        );
         Assert.Equal((413, "too-large", "not-applied"), (body.Status, body.Code, body.Outcome));
         Assert.Equal(proposed, node.Consensus.Proposed);
 
-        Assert.Equal(1024, (await TransactAsync(node, $$"""{"then":[{{get}}]}""")).Json.GetProperty("results").GetArrayLength());
+        Assert.Equal(
+            1024,
+            (await TransactAsync(node, $$"""{"then":[{{get}}]}""")).Json.GetProperty("results").GetArrayLength()
+        );
     }
 
     [Theory]
@@ -319,16 +397,25 @@ public sealed class TransactionTests
     }
 
     private static Task<Answer> TransactAsync(TestNode node, string transaction, params string[] headers) =>
-        node.SendAsync("POST", "/v1/txn", transaction, headers.Length == 0 ? ["Content-Type: application/json"] : headers);
+        node.SendAsync(
+            "POST",
+            "/v1/txn",
+            transaction,
+            headers.Length == 0 ? ["Content-Type: application/json"] : headers
+        );
 
     private static async Task<TestNode> SomeRowsAsync()
     {
         var node = await TestNode.LeaderAsync();
         await node.PutAsync("a", "one");
         await node.PutAsync("n", "5");
-        await node.SendAsync("PUT", "/v1/tables/t", """
+        await node.SendAsync(
+            "PUT",
+            "/v1/tables/t",
+            """
             {"columns":[{"name":"s","type":"string"},{"name":"n","type":"number","nullable":true},{"name":"o","type":"any","nullable":true}]}
-            """);
+            """
+        );
         await node.SendAsync("PUT", "/v1/tables/t/rows/r", """{"s":"x","n":1}""");
         return node;
     }

@@ -26,8 +26,17 @@ public sealed partial class WebConsoleTests
 
         Assert.Equal((200, type), (answer.Status, answer["Content-Type"]));
         var name = target is "/ui" or "/ui/" ? "index.html" : target["/ui/".Length..];
-        Assert.Equal(await File.ReadAllTextAsync(Path.Combine(Repository.Root, Source, name), TestContext.Current.CancellationToken), answer.Text);
-        Assert.Equal(("nosniff", "no-referrer", "no-cache"), (answer["X-Content-Type-Options"], answer["Referrer-Policy"], answer["Cache-Control"]));
+        Assert.Equal(
+            await File.ReadAllTextAsync(
+                Path.Combine(Repository.Root, Source, name),
+                TestContext.Current.CancellationToken
+            ),
+            answer.Text
+        );
+        Assert.Equal(
+            ("nosniff", "no-referrer", "no-cache"),
+            (answer["X-Content-Type-Options"], answer["Referrer-Policy"], answer["Cache-Control"])
+        );
         var policy = answer["Content-Security-Policy"]!.Split("; ");
         Assert.Contains("default-src 'none'", policy);
         Assert.Contains("script-src 'self'", policy);
@@ -64,7 +73,8 @@ public sealed partial class WebConsoleTests
         Assert.Equal((200, 0), (head.Status, head.Bytes.Length));
         Assert.Equal(
             (get["ETag"], get["Content-Type"], $"{get.Bytes.Length}", get["Content-Security-Policy"]),
-            (head["ETag"], head["Content-Type"], head["Content-Length"], head["Content-Security-Policy"]));
+            (head["ETag"], head["Content-Type"], head["Content-Length"], head["Content-Security-Policy"])
+        );
     }
 
     [Theory]
@@ -101,22 +111,41 @@ public sealed partial class WebConsoleTests
     [Fact]
     public void Every_file_that_one_names_is_there_and_every_one_is_named()
     {
-        var named = ConsoleFile.All.SelectMany(file => References(file.Key, Encoding.UTF8.GetString(file.Value.Body))).ToHashSet();
+        var named = ConsoleFile
+            .All.SelectMany(file => References(file.Key, Encoding.UTF8.GetString(file.Value.Body)))
+            .ToHashSet();
         Assert.Empty(named.Except(ConsoleFile.All.Keys));
         Assert.Equal(ConsoleFile.All.Keys.Order(), named.Append(ConsoleFile.Page).Distinct().Order());
         Assert.Equal(
-            Directory.EnumerateFiles(Path.Combine(Repository.Root, Source)).Select(Path.GetFileName).Order(), ConsoleFile.All.Keys.Order());
+            Directory.EnumerateFiles(Path.Combine(Repository.Root, Source)).Select(Path.GetFileName).Order(),
+            ConsoleFile.All.Keys.Order()
+        );
     }
 
     [Fact]
     public void No_file_makes_markup_out_of_text_asks_another_host_or_is_long()
     {
-        string[] never = ["innerHTML", "outerHTML", "insertAdjacentHTML", "document.write", "eval(", "new Function", "DOMParser", "srcdoc", " style=\"", "onclick=\""];
+        string[] never =
+        [
+            "innerHTML",
+            "outerHTML",
+            "insertAdjacentHTML",
+            "document.write",
+            "eval(",
+            "new Function",
+            "DOMParser",
+            "srcdoc",
+            " style=\"",
+            "onclick=\"",
+        ];
         foreach (var (name, file) in ConsoleFile.All)
         {
             var text = Encoding.UTF8.GetString(file.Body);
             Assert.All(never, word => Assert.False(text.Contains(word, StringComparison.Ordinal), $"{name}: {word}"));
-            var hosts = Host().Matches(text).Select(match => match.Value).Where(host => host is not ("http://www.w3.org" or "http://127.0.0.1"));
+            var hosts = Host()
+                .Matches(text)
+                .Select(match => match.Value)
+                .Where(host => host is not ("http://www.w3.org" or "http://127.0.0.1"));
             Assert.True(!hosts.Any(), $"{name}: {string.Join(", ", hosts)}");
             Assert.InRange(text.AsSpan().Count('\n'), 1, 400);
         }
@@ -134,7 +163,10 @@ public sealed partial class WebConsoleTests
         using var socket = new TcpClient();
         await socket.ConnectAsync(node.Self.Url.Host, node.Self.Url.Port, cancellation);
         await using var stream = socket.GetStream();
-        await stream.WriteAsync(Encoding.ASCII.GetBytes($"GET {target} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"), cancellation);
+        await stream.WriteAsync(
+            Encoding.ASCII.GetBytes($"GET {target} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n"),
+            cancellation
+        );
         using var reader = new StreamReader(stream);
         return await reader.ReadToEndAsync(cancellation);
     }

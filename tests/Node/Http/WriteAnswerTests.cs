@@ -26,7 +26,11 @@ public sealed class WriteAnswerTests
 
         var answer = await node.PutAsync("a", "v");
         Assert.Equal((501, "not-supported", "not-applied"), (answer.Status, answer.Code, answer.Outcome));
-        Assert.Contains("needs state version 3, and the cluster's is 2", answer.Json.GetProperty("detail").GetString(), StringComparison.Ordinal);
+        Assert.Contains(
+            "needs state version 3, and the cluster's is 2",
+            answer.Json.GetProperty("detail").GetString(),
+            StringComparison.Ordinal
+        );
         Assert.True(answer.Json.GetProperty("retryable").GetBoolean());
     }
 
@@ -38,7 +42,10 @@ public sealed class WriteAnswerTests
 
         var answer = await node.PutAsync("a", "v");
 
-        Assert.Equal((503, "overloaded", "not-applied", "1"), (answer.Status, answer.Code, answer.Outcome, answer["Retry-After"]));
+        Assert.Equal(
+            (503, "overloaded", "not-applied", "1"),
+            (answer.Status, answer.Code, answer.Outcome, answer["Retry-After"])
+        );
         Assert.True(answer.Json.GetProperty("retryable").GetBoolean());
     }
 
@@ -77,7 +84,10 @@ public sealed class WriteAnswerTests
 
         var answer = await node.PutAsync("a", "v", "Raft-Wait: 50ms");
 
-        Assert.Equal((503, "no-leader", "not-applied", "1"), (answer.Status, answer.Code, answer.Outcome, answer["Retry-After"]));
+        Assert.Equal(
+            (503, "no-leader", "not-applied", "1"),
+            (answer.Status, answer.Code, answer.Outcome, answer["Retry-After"])
+        );
         Assert.True(answer.Json.GetProperty("retryable").GetBoolean());
         Assert.Equal(System.Text.Json.JsonValueKind.Null, answer.Json.GetProperty("leader").ValueKind);
         Assert.Null(answer["Raft-Leader"]);
@@ -102,9 +112,8 @@ public sealed class WriteAnswerTests
     {
         await using var node = await TestNode.LeaderAsync();
         var asked = 0;
-        node.Consensus.Answer = _ => ++asked < 4
-            ? new Proposal.NotLeader()
-            : new Proposal.Done(new Outcome.Written(7, 1), 7, 2);
+        node.Consensus.Answer = _ =>
+            ++asked < 4 ? new Proposal.NotLeader() : new Proposal.Done(new Outcome.Written(7, 1), 7, 2);
 
         Assert.Equal((201, 4), ((await node.PutAsync("a", "v")).Status, asked));
     }

@@ -12,8 +12,14 @@ public sealed class CrashTests
 {
     private static readonly (Survival Survival, int Seed)[] _survivals =
     [
-        (Survival.Nothing, 0), (Survival.Everything, 0), (Survival.EarlierSectors, 1), (Survival.LaterSectors, 2),
-        (Survival.Any, 3), (Survival.Any, 4), (Survival.Any, 5), (Survival.Any, 6),
+        (Survival.Nothing, 0),
+        (Survival.Everything, 0),
+        (Survival.EarlierSectors, 1),
+        (Survival.LaterSectors, 2),
+        (Survival.Any, 3),
+        (Survival.Any, 4),
+        (Survival.Any, 5),
+        (Survival.Any, 6),
     ];
 
     public static TheoryData<string, bool> Stories
@@ -134,7 +140,8 @@ public sealed class CrashTests
         var finished = false;
         for (var crashAt = 1; !finished; crashAt++)
         {
-            // With work in the background, each run may order its calls differently. Without it, one run stands for all.
+            // With work in the background, each run may order its calls differently. Without it, one run stands for
+            // all.
             foreach (var ways in _survivals.Chunk(background ? 1 : _survivals.Length))
             {
                 var disk = new SimulatedDisk { CrashAt = crashAt };
@@ -212,7 +219,12 @@ public sealed class CrashTests
     }
 
     /// <summary>Runs a story until it ends or the disk does.</summary>
-    private static async Task<LogHistory> Run(string story, SimulatedDisk disk, bool background, List<(int Code, string Message)>? fatal = null)
+    private static async Task<LogHistory> Run(
+        string story,
+        SimulatedDisk disk,
+        bool background,
+        List<(int Code, string Message)>? fatal = null
+    )
     {
         var history = new LogHistory();
         try
@@ -235,17 +247,27 @@ public sealed class CrashTests
         return history;
     }
 
-    private static async Task CheckRecovery(SimulatedDisk before, Func<SimulatedDisk> restart, LogHistory history, string when)
+    private static async Task CheckRecovery(
+        SimulatedDisk before,
+        Func<SimulatedDisk> restart,
+        LogHistory history,
+        string when
+    )
     {
         try
         {
-            // What was found at opening counts as synced: it must survive the next power loss, though nothing was appended.
+            // What was found at opening counts as synced: it must survive the next power loss, though nothing was
+            // appended.
             var disk = await Reopen(restart(), history, _ => Task.CompletedTask);
-            disk = await Reopen(disk, history, async log =>
-            {
-                history.Append(log, 9, 3, 500);
-                await history.Sync(log);
-            });
+            disk = await Reopen(
+                disk,
+                history,
+                async log =>
+                {
+                    history.Append(log, 9, 3, 500);
+                    await history.Sync(log);
+                }
+            );
             await Reopen(disk, history, _ => Task.CompletedTask);
         }
         catch (Exception thrown)
@@ -255,7 +277,11 @@ public sealed class CrashTests
     }
 
     /// <summary>Opens the log, does something to it, and loses power.</summary>
-    private static async Task<SimulatedDisk> Reopen(SimulatedDisk disk, LogHistory history, Func<SegmentedLog, Task> act)
+    private static async Task<SimulatedDisk> Reopen(
+        SimulatedDisk disk,
+        LogHistory history,
+        Func<SegmentedLog, Task> act
+    )
     {
         await using var log = SimulatedLog.Open(disk);
         history.CheckReopened(log);

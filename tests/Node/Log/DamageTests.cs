@@ -38,7 +38,11 @@ public sealed class DamageTests
             {
                 var (code, message) = OpenDamaged(disk, SimulatedLog.SegmentPath(sequence), at, bit: at % 8);
                 Assert.Equal(ExitCode.Corrupt, code);
-                Assert.Contains($"{SimulatedLog.SegmentPath(sequence)} is damaged at offset 0:", message, StringComparison.Ordinal);
+                Assert.Contains(
+                    $"{SimulatedLog.SegmentPath(sequence)} is damaged at offset 0:",
+                    message,
+                    StringComparison.Ordinal
+                );
             }
         }
     }
@@ -52,8 +56,12 @@ public sealed class DamageTests
         {
             for (var sector = SegmentHeader.RecordsBegin; sector < 8192; sector += SimulatedFile.SectorBytes)
             {
-                var holdsRecord = records.Any(record => record.Path == path && record.Offset < sector + SimulatedFile.SectorBytes && record.End > sector);
-                var holdsMark = records.Any(record => record.Path == path && record.End / SimulatedFile.SectorBytes * SimulatedFile.SectorBytes == sector);
+                var holdsRecord = records.Any(record =>
+                    record.Path == path && record.Offset < sector + SimulatedFile.SectorBytes && record.End > sector
+                );
+                var holdsMark = records.Any(record =>
+                    record.Path == path && record.End / SimulatedFile.SectorBytes * SimulatedFile.SectorBytes == sector
+                );
                 if (holdsRecord && !(holdsMark && path == records[^1].Path))
                 {
                     var damaged = disk.AfterProcessEnd();
@@ -117,13 +125,17 @@ public sealed class DamageTests
         await using var log = SimulatedLog.Open(disk);
         log.Append(1, LogEntryKind.Command, new byte[100]);
         Assert.True(await log.SyncAsync(1));
-        var copy = disk.BytesOf(SimulatedLog.SegmentPath(1)).AsSpan(SegmentHeader.RecordsBegin, LogRecord.SizeOf(100)).ToArray();
+        var copy = disk.BytesOf(SimulatedLog.SegmentPath(1))
+            .AsSpan(SegmentHeader.RecordsBegin, LogRecord.SizeOf(100))
+            .ToArray();
         log.Append(1, LogEntryKind.Command, copy);
         Assert.True(await log.SyncAsync(2));
 
         // The header of the second record is lost, before anything proves that it was synced.
         var torn = disk.AfterProcessEnd();
-        torn.BytesOf(SimulatedLog.SegmentPath(1)).AsSpan(SegmentHeader.RecordsBegin + LogRecord.SizeOf(100), 16).Clear();
+        torn.BytesOf(SimulatedLog.SegmentPath(1))
+            .AsSpan(SegmentHeader.RecordsBegin + LogRecord.SizeOf(100), 16)
+            .Clear();
         await using var again = SimulatedLog.Open(torn);
 
         Assert.Equal(1, again.LastIndex);
@@ -141,7 +153,11 @@ public sealed class DamageTests
 
         var (code, message) = Assert.Single(_fatal);
         Assert.Equal(ExitCode.Corrupt, code);
-        Assert.Contains($"{SimulatedLog.SegmentPath(1)} is damaged at offset {SegmentHeader.RecordsBegin}:", message, StringComparison.Ordinal);
+        Assert.Contains(
+            $"{SimulatedLog.SegmentPath(1)} is damaged at offset {SegmentHeader.RecordsBegin}:",
+            message,
+            StringComparison.Ordinal
+        );
         Assert.EndsWith("from index 1 on", message, StringComparison.Ordinal);
         Assert.Throws<LogFailedException>(() => log.Append(9, LogEntryKind.Empty, default));
         await Assert.ThrowsAsync<LogFailedException>(async () => await log.SyncAsync(1));
@@ -163,7 +179,10 @@ public sealed class DamageTests
     private static int LastWritten(byte[] bytes) => (bytes.AsSpan().LastIndexOfAnyExcept((byte)0) + 8) & ~7;
 
     /// <summary>Writes segments of three entries each, stops cleanly, and tells where the records are.</summary>
-    private static async Task<List<(string Path, long Offset, long End, long Index)>> WriteThreeSegments(SimulatedDisk disk, int segments = 3)
+    private static async Task<List<(string Path, long Offset, long End, long Index)>> WriteThreeSegments(
+        SimulatedDisk disk,
+        int segments = 3
+    )
     {
         const int length = 1001;
         var records = new List<(string, long, long, long)>();

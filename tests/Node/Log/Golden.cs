@@ -5,7 +5,8 @@ using System.Text;
 namespace RaftCluster.Tests.Node.Log;
 
 /// <summary>
-/// Files of bytes that a format always had, in <c>golden</c> beside the test. <c>RAFTCLUSTER_GOLDEN=write</c> rewrites them.
+/// Files of bytes that a format always had, in <c>golden</c> beside the test. <c>RAFTCLUSTER_GOLDEN=write</c> rewrites
+/// them.
 /// </summary>
 internal static class Golden
 {

@@ -41,12 +41,28 @@ public sealed class LocalDiskTests : IDisposable
         var disk = LocalDisk.Instance;
         var missing = Path.Combine(_folder.Path, "missing");
 
-        Assert.Contains(missing, Assert.Throws<DiskException>(() => disk.Open(missing, DiskOpen.Read)).Message, StringComparison.Ordinal);
-        Assert.Contains(missing, Assert.Throws<DiskException>(() => disk.List(missing)).Message, StringComparison.Ordinal);
-        Assert.Contains(missing, Assert.Throws<DiskException>(() => disk.Rename(missing, missing + "2")).Message, StringComparison.Ordinal);
+        Assert.Contains(
+            missing,
+            Assert.Throws<DiskException>(() => disk.Open(missing, DiskOpen.Read)).Message,
+            StringComparison.Ordinal
+        );
+        Assert.Contains(
+            missing,
+            Assert.Throws<DiskException>(() => disk.List(missing)).Message,
+            StringComparison.Ordinal
+        );
+        Assert.Contains(
+            missing,
+            Assert.Throws<DiskException>(() => disk.Rename(missing, missing + "2")).Message,
+            StringComparison.Ordinal
+        );
         if (!OperatingSystem.IsWindows())
         {
-            Assert.Contains(missing, Assert.Throws<DiskException>(() => disk.SyncFolder(missing)).Message, StringComparison.Ordinal);
+            Assert.Contains(
+                missing,
+                Assert.Throws<DiskException>(() => disk.SyncFolder(missing)).Message,
+                StringComparison.Ordinal
+            );
         }
     }
 
@@ -69,6 +85,10 @@ public sealed class LocalDiskTests : IDisposable
         Assert.SkipUnless(OperatingSystem.IsLinux(), "needs a file that refuses fdatasync");
         using var file = LocalDisk.Instance.Open("/proc/self/comm", DiskOpen.Read);
 
-        Assert.Contains("sync of /proc/self/comm failed", Assert.Throws<DiskException>(file.Sync).Message, StringComparison.Ordinal);
+        Assert.Contains(
+            "sync of /proc/self/comm failed",
+            Assert.Throws<DiskException>(file.Sync).Message,
+            StringComparison.Ordinal
+        );
     }
 }

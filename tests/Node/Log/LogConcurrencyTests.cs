@@ -17,22 +17,31 @@ public sealed class LogConcurrencyTests : IDisposable
         const int entries = 200;
         await using (var log = Open(memoryBytes: 10_000))
         {
-            await Task.WhenAll(Enumerable.Range(0, appenders).Select(appender => Task.Run(async () =>
-            {
-                for (var i = 0; i < entries; i++)
-                {
-                    var payload = BitConverter.GetBytes((appender * entries) + i);
-                    var index = log.Append(1, LogEntryKind.Command, payload);
-                    Assert.True(await log.SyncAsync(index));
-                    Assert.True(log.SyncedIndex >= index);
-                    Assert.Equal(payload, Assert.Single(log.Read(index, index, 0)).Payload.ToArray());
-                }
-            })));
+            await Task.WhenAll(
+                Enumerable
+                    .Range(0, appenders)
+                    .Select(appender =>
+                        Task.Run(async () =>
+                        {
+                            for (var i = 0; i < entries; i++)
+                            {
+                                var payload = BitConverter.GetBytes((appender * entries) + i);
+                                var index = log.Append(1, LogEntryKind.Command, payload);
+                                Assert.True(await log.SyncAsync(index));
+                                Assert.True(log.SyncedIndex >= index);
+                                Assert.Equal(payload, Assert.Single(log.Read(index, index, 0)).Payload.ToArray());
+                            }
+                        })
+                    )
+            );
         }
 
         await using var again = Open(memoryBytes: 0);
         var read = again.Read(1, again.LastIndex, int.MaxValue);
-        Assert.Equal(Enumerable.Range(0, appenders * entries), read.Select(entry => BitConverter.ToInt32(entry.Payload.Span)).Order());
+        Assert.Equal(
+            Enumerable.Range(0, appenders * entries),
+            read.Select(entry => BitConverter.ToInt32(entry.Payload.Span)).Order()
+        );
         Assert.Equal(Enumerable.Range(1, appenders * entries), read.Select(entry => (int)entry.Index));
     }
 
@@ -42,23 +51,27 @@ public sealed class LogConcurrencyTests : IDisposable
         const int terms = 300;
         await using var log = Open(memoryBytes: 500);
         using var done = new CancellationTokenSource();
-        var readers = Enumerable.Range(0, 2).Select(_ => Task.Run(() =>
-        {
-            var read = 0L;
-            do
-            {
-                var entries = log.Read(1, Math.Max(1, log.LastIndex), int.MaxValue);
-                for (var i = 0; i < entries.Count; i++)
+        var readers = Enumerable
+            .Range(0, 2)
+            .Select(_ =>
+                Task.Run(() =>
                 {
-                    Assert.Equal(i + 1, entries[i].Index);
-                    Assert.Equal(entries[i].Term, BitConverter.ToInt64(entries[i].Payload.Span));
-                }
+                    var read = 0L;
+                    do
+                    {
+                        var entries = log.Read(1, Math.Max(1, log.LastIndex), int.MaxValue);
+                        for (var i = 0; i < entries.Count; i++)
+                        {
+                            Assert.Equal(i + 1, entries[i].Index);
+                            Assert.Equal(entries[i].Term, BitConverter.ToInt64(entries[i].Payload.Span));
+                        }
 
-                read += entries.Count;
-            }
-            while (!done.IsCancellationRequested);
-            return read;
-        })).ToArray();
+                        read += entries.Count;
+                    } while (!done.IsCancellationRequested);
+                    return read;
+                })
+            )
+            .ToArray();
 
         var random = new Random(5);
         for (var term = 1; term <= terms; term++)
@@ -66,7 +79,10 @@ public sealed class LogConcurrencyTests : IDisposable
             var first = random.NextInt64(Math.Max(1, log.LastIndex - 30), log.LastIndex + 2);
             var payload = new byte[random.Next(8, 300)];
             BitConverter.TryWriteBytes(payload, (long)term);
-            log.Append([.. Enumerable.Range(0, 20).Select(i => new LogEntry(first + i, term, LogEntryKind.Command, payload))], committed: 0);
+            log.Append(
+                [.. Enumerable.Range(0, 20).Select(i => new LogEntry(first + i, term, LogEntryKind.Command, payload))],
+                committed: 0
+            );
             if (term % 3 == 0)
             {
                 Assert.True(await log.SyncAsync(log.LastIndex));
@@ -109,7 +125,11 @@ public sealed class LogConcurrencyTests : IDisposable
         // Until the log's thread has nothing to do, it writes whatever comes.
         for (var index = 1; writer != Environment.CurrentManagedThreadId; index++)
         {
-            var stored = log.StoreAsync([new LogEntry(index, 1, LogEntryKind.Command, new byte[10])], index, committed: 0);
+            var stored = log.StoreAsync(
+                [new LogEntry(index, 1, LogEntryKind.Command, new byte[10])],
+                index,
+                committed: 0
+            );
             Assert.True(writer != Environment.CurrentManagedThreadId || stored.IsCompletedSuccessfully);
             Assert.True(await stored);
         }
@@ -135,8 +155,11 @@ public sealed class LogConcurrencyTests : IDisposable
         };
         log.Append(1, LogEntryKind.Command, new byte[10]);
         await entered.WaitAsync(TestContext.Current.CancellationToken);
-        async Task<string?> ThreadAfter(ValueTask<bool> stored) => await stored.ConfigureAwait(false) ? Thread.CurrentThread.Name : null;
-        var bringing = ThreadAfter(log.StoreAsync([new LogEntry(2, 1, LogEntryKind.Command, new byte[10])], last: 2, committed: 0));
+        async Task<string?> ThreadAfter(ValueTask<bool> stored) =>
+            await stored.ConfigureAwait(false) ? Thread.CurrentThread.Name : null;
+        var bringing = ThreadAfter(
+            log.StoreAsync([new LogEntry(2, 1, LogEntryKind.Command, new byte[10])], last: 2, committed: 0)
+        );
         var waiting = ThreadAfter(log.SyncAsync(2));
         proceed.Release(10);
 
@@ -152,7 +175,13 @@ public sealed class LogConcurrencyTests : IDisposable
         await using var log = SimulatedLog.Open(new SimulatedDisk(), background: true);
         for (var index = 1; index <= 2000; index++)
         {
-            Assert.True(await log.StoreAsync([new LogEntry(index, 1, LogEntryKind.Command, new byte[500])], index, committed: index - 1));
+            Assert.True(
+                await log.StoreAsync(
+                    [new LogEntry(index, 1, LogEntryKind.Command, new byte[500])],
+                    index,
+                    committed: index - 1
+                )
+            );
             if (index % 7 == 0)
             {
                 log.DropBefore(index - 5);
@@ -209,15 +238,18 @@ public sealed class LogConcurrencyTests : IDisposable
         }
 
         Assert.True(await log.SyncAsync(400));
-        var reader = Task.Run(() =>
-        {
-            while (log.FirstIndex < 300)
+        var reader = Task.Run(
+            () =>
             {
-                var first = log.FirstIndex;
-                var entries = log.Read(first, Math.Min(first + 50, 400), int.MaxValue);
-                Assert.All(entries, entry => Assert.Equal(500, entry.Payload.Length));
-            }
-        }, TestContext.Current.CancellationToken);
+                while (log.FirstIndex < 300)
+                {
+                    var first = log.FirstIndex;
+                    var entries = log.Read(first, Math.Min(first + 50, 400), int.MaxValue);
+                    Assert.All(entries, entry => Assert.Equal(500, entry.Payload.Length));
+                }
+            },
+            TestContext.Current.CancellationToken
+        );
 
         for (var before = 10; before <= 390; before += 10)
         {
@@ -232,9 +264,15 @@ public sealed class LogConcurrencyTests : IDisposable
         Assert.Equal(1, again.TermAt(again.FirstIndex - 1));
     }
 
-    private SegmentedLog Open(long memoryBytes)
-        => SegmentedLog.Open(
+    private SegmentedLog Open(long memoryBytes) =>
+        SegmentedLog.Open(
             _folder.Path,
-            new SegmentedLogOptions { SegmentBytes = 16 << 10, MemoryBytes = memoryBytes, MarkAfter = TimeSpan.FromMilliseconds(1) },
-            (code, message) => throw new InvalidOperationException($"{code}: {message}"));
+            new SegmentedLogOptions
+            {
+                SegmentBytes = 16 << 10,
+                MemoryBytes = memoryBytes,
+                MarkAfter = TimeSpan.FromMilliseconds(1),
+            },
+            (code, message) => throw new InvalidOperationException($"{code}: {message}")
+        );
 }

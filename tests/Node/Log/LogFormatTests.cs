@@ -31,7 +31,15 @@ public sealed class LogFormatTests
     {
         var disk = new SimulatedDisk();
         var salt = 0x0123456789ABCDEFUL;
-        await using (var log = SegmentedLog.Open(SimulatedLog.Folder, _options, (_, message) => Assert.Fail(message), disk, () => salt++))
+        await using (
+            var log = SegmentedLog.Open(
+                SimulatedLog.Folder,
+                _options,
+                (_, message) => Assert.Fail(message),
+                disk,
+                () => salt++
+            )
+        )
         {
             log.Append(1, LogEntryKind.Empty, default);
             Assert.True(await log.SyncAsync(1));
@@ -75,7 +83,8 @@ public sealed class LogFormatTests
                 "4096 3/3 Command 4096 bytes after term 3",
                 "8240 mark",
             ],
-            findings);
+            findings
+        );
         Assert.Equal(calls, disk.Calls);
     }
 
@@ -93,19 +102,26 @@ public sealed class LogFormatTests
         Assert.Equal(LogFolder.SegmentName(2), findings[^1].File);
     }
 
-    private static string Line(LogFinding finding) => finding switch
-    {
-        LogFinding.SegmentBegins begins => $"{begins.File} begins after {begins.BaseIndex}/{begins.BaseTerm}",
-        LogFinding.Written { Entry: var entry } written
-            => $"{written.Offset} {entry.Index}/{entry.Term} {entry.Kind} {entry.Payload.Length} bytes after term {written.PreviousTerm}",
-        LogFinding.Marked marked => $"{marked.Offset} mark",
-        _ => finding.ToString(),
-    };
+    private static string Line(LogFinding finding) =>
+        finding switch
+        {
+            LogFinding.SegmentBegins begins => $"{begins.File} begins after {begins.BaseIndex}/{begins.BaseTerm}",
+            LogFinding.Written { Entry: var entry } written =>
+                $"{written.Offset} {entry.Index}/{entry.Term} {entry.Kind} {entry.Payload.Length} bytes after term {written.PreviousTerm}",
+            LogFinding.Marked marked => $"{marked.Offset} mark",
+            _ => finding.ToString(),
+        };
 
     private static async Task WriteAsync(SimulatedDisk disk)
     {
         var salt = 0x0123456789ABCDEFUL;
-        await using var log = SegmentedLog.Open(SimulatedLog.Folder, _options, (_, message) => Assert.Fail(message), disk, () => salt++);
+        await using var log = SegmentedLog.Open(
+            SimulatedLog.Folder,
+            _options,
+            (_, message) => Assert.Fail(message),
+            disk,
+            () => salt++
+        );
         log.Append(1, LogEntryKind.Empty, default);
         Assert.True(await log.SyncAsync(1));
         log.Append(1, LogEntryKind.Command, "hello"u8.ToArray());

@@ -7,11 +7,16 @@ namespace RaftCluster.Tests.Node.Log;
 /// <summary>Whatever is done to it, the log is a list of entries.</summary>
 public sealed class LogModelTests
 {
-    private static readonly Gen<(int What, int A, int B, int C)> _step = Gen.Select(Gen.Int[0, 7], Gen.Int[0, 1000], Gen.Int[0, 1000], Gen.Int[0, 1500]);
+    private static readonly Gen<(int What, int A, int B, int C)> _step = Gen.Select(
+        Gen.Int[0, 7],
+        Gen.Int[0, 1000],
+        Gen.Int[0, 1000],
+        Gen.Int[0, 1500]
+    );
 
     [Fact, Long]
-    public async Task Any_operations_leave_what_a_list_would_hold()
-        => await _step.Array[1, 40].Seeded().SampleAsync(RunAsync, iter: 400);
+    public async Task Any_operations_leave_what_a_list_would_hold() =>
+        await _step.Array[1, 40].Seeded().SampleAsync(RunAsync, iter: 400);
 
     private static async Task RunAsync((int What, int A, int B, int C)[] steps)
     {
@@ -103,11 +108,13 @@ public sealed class LogModelTests
             last = b == int.MaxValue ? model.Count : first + (b % (model.Count - first + 1));
             read = log.Read(first, last, maximumBytes);
             terms = [.. read.Select(entry => log.TermAt(entry.Index))];
-        }
-        while (log.FirstIndex != floor);
+        } while (log.FirstIndex != floor);
 
         var (expected, bytes) = (0, 0L);
-        while (first + expected <= last && (expected == 0 || bytes + model[(int)first - 1 + expected].Payload.Length <= maximumBytes))
+        while (
+            first + expected <= last
+            && (expected == 0 || bytes + model[(int)first - 1 + expected].Payload.Length <= maximumBytes)
+        )
         {
             bytes += model[(int)first - 1 + expected++].Payload.Length;
         }

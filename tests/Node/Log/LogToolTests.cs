@@ -42,7 +42,10 @@ public sealed class LogToolTests : IDisposable
             "mark",
         ];
         Assert.Equal(expected.Length, lines.Length - 1);
-        Assert.All(expected.Zip(lines.Skip(1)), pair => Assert.Contains(pair.First, pair.Second, StringComparison.Ordinal));
+        Assert.All(
+            expected.Zip(lines.Skip(1)),
+            pair => Assert.Contains(pair.First, pair.Second, StringComparison.Ordinal)
+        );
     }
 
     [Fact]
@@ -69,12 +72,21 @@ public sealed class LogToolTests : IDisposable
         Assert.Equal((ExitCode.Ok, 2), (code, lines.Length));
         var (old, replacing) = (JsonDocument.Parse(lines[0]).RootElement, JsonDocument.Parse(lines[1]).RootElement);
         Assert.Equal(("entry", 3, 1), (Text(old, "record"), Number(old, "index"), Number(old, "term")));
-        Assert.Equal(("command", 3, 2), (Text(replacing, "kind"), Number(replacing, "index"), Number(replacing, "term")));
+        Assert.Equal(
+            ("command", 3, 2),
+            (Text(replacing, "kind"), Number(replacing, "index"), Number(replacing, "term"))
+        );
         Assert.False(old.TryGetProperty("replaces", out _));
-        Assert.Equal((3, 4), (Number(replacing.GetProperty("replaces"), "first"), Number(replacing.GetProperty("replaces"), "last")));
+        Assert.Equal(
+            (3, 4),
+            (Number(replacing.GetProperty("replaces"), "first"), Number(replacing.GetProperty("replaces"), "last"))
+        );
         Assert.NotEqual(Text(old, "payloadHash"), Text(replacing, "payloadHash"));
         var transaction = Assert.Single(old.GetProperty("transactions").EnumerateArray());
-        Assert.Equal(("put", "kv", "x"), (Text(transaction, "op"), Text(transaction, "table"), Text(transaction, "key")));
+        Assert.Equal(
+            ("put", "kv", "x"),
+            (Text(transaction, "op"), Text(transaction, "table"), Text(transaction, "key"))
+        );
         Assert.Equal(1, Number(transaction, "valueLength"));
     }
 
@@ -82,37 +94,54 @@ public sealed class LogToolTests : IDisposable
     public async Task Transactions_of_several_operations_are_told_with_their_frames()
     {
         var key = "a"u8.ToArray();
-        await WriteAsync(EntryCodec.ComposeEntry(
-            RequestId.None,
-            1,
-            EntryCodec.EncodeFramed(
-                new IdempotencyOptions("once", 255, 60_000, 10),
-                [new Fence("lock", 7)],
-                EntryCodec.EncodeTransaction(new Transaction(
-                    [new TableRequirement("users", 3)],
-                    [Condition.OnNumber("kv", key, ConditionSubject.Version, Comparison.Less, 5)],
-                    [
-                        new Operation.Put("kv", key, "value"u8.ToArray(), null, new LeaseChoice(0, 100)),
-                        new Operation.Add("kv", key, "n", "1.5"u8.ToArray()),
-                        new Operation.Delete("kv", key),
-                        new Operation.Get("kv", key),
-                    ],
-                    [new Operation.Range("kv", key, default, 10)]))),
-            EntryCodec.EncodeTransaction(Transaction.Of(
-                new Operation.EndLeases([3, 4], 2), new Operation.ReleaseLock("lock", "me", 7, Force: false, DropGuard: true))),
-            EntryCodec.EncodeTransaction(Transaction.Of(
-                new Operation.AcquireLock("lock", "me", 100, Queue: true, [new Guard("kv", "jobs/")])))));
+        await WriteAsync(
+            EntryCodec.ComposeEntry(
+                RequestId.None,
+                1,
+                EntryCodec.EncodeFramed(
+                    new IdempotencyOptions("once", 255, 60_000, 10),
+                    [new Fence("lock", 7)],
+                    EntryCodec.EncodeTransaction(
+                        new Transaction(
+                            [new TableRequirement("users", 3)],
+                            [Condition.OnNumber("kv", key, ConditionSubject.Version, Comparison.Less, 5)],
+                            [
+                                new Operation.Put("kv", key, "value"u8.ToArray(), null, new LeaseChoice(0, 100)),
+                                new Operation.Add("kv", key, "n", "1.5"u8.ToArray()),
+                                new Operation.Delete("kv", key),
+                                new Operation.Get("kv", key),
+                            ],
+                            [new Operation.Range("kv", key, default, 10)]
+                        )
+                    )
+                ),
+                EntryCodec.EncodeTransaction(
+                    Transaction.Of(
+                        new Operation.EndLeases([3, 4], 2),
+                        new Operation.ReleaseLock("lock", "me", 7, Force: false, DropGuard: true)
+                    )
+                ),
+                EntryCodec.EncodeTransaction(
+                    Transaction.Of(
+                        new Operation.AcquireLock("lock", "me", 100, Queue: true, [new Guard("kv", "jobs/")])
+                    )
+                )
+            )
+        );
 
         var text = string.Join('\n', Run("dump", Data).Lines);
-        var json = Run("dump", Data, "--json").Lines.Select(line => JsonDocument.Parse(line).RootElement)
-            .Last(line => line.TryGetProperty("transactions", out _)).GetProperty("transactions");
+        var json = Run("dump", Data, "--json")
+            .Lines.Select(line => JsonDocument.Parse(line).RootElement)
+            .Last(line => line.TryGetProperty("transactions", out _))
+            .GetProperty("transactions");
 
         Assert.Contains(
             "key once fence lock;7 if kv a version lt 5 then {put kv a (5 bytes) for 100 ms, add kv a n 1.5, delete kv a, 1 more} "
-            + "else {range kv [a, \"\")}; {end-leases 3 4 in term 2, release-lock lock of me with fence 7}; "
-            + "{acquire-lock lock for me or wait}",
+                + "else {range kv [a, \"\")}; {end-leases 3 4 in term 2, release-lock lock of me with fence 7}; "
+                + "{acquire-lock lock for me or wait}",
             text,
-            StringComparison.Ordinal);
+            StringComparison.Ordinal
+        );
         Assert.Equal(
             """
             {"idempotency":{"key":"once","requestHash":"000000000000000000000000000000ff","keepForMs":60000,"keepAtMost":10},
@@ -123,10 +152,12 @@ public sealed class LogToolTests : IDisposable
             {"op":"get","table":"kv","key":"a"}],"else":[{"op":"range","table":"kv","start":"a","end":"","limit":10,
             "keysOnly":false,"countOnly":false,"descending":false}]}
             """.ReplaceLineEndings(""),
-            json[0].GetRawText());
+            json[0].GetRawText()
+        );
         Assert.Equal(
             """{"op":"acquire-lock","lock":"lock","owner":"me","ttlMs":100,"queue":true,"guard":[{"table":"kv","prefix":"jobs/"}]}""",
-            json[2].GetProperty("then")[0].GetRawText());
+            json[2].GetProperty("then")[0].GetRawText()
+        );
     }
 
     [Fact]
@@ -134,8 +165,16 @@ public sealed class LogToolTests : IDisposable
     {
         await WriteAsync(Put([0xff, 0x1b], "v"));
 
-        Assert.Contains("put kv 0xff1b (1 bytes)", string.Join('\n', Run("dump", Data).Lines), StringComparison.Ordinal);
-        Assert.Contains("\"key64\":\"/xs=\"", string.Join('\n', Run("dump", Data, "--json").Lines), StringComparison.Ordinal);
+        Assert.Contains(
+            "put kv 0xff1b (1 bytes)",
+            string.Join('\n', Run("dump", Data).Lines),
+            StringComparison.Ordinal
+        );
+        Assert.Contains(
+            "\"key64\":\"/xs=\"",
+            string.Join('\n', Run("dump", Data, "--json").Lines),
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]
@@ -166,7 +205,10 @@ public sealed class LogToolTests : IDisposable
         Assert.EndsWith("index 2 on", told, StringComparison.Ordinal);
         Assert.Equal("damaged in 1 place", lines[^1]);
         var damage = Assert.Single(json.GetProperty("damage").EnumerateArray());
-        Assert.Equal((false, 4144, 2), (json.GetProperty("sound").GetBoolean(), Number(damage, "offset"), Number(damage, "index")));
+        Assert.Equal(
+            (false, 4144, 2),
+            (json.GetProperty("sound").GetBoolean(), Number(damage, "offset"), Number(damage, "index"))
+        );
         Assert.Equal(ExitCode.Corrupt, Run("dump", Data, "--from", "100").Code);
     }
 
@@ -175,8 +217,11 @@ public sealed class LogToolTests : IDisposable
     {
         await WriteAsync(Put("last"u8.ToArray(), "v"));
         var file = Path.Combine(LogFolderPath, LogFolder.SegmentName(1));
-        var last = Run("dump", Data, "--json").Lines.Select(line => JsonDocument.Parse(line).RootElement)
-            .Last(line => Text(line, "record") == "entry").GetProperty("offset").GetInt64();
+        var last = Run("dump", Data, "--json")
+            .Lines.Select(line => JsonDocument.Parse(line).RootElement)
+            .Last(line => Text(line, "record") == "entry")
+            .GetProperty("offset")
+            .GetInt64();
         // Without the mark behind it nothing proves that the last record was ever synced.
         using (var stream = new FileStream(file, FileMode.Open))
         {
@@ -188,7 +233,13 @@ public sealed class LogToolTests : IDisposable
 
         Assert.Equal(ExitCode.Ok, code);
         Assert.Contains(
-            lines, line => line.StartsWith($"tail      torn in {LogFolder.SegmentName(1)} at offset {last}:", StringComparison.Ordinal));
+            lines,
+            line =>
+                line.StartsWith(
+                    $"tail      torn in {LogFolder.SegmentName(1)} at offset {last}:",
+                    StringComparison.Ordinal
+                )
+        );
     }
 
     [Fact]
@@ -208,7 +259,10 @@ public sealed class LogToolTests : IDisposable
         var (code, lines, _) = Run("verify", Data);
         Assert.Equal((ExitCode.Ok, "sound"), (code, lines[^1]));
         Assert.Contains("segments  1", lines);
-        Assert.Contains("void      1, of before the log was reset behind a snapshot: the next start removes them", lines);
+        Assert.Contains(
+            "void      1, of before the log was reset behind a snapshot: the next start removes them",
+            lines
+        );
         Assert.Contains("entries   none after entry 40 of term 2", lines);
 
         await using (var log = SegmentedLog.Open(LogFolderPath, _options, (_, message) => Assert.Fail(message)))
@@ -221,12 +275,21 @@ public sealed class LogToolTests : IDisposable
         await File.WriteAllBytesAsync(first, kept, TestContext.Current.CancellationToken);
         var json = JsonDocument.Parse(Assert.Single(Run("verify", Data, "--json").Lines)).RootElement;
         Assert.True(json.GetProperty("sound").GetBoolean());
-        Assert.Equal((1, 1, 41, 41), (Number(json, "void"), Number(json, "records"), Number(json, "firstIndex"), Number(json, "lastIndex")));
-        var dumped = Run("dump", Data, "--json").Lines.Select(line => Text(JsonDocument.Parse(line).RootElement, "record"));
+        Assert.Equal(
+            (1, 1, 41, 41),
+            (Number(json, "void"), Number(json, "records"), Number(json, "firstIndex"), Number(json, "lastIndex"))
+        );
+        var dumped = Run("dump", Data, "--json")
+            .Lines.Select(line => Text(JsonDocument.Parse(line).RootElement, "record"));
         Assert.Equal(["void", "segment", "entry", "mark"], dumped);
         Assert.Contains(
             Run("dump", Data).Lines,
-            line => line.EndsWith("void: the log is reset in 0000000000000002.log, and the next start removes this segment", StringComparison.Ordinal));
+            line =>
+                line.EndsWith(
+                    "void: the log is reset in 0000000000000002.log, and the next start removes this segment",
+                    StringComparison.Ordinal
+                )
+        );
     }
 
     [Fact]
@@ -235,36 +298,57 @@ public sealed class LogToolTests : IDisposable
         await WriteAsync();
         var vote = Path.Combine(LogFolderPath, LogFolder.Vote);
         File.Delete(vote);
-        Assert.Contains(Run("verify", Data).Lines, line => line.Contains("missing beside a log", StringComparison.Ordinal));
+        Assert.Contains(
+            Run("verify", Data).Lines,
+            line => line.Contains("missing beside a log", StringComparison.Ordinal)
+        );
 
         var other = Path.Combine(_folder.Path, "other");
         VoteStore.Open(other).Dispose();
         File.Copy(Path.Combine(other, LogFolder.Vote), vote);
-        Assert.Contains(Run("verify", Data).Lines, line => line.Contains("holds an entry of term 2", StringComparison.Ordinal));
+        Assert.Contains(
+            Run("verify", Data).Lines,
+            line => line.Contains("holds an entry of term 2", StringComparison.Ordinal)
+        );
     }
 
     [Fact]
     public void Records_that_do_not_follow_each_other_are_damage()
     {
         static LogFinding At(long offset, long index, long term, long previous) =>
-            new LogFinding.Written("a.log", offset, new LogEntry(index, term, LogEntryKind.Empty, default), previous, 0);
+            new LogFinding.Written(
+                "a.log",
+                offset,
+                new LogEntry(index, term, LogEntryKind.Empty, default),
+                previous,
+                0
+            );
 
-        var steps = new LogChecker().Check(
-        [
-            new LogFinding.SegmentBegins("a.log", 1, 0, 0, false), At(1, 1, 1, 0), At(2, 3, 1, 1), At(3, 4, 2, 3), At(4, 5, 2, 2),
-            new LogFinding.SegmentBegins("b.log", 2, 4, 2, false),
-        ]).ToList();
+        var steps = new LogChecker()
+            .Check([
+                new LogFinding.SegmentBegins("a.log", 1, 0, 0, false),
+                At(1, 1, 1, 0),
+                At(2, 3, 1, 1),
+                At(3, 4, 2, 3),
+                At(4, 5, 2, 2),
+                new LogFinding.SegmentBegins("b.log", 2, 4, 2, false),
+            ])
+            .ToList();
 
         Assert.Equal(
             [("a.log", 2L, 3L), ("a.log", 3L, 4L), ("b.log", 0L, 6L)],
-            steps.Where(step => step.Finding is LogFinding.Damaged)
-                .Select(step => (step.Finding.File, step.Finding.Offset, step.Index!.Value)));
+            steps
+                .Where(step => step.Finding is LogFinding.Damaged)
+                .Select(step => (step.Finding.File, step.Finding.Offset, step.Index!.Value))
+        );
     }
 
     [Fact]
     public async Task A_folder_in_use_is_read_and_that_is_said()
     {
-        var options = ((OptionsRead.Sound)OptionReader.Read(["--node", "n1", "--data", Data], new Dictionary<string, string>())).Options;
+        var options = (
+            (OptionsRead.Sound)OptionReader.Read(["--node", "n1", "--data", Data], new Dictionary<string, string>())
+        ).Options;
         Assert.Null(DataFolder.Open(Data, out var held));
         Assert.Null(held!.Claim(NodeIdentity.Of(options), options.Specified));
         using (held)
@@ -331,14 +415,22 @@ public sealed class LogToolTests : IDisposable
         using var output = new MemoryStream();
         using var error = new StringWriter();
         var code = LogCommand.Run(words, output, error, () => false);
-        return (code, Encoding.UTF8.GetString(output.ToArray()).Split('\n', StringSplitOptions.RemoveEmptyEntries), error.ToString());
+        return (
+            code,
+            Encoding.UTF8.GetString(output.ToArray()).Split('\n', StringSplitOptions.RemoveEmptyEntries),
+            error.ToString()
+        );
     }
 
     private static byte[] Put(byte[] key, string value, Precondition? when = null) =>
         Entry(new Command.Put("kv", key, Encoding.UTF8.GetBytes(value), null, when ?? Precondition.None));
 
-    private static byte[] Entry(params Command[] commands) => EntryCodec.ComposeEntry(
-        new RequestId(1, 2), 3, [.. commands.Select(command => (ReadOnlyMemory<byte>)EntryCodec.EncodeTransaction(command))]);
+    private static byte[] Entry(params Command[] commands) =>
+        EntryCodec.ComposeEntry(
+            new RequestId(1, 2),
+            3,
+            [.. commands.Select(command => (ReadOnlyMemory<byte>)EntryCodec.EncodeTransaction(command))]
+        );
 
     private static void Flip(string file, long offset)
     {
@@ -357,10 +449,15 @@ public sealed class LogToolTests : IDisposable
         votes.Save(2, "n1"u8);
         log.Append(1, LogEntryKind.Empty, default);
         Assert.True(await log.SyncAsync(1));
-        log.Append(1, LogEntryKind.Command, Entry(
-            new Command.Put("kv", "a"u8.ToArray(), "hello"u8.ToArray(), null, Precondition.Absent),
-            new Command.Delete("kv", "b\n"u8.ToArray(), Precondition.None),
-            new Command.DeleteRange("kv", "c"u8.ToArray(), default)));
+        log.Append(
+            1,
+            LogEntryKind.Command,
+            Entry(
+                new Command.Put("kv", "a"u8.ToArray(), "hello"u8.ToArray(), null, Precondition.Absent),
+                new Command.Delete("kv", "b\n"u8.ToArray(), Precondition.None),
+                new Command.DeleteRange("kv", "c"u8.ToArray(), default)
+            )
+        );
         log.Append(1, LogEntryKind.Command, Put("x"u8.ToArray(), "1"));
         log.Append(1, LogEntryKind.Command, Put("y"u8.ToArray(), "", Precondition.RevisionIn(1, 2)));
         Assert.True(await log.SyncAsync(4));

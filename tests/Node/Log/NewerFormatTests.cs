@@ -10,8 +10,8 @@ using RaftCluster.Tests.Node.Consensus.StockDefects.Scripted;
 namespace RaftCluster.Tests.Node.Log;
 
 /// <summary>
-/// What a newer version wrote is no damage: a node that was rolled back too far says so, and sets nothing aside. Each node of a
-/// cluster would do so, and nobody would have the rows any more.
+/// What a newer version wrote is no damage: a node that was rolled back too far says so, and sets nothing aside. Each
+/// node of a cluster would do so, and nobody would have the rows any more.
 /// </summary>
 public sealed class NewerFormatTests : IDisposable
 {
@@ -26,11 +26,14 @@ public sealed class NewerFormatTests : IDisposable
     {
         await MakeAsync(storage => storage.Log.Append(1, LogEntryKind.Empty, default));
         var segment = Directory.GetFiles(Path.Combine(_folder.FullName, "log"), LogFolder.SegmentName(1)).Single();
-        Change(segment, bytes =>
-        {
-            BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(8), 3);
-            BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(64), XxHash3.HashToUInt64(bytes.AsSpan(0, 64)));
-        });
+        Change(
+            segment,
+            bytes =>
+            {
+                BinaryPrimitives.WriteInt32LittleEndian(bytes.AsSpan(8), 3);
+                BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(64), XxHash3.HashToUInt64(bytes.AsSpan(0, 64)));
+            }
+        );
 
         await RefusedAsync($"{segment} has format version 3: a newer version wrote it");
     }
@@ -54,11 +57,17 @@ public sealed class NewerFormatTests : IDisposable
     {
         await MakeAsync(storage => storage.Log.Append(1, LogEntryKind.Empty, default));
         NodeStorage.Join(_folder.FullName, new ConfigurationAt(1, 1, ClusterConfiguration.Initial(Members.Of(3))));
-        Change(Configuration, bytes =>
-        {
-            bytes[at] = newer;
-            BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(bytes.Length - 8), XxHash3.HashToUInt64(bytes.AsSpan(0, bytes.Length - 8)));
-        });
+        Change(
+            Configuration,
+            bytes =>
+            {
+                bytes[at] = newer;
+                BinaryPrimitives.WriteUInt64LittleEndian(
+                    bytes.AsSpan(bytes.Length - 8),
+                    XxHash3.HashToUInt64(bytes.AsSpan(0, bytes.Length - 8))
+                );
+            }
+        );
 
         await RefusedAsync($"{Configuration} {why}");
     }
@@ -81,8 +90,9 @@ public sealed class NewerFormatTests : IDisposable
     {
         var before = Files();
         (int Code, string Why) said = default;
-        await Assert.ThrowsAsync<LogFailedException>(() => NodeStorage.OpenAsync(
-            _folder.FullName, [.. Members.Of(3)], stop: (code, message) => said = (code, message)));
+        await Assert.ThrowsAsync<LogFailedException>(() =>
+            NodeStorage.OpenAsync(_folder.FullName, [.. Members.Of(3)], stop: (code, message) => said = (code, message))
+        );
         Assert.Equal(ExitCode.DataFolder, said.Code);
         Assert.Contains(why, said.Why, StringComparison.Ordinal);
         Assert.Equal(before, Files());
@@ -90,8 +100,11 @@ public sealed class NewerFormatTests : IDisposable
 
     /// <summary>The log's files and those of the members: what a rebuild would set aside.</summary>
     private string[] Files() =>
-    [
-        .. Directory.GetFiles(_folder.FullName).Concat(Directory.GetFiles(Path.Combine(_folder.FullName, "log"))).Order(StringComparer.Ordinal),
-        .. Directory.GetDirectories(_folder.FullName).Order(StringComparer.Ordinal),
-    ];
+        [
+            .. Directory
+                .GetFiles(_folder.FullName)
+                .Concat(Directory.GetFiles(Path.Combine(_folder.FullName, "log")))
+                .Order(StringComparer.Ordinal),
+            .. Directory.GetDirectories(_folder.FullName).Order(StringComparer.Ordinal),
+        ];
 }

@@ -58,7 +58,10 @@ public sealed class SegmentedLogTests : IDisposable
             }
         }
 
-        Assert.Equal([128 << 10, 1 << 20], Directory.GetFiles(_folder.Path, "*.log").Order().Select(file => new FileInfo(file).Length));
+        Assert.Equal(
+            [128 << 10, 1 << 20],
+            Directory.GetFiles(_folder.Path, "*.log").Order().Select(file => new FileInfo(file).Length)
+        );
         await using var again = Open(options);
         Assert.Equal((1, entries), (again.FirstIndex, again.LastIndex));
     }
@@ -126,7 +129,10 @@ public sealed class SegmentedLogTests : IDisposable
     [InlineData(20, 2)]
     [InlineData(29, 2)]
     [InlineData(100, 10)]
-    public async Task A_read_stops_before_the_payloads_exceed_the_limit_but_takes_the_first(int maximumBytes, int expected)
+    public async Task A_read_stops_before_the_payloads_exceed_the_limit_but_takes_the_first(
+        int maximumBytes,
+        int expected
+    )
     {
         await using (var log = Open())
         {
@@ -201,7 +207,8 @@ public sealed class SegmentedLogTests : IDisposable
         Assert.True(await log.SyncAsync(0));
     }
 
-    private static byte[] Payload(long index) => Encoding.UTF8.GetBytes($"payload of {index}, {new string('x', (int)(index % 97))}");
+    private static byte[] Payload(long index) =>
+        Encoding.UTF8.GetBytes($"payload of {index}, {new string('x', (int)(index % 97))}");
 
     private static LogEntry Entry(long index, long term) => new(index, term, LogEntryKind.Command, Payload(index));
 
@@ -218,5 +225,9 @@ public sealed class SegmentedLogTests : IDisposable
     }
 
     private SegmentedLog Open(SegmentedLogOptions? options = null) =>
-        SegmentedLog.Open(_folder.Path, options ?? _small, (code, message) => throw new InvalidOperationException($"{code}: {message}"));
+        SegmentedLog.Open(
+            _folder.Path,
+            options ?? _small,
+            (code, message) => throw new InvalidOperationException($"{code}: {message}")
+        );
 }

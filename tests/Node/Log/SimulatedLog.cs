@@ -13,10 +13,17 @@ internal static class SimulatedLog
 
     /// <param name="disk">The disk.</param>
     /// <param name="fatal">Receives fatal errors.</param>
-    /// <param name="background">Whether segments are prepared, and marks written, when the log sees fit: otherwise the order of the calls to the disk is always the same.</param>
+    /// <param name="background">
+    /// Whether segments are prepared, and marks written, when the log sees fit: otherwise the order of the calls to the
+    /// disk is always the same.
+    /// </param>
     /// <param name="mayBeGone">Whether the log was set aside.</param>
     public static SegmentedLog Open(
-        SimulatedDisk disk, List<(int Code, string Message)>? fatal = null, bool background = false, bool mayBeGone = false)
+        SimulatedDisk disk,
+        List<(int Code, string Message)>? fatal = null,
+        bool background = false,
+        bool mayBeGone = false
+    )
     {
         var options = new SegmentedLogOptions
         {
@@ -31,7 +38,8 @@ internal static class SimulatedLog
             (code, message) => fatal?.Add((code, message)),
             disk,
             () => Interlocked.Increment(ref _salt) * 0x9E3779B97F4A7C15,
-            mayBeGone);
+            mayBeGone
+        );
     }
 
     /// <summary>A leader's entries, on their way to the disk or there.</summary>

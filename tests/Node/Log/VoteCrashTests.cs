@@ -5,10 +5,18 @@ using RaftCluster.Tests.Node.Log.Simulation;
 
 namespace RaftCluster.Tests.Node.Log;
 
-/// <summary>The power fails, or a call does, at each call of opening and saving a vote: the old pair or the new one is read.</summary>
+/// <summary>
+/// The power fails, or a call does, at each call of opening and saving a vote: the old pair or the new one is read.
+/// </summary>
 public sealed class VoteCrashTests
 {
-    private static readonly (long Term, string Name)[] _saves = [(1, ""), (1, "n1"), (4, new string('n', Vote.MaximumName)), (9, "n2")];
+    private static readonly (long Term, string Name)[] _saves =
+    [
+        (1, ""),
+        (1, "n1"),
+        (4, new string('n', Vote.MaximumName)),
+        (9, "n2"),
+    ];
 
     [Fact]
     public void A_crash_at_any_call_leaves_the_old_pair_or_the_new_one()
@@ -77,7 +85,8 @@ public sealed class VoteCrashTests
         Assert.Equal(read, Open(disk.AfterCrash(Survival.Nothing)));
     }
 
-    private static (long Term, string Name) PairAt(int save) => save < 0 ? (0, "") : _saves[Math.Min(save, _saves.Length - 1)];
+    private static (long Term, string Name) PairAt(int save) =>
+        save < 0 ? (0, "") : _saves[Math.Min(save, _saves.Length - 1)];
 
     private static (long Term, string Name) Open(SimulatedDisk disk)
     {

@@ -115,7 +115,9 @@ public sealed class VoteStoreTests : IDisposable
             store.Save(2, "n1"u8);
         }
 
-        Assert.Throws<LogFailedException>(() => SegmentedLog.Open(_folder.Path, new SegmentedLogOptions(), (code, message) => _fatal.Add((code, message))));
+        Assert.Throws<LogFailedException>(() =>
+            SegmentedLog.Open(_folder.Path, new SegmentedLogOptions(), (code, message) => _fatal.Add((code, message)))
+        );
         Assert.Equal(ExitCode.Corrupt, Assert.Single(_fatal).Code);
     }
 

@@ -10,9 +10,7 @@ internal sealed partial class DeclaredTasks
     // These pass on the names that their own callers state.
     private static readonly string[] _relays = ["WhileLeading.cs", "Background.cs"];
 
-    private DeclaredTasks()
-    {
-    }
+    private DeclaredTasks() { }
 
     /// <summary>A name with a part in braces stands for a family, whose tasks one line starts.</summary>
     public Dictionary<string, OnFailure> All { get; } = [];
@@ -20,7 +18,9 @@ internal sealed partial class DeclaredTasks
     public static DeclaredTasks Read()
     {
         var found = new DeclaredTasks();
-        var sources = Repository.Sources("src/Node").Concat(Repository.Sources("src/Consensus"))
+        var sources = Repository
+            .Sources("src/Node")
+            .Concat(Repository.Sources("src/Consensus"))
             .Where(source => !_relays.Contains(Path.GetFileName(source.Path)));
         foreach (var source in sources)
         {
@@ -35,8 +35,14 @@ internal sealed partial class DeclaredTasks
     }
 
     /// <summary>The declared name of a task that has run.</summary>
-    public string Find(string name) => All.ContainsKey(name) ? name : Assert.Single(All.Keys, family =>
-        family.IndexOf('{') is > 0 and var part && name.StartsWith(family[..part], StringComparison.Ordinal));
+    public string Find(string name) =>
+        All.ContainsKey(name)
+            ? name
+            : Assert.Single(
+                All.Keys,
+                family =>
+                    family.IndexOf('{') is > 0 and var part && name.StartsWith(family[..part], StringComparison.Ordinal)
+            );
 
     private void Add(string name, string by, string then)
     {
@@ -52,10 +58,13 @@ internal sealed partial class DeclaredTasks
         }
     }
 
-    [GeneratedRegex("""
-        (?<by>BackgroundTasks\.\w+|WhileLeading\.RunAsync|:\ Background)\(\s*
-        (\$?"(?<name>[^"]+)"(,\s*OnFailure\.(?<then>\w+))?)?
-        """, RegexOptions.IgnorePatternWhitespace)]
+    [GeneratedRegex(
+        """
+            (?<by>BackgroundTasks\.\w+|WhileLeading\.RunAsync|:\ Background)\(\s*
+            (\$?"(?<name>[^"]+)"(,\s*OnFailure\.(?<then>\w+))?)?
+            """,
+        RegexOptions.IgnorePatternWhitespace
+    )]
     private static partial Regex Start();
 
     [GeneratedRegex(@"#if CHAOS.*?#e(ndif|lse)", RegexOptions.Singleline)]

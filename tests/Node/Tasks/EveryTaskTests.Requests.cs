@@ -22,11 +22,15 @@ public sealed partial class EveryTaskTests
 
         await node.DoAsync("PUT /v1/tables/long {'leaderless':{}}");
         var row = $"PUT /v1/tables/long/rows/a {{'v':'{new string('v', 1_000_000)}'}}";
-        await Eventually.HoldsAsync("the replicas' log is cut", TimeSpan.Zero, async () =>
-        {
-            await Task.WhenAll(Enumerable.Range(0, 4).Select(_ => node.SendAsync(row)));
-            return _faults.Injected.Contains("leaderless log compaction");
-        });
+        await Eventually.HoldsAsync(
+            "the replicas' log is cut",
+            TimeSpan.Zero,
+            async () =>
+            {
+                await Task.WhenAll(Enumerable.Range(0, 4).Select(_ => node.SendAsync(row)));
+                return _faults.Injected.Contains("leaderless log compaction");
+            }
+        );
     }
 
     private static async Task LogInAsync(GuardedNode node)
@@ -72,7 +76,7 @@ public sealed partial class EveryTaskTests
             await RunsAgainAsync("watch timer");
         }
 
-        for (var received = 0; received < 100_000;)
+        for (var received = 0; received < 100_000; )
         {
             received += (await socket.ReceiveAsync(new byte[1 << 16], Cancellation)).Count;
         }

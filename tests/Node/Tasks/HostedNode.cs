@@ -26,14 +26,16 @@ internal sealed class HostedNode : IAsyncDisposable
         string[] backups = more.Contains("--backup-", StringComparison.Ordinal) ? ["--backup-folder", Backups] : [];
         string[] arguments =
         [
-            "--data", _folder.Sub("data"),
+            "--data",
+            _folder.Sub("data"),
             .. backups,
             .. $"--node {self.Id} --http {Url} --peer {self.Peer} --log-level none {more}".Trim().Split(' '),
         ];
         var read = OptionReader.Read(arguments, new Dictionary<string, string>());
         var options = Assert.IsType<OptionsRead.Sound>(read).Options;
         _running = Task.Run(() =>
-            NodeProcess.RunAsync(options, _stop, _ => faults.BeginNode(self.Url.Authority), TimeProvider.System));
+            NodeProcess.RunAsync(options, _stop, _ => faults.BeginNode(self.Url.Authority), TimeProvider.System)
+        );
     }
 
     public Member Self { get; }
@@ -53,7 +55,11 @@ internal sealed class HostedNode : IAsyncDisposable
         var body = parts.Length > 2 ? Encoding.UTF8.GetBytes(parts[2]) : null;
         Answer? last = null;
         return Eventually.HasAsync(
-            $"{parts[0]} {parts[1]} at {Self.Id}", TimeSpan.Zero, AskAsync, () => $"{last?.Text}");
+            $"{parts[0]} {parts[1]} at {Self.Id}",
+            TimeSpan.Zero,
+            AskAsync,
+            () => $"{last?.Text}"
+        );
 
         async Task<Answer?> AskAsync()
         {

@@ -15,7 +15,9 @@ internal sealed class HttpLink(LinkedSites sites, object from, ProcessTime time)
     private Network Network => sites.Network;
 
     protected override async Task<HttpResponseMessage> SendAsync(
-        HttpRequestMessage request, CancellationToken cancellationToken)
+        HttpRequestMessage request,
+        CancellationToken cancellationToken
+    )
     {
         var to = sites.Nodes.Find(node => node.Member.Url.Host == request.RequestUri!.Host)!;
         sites.World.Record($"{request.Method} {request.RequestUri}");
@@ -34,20 +36,25 @@ internal sealed class HttpLink(LinkedSites sites, object from, ProcessTime time)
         if (!isCut)
         {
             target.Resets.Add(Reset);
-            target.Time.After(Network.Latency(from, to), () => sites.World.Start(async () =>
-            {
-                await target.Dispatcher.InvokeAsync(http, lacksSlot: false);
-                var message = await exchange.EndAsync(http);
+            target.Time.After(
+                Network.Latency(from, to),
+                () =>
+                    sites.World.Start(async () =>
+                    {
+                        await target.Dispatcher.InvokeAsync(http, lacksSlot: false);
+                        var message = await exchange.EndAsync(http);
 
-                // A rejection has a random trace id.
-                sites.World.Record(exchange.StatusCode < 400 ? exchange.Sent : []);
-                target.Resets.Remove(Reset);
-                Respond(target.Time.HasEnded ? null : message);
-            }));
+                        // A rejection has a random trace id.
+                        sites.World.Record(exchange.StatusCode < 400 ? exchange.Sent : []);
+                        target.Resets.Remove(Reset);
+                        Respond(target.Time.HasEnded ? null : message);
+                    })
+            );
         }
 
-        await using var giveUp = cancellationToken.Register(
-            () => target.Time.After(Network.Latency(from, to), exchange.Abort));
+        await using var giveUp = cancellationToken.Register(() =>
+            target.Time.After(Network.Latency(from, to), exchange.Abort)
+        );
         return await response.Task.WaitAsync(cancellationToken)
             ?? throw new HttpRequestException(HttpRequestError.ResponseEnded, "the connection was reset");
 
@@ -105,13 +112,11 @@ internal sealed class HttpLink(LinkedSites sites, object from, ProcessTime time)
         public async Task<HttpResponseMessage?> EndAsync(HttpContext http)
         {
             await http.Response.CompleteAsync();
-            var response = new HttpResponseMessage((HttpStatusCode)StatusCode)
-            {
-                Content = new ByteArrayContent(Sent),
-            };
+            var response = new HttpResponseMessage((HttpStatusCode)StatusCode) { Content = new ByteArrayContent(Sent) };
             foreach (var (name, values) in Headers)
             {
-                _ = response.Headers.TryAddWithoutValidation(name, values.ToArray())
+                _ =
+                    response.Headers.TryAddWithoutValidation(name, values.ToArray())
                     || response.Content.Headers.TryAddWithoutValidation(name, values.ToArray());
             }
 
@@ -124,8 +129,6 @@ internal sealed class HttpLink(LinkedSites sites, object from, ProcessTime time)
         }
 
         /// <summary>The server may go on after its client has left, and neither field holds a resource.</summary>
-        public void Dispose()
-        {
-        }
+        public void Dispose() { }
     }
 }

@@ -75,7 +75,12 @@ internal sealed class LinkedSites : IDisposable
 
     /// <summary>Sends a request to any node of a site.</summary>
     public async Task<Reply> SendAsync(
-        SimulatedSite site, string method, string target, string? json = null, string? idempotencyKey = null)
+        SimulatedSite site,
+        string method,
+        string target,
+        string? json = null,
+        string? idempotencyKey = null
+    )
     {
         var url = new Uri(World.Pick(site.Nodes).Member.Url, target);
         using var request = new HttpRequestMessage(new HttpMethod(method), url);
@@ -105,10 +110,12 @@ internal sealed class LinkedSites : IDisposable
     }
 
     /// <summary>Repeats a request until it is done.</summary>
-    public Task InsistAsync(SimulatedSite site, string method, string target, string json) => World.UntilAsync(
-        async () => await SendAsync(site, method, target, json) is { IsDone: false } reply
-            ? $"{method} {target} at {site} gets {reply}"
-            : null);
+    public Task InsistAsync(SimulatedSite site, string method, string target, string json) =>
+        World.UntilAsync(async () =>
+            await SendAsync(site, method, target, json) is { IsDone: false } reply
+                ? $"{method} {target} at {site} gets {reply}"
+                : null
+        );
 
     /// <summary>Runs one request of a client after the other, unless the sites are to be quiet.</summary>
     public async Task RepeatAsync(double maxPauseMs, Func<Task> request)
@@ -132,8 +139,9 @@ internal sealed class LinkedSites : IDisposable
         IsQuiet = true;
         Network.Heal();
         Nodes.ForEach(node => node.DownUntil = node.LagsUntil = TimeSpan.Zero);
-        return World.UntilAsync(
-            () => _requests > 0 || !Nodes.TrueForAll(node => node.IsRunning) ? "a request or a pause goes on" : null);
+        return World.UntilAsync(() =>
+            _requests > 0 || !Nodes.TrueForAll(node => node.IsRunning) ? "a request or a pause goes on" : null
+        );
     }
 
     public void Dispose()

@@ -14,14 +14,26 @@ internal sealed class ModelConsensus(SiteNode node, ProcessTime time, World worl
 
     public LeadershipInfo Leadership { get; private set; } = new(Role.Follower, null, 0);
 
-    public ConsensusStatus Status => new(
-        node.Member, Leadership.Role, Leadership.Leader, Leadership.Term, Log.Length, Log.Length,
-        node.Store.Applied.Index,
-        [.. node.Site.Nodes.Select(one => new MemberStatus(
-            new ConfiguredMember(one.Member, MemberRole.Voter, Promotion.Auto), null, null))])
-    {
-        StateVersion = StateVersion,
-    };
+    public ConsensusStatus Status =>
+        new(
+            node.Member,
+            Leadership.Role,
+            Leadership.Leader,
+            Leadership.Term,
+            Log.Length,
+            Log.Length,
+            node.Store.Applied.Index,
+            [
+                .. node.Site.Nodes.Select(one => new MemberStatus(
+                    new ConfiguredMember(one.Member, MemberRole.Voter, Promotion.Auto),
+                    null,
+                    null
+                )),
+            ]
+        )
+        {
+            StateVersion = StateVersion,
+        };
 
     public int StateVersion => EntryCodec.Format;
 
@@ -59,7 +71,11 @@ internal sealed class ModelConsensus(SiteNode node, ProcessTime time, World worl
     }
 
     public async ValueTask<Proposal> ProposeAsync(
-        ReadOnlyMemory<byte> transaction, Durability durability, CancellationToken cancellation, bool deferred = false)
+        ReadOnlyMemory<byte> transaction,
+        Durability durability,
+        CancellationToken cancellation,
+        bool deferred = false
+    )
     {
         if (LedTerm == 0 || cancellation.IsCancellationRequested)
         {
@@ -77,9 +93,7 @@ internal sealed class ModelConsensus(SiteNode node, ProcessTime time, World worl
         return response.Task.IsCompleted ? await response.Task : new Proposal.Unknown("the time is over");
     }
 
-    public void ProposeDeferred()
-    {
-    }
+    public void ProposeDeferred() { }
 
     public async ValueTask<ReadIndex?> ConfirmLeadershipAsync(CancellationToken cancellation)
     {
@@ -117,7 +131,8 @@ internal sealed class ModelConsensus(SiteNode node, ProcessTime time, World worl
     public async ValueTask WaitForChangeAsync(Member? known, TimeSpan limit, CancellationToken cancellation)
     {
         using var timeout = new TimeLimit(limit, time, cancellation);
-        await WaitAsync(() => Leadership.Leader != known, timeout.Token).AsTask()
+        await WaitAsync(() => Leadership.Leader != known, timeout.Token)
+            .AsTask()
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         cancellation.ThrowIfCancellationRequested();
     }

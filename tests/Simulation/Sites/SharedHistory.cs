@@ -59,8 +59,11 @@ internal sealed partial class SharedHistory(World world)
             if (write.CommittedAt is null)
             {
                 write.CommittedAt = entry.At;
-                write.Time = Writes.Where(known => known.KnownAt.ContainsKey(site)).Select(known => known.Time)
-                    .Append(entry.At + site.Skew).Max();
+                write.Time = Writes
+                    .Where(known => known.KnownAt.ContainsKey(site))
+                    .Select(known => known.Time)
+                    .Append(entry.At + site.Skew)
+                    .Max();
                 world.Require(!write.IsRejected, $"{write}, although it was rejected");
                 if (done.Results[0] is OperationResult.Deleted { Existed: false })
                 {
@@ -69,7 +72,8 @@ internal sealed partial class SharedHistory(World world)
                 }
                 else
                 {
-                    Of(write.Table, write.Key).FindAll(earlier => earlier.KnownAt.ContainsKey(site))
+                    Of(write.Table, write.Key)
+                        .FindAll(earlier => earlier.KnownAt.ContainsKey(site))
                         .ForEach(earlier => earlier.ReplacedBy.Add(write));
                 }
             }

@@ -13,8 +13,12 @@ internal sealed class SimulatedSite
         Skew = sites.MaxSkew * world.Random.NextDouble();
         History = new History((ulong)world.Random.NextInt64(), 1);
         Log = new SiteLog(this, sites.Network, world);
-        Nodes = [.. Enumerable.Range(1, world.Pick<int>([1, 1, 3])).Select(
-            number => new SiteNode(this, $"{name}{number}", folder.Sub($"{name}{number}")))];
+        Nodes =
+        [
+            .. Enumerable
+                .Range(1, world.Pick<int>([1, 1, 3]))
+                .Select(number => new SiteNode(this, $"{name}{number}", folder.Sub($"{name}{number}"))),
+        ];
     }
 
     public string Name { get; }

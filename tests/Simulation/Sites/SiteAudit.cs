@@ -10,7 +10,12 @@ internal sealed class SiteAudit(LinkedSites sites, SharedHistory history, World 
 {
     private static readonly string[] _ofVersions = [SharedHistory.Newest, SharedHistory.Record];
     private static readonly string[] _tables =
-        [.. _ofVersions, SharedHistory.Sums, SharedHistory.Homes, SharedHistory.Marks];
+    [
+        .. _ofVersions,
+        SharedHistory.Sums,
+        SharedHistory.Homes,
+        SharedHistory.Marks,
+    ];
 
     private int _greetings;
 
@@ -36,9 +41,15 @@ internal sealed class SiteAudit(LinkedSites sites, SharedHistory history, World 
         EqualAt = world.Now;
     }
 
-    public string? FindTombstone() => sites.Nodes.Find(node => _ofVersions
-        .SelectMany(table => node.RowsOf(SystemTables.Versions, SharedRows.KeysOf(table)))
-        .Any(row => SharedRecord.Read(row.Value).IsTombstone)) is { } keeper ? $"{keeper} keeps a tombstone" : null;
+    public string? FindTombstone() =>
+        sites.Nodes.Find(node =>
+            _ofVersions
+                .SelectMany(table => node.RowsOf(SystemTables.Versions, SharedRows.KeysOf(table)))
+                .Any(row => SharedRecord.Read(row.Value).IsTombstone)
+        )
+            is { } keeper
+            ? $"{keeper} keeps a tombstone"
+            : null;
 
     private static string TextOf(ReadOnlyMemory<byte> bytes) => Encoding.UTF8.GetString(bytes.Span);
 
@@ -49,8 +60,9 @@ internal sealed class SiteAudit(LinkedSites sites, SharedHistory history, World 
     {
         foreach (var table in _tables)
         {
-            var rows = sites.Nodes.ConvertAll(
-                node => node.RowsOf(table).ConvertAll(row => (Key: TextOf(row.Key), Value: TextOf(row.Value))));
+            var rows = sites.Nodes.ConvertAll(node =>
+                node.RowsOf(table).ConvertAll(row => (Key: TextOf(row.Key), Value: TextOf(row.Value)))
+            );
             foreach (var (node, own) in sites.Nodes.Zip(rows))
             {
                 if (rows.SelectMany(other => other).Except(own).FirstOrDefault() is ({ } key, var value))
@@ -96,12 +108,16 @@ internal sealed class SiteAudit(LinkedSites sites, SharedHistory history, World 
                 return $"the list of conflicts at {site} gets {reply}";
             }
 
-            var listed = reply.Json["items"]!.AsArray().SelectMany(item => item!["versions"]!.AsArray())
+            var listed = reply.Json["items"]!
+                .AsArray()
+                .SelectMany(item => item!["versions"]!.AsArray())
                 .Where(version => version!["value"] is not null)
                 .Select(version => (Write: WriteOf(version!["value"]!), IsLost: (string?)version["state"] == "lost"));
-            var puts = site.Nodes[0].RowsOf(table)
+            var puts = site.Nodes[0]
+                .RowsOf(table)
                 .Select(row => (Write: WriteOf(JsonNode.Parse(row.Value.Span)!), IsLost: false))
-                .Concat(listed).ToLookup(put => put.Write.Key);
+                .Concat(listed)
+                .ToLookup(put => put.Write.Key);
             foreach (var ((_, key), writes) in history.Rows.Where(row => row.Key.Table == table && row.Value.Count > 0))
             {
                 if (Judge(writes, [.. puts[key]]) is { } wrong)

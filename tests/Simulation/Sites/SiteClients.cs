@@ -31,10 +31,15 @@ internal sealed class SiteClients(LinkedSites sites, SharedHistory history, Worl
             < 35 => AddToSumAsync(site),
             < 50 => AddAtHomeAsync(site),
             < 65 => WriteAsync(
-                new SharedWrite(history.NextMark, site, table, key) { IsDelete = true }, "delete", members: ""),
+                new SharedWrite(history.NextMark, site, table, key) { IsDelete = true },
+                "delete",
+                members: ""
+            ),
             _ => WriteAsync(
-                new SharedWrite(history.NextMark, site, table, key), "put",
-                $$""","value":{"v":"{{history.NextMark}}"}"""),
+                new SharedWrite(history.NextMark, site, table, key),
+                "put",
+                $$""","value":{"v":"{{history.NextMark}}"}"""
+            ),
         };
     }
 
@@ -67,8 +72,11 @@ internal sealed class SiteClients(LinkedSites sites, SharedHistory history, Worl
         history.Add(write);
         var mark = $$""","value":{"v":"{{write.Mark}}"}""";
         var operations = string.Join(
-            ',', Operation(op, write.Table, write.Key, members), Operation("put", SharedHistory.Marks, "a", mark),
-            Operation("put", SharedHistory.Marks, "b", mark));
+            ',',
+            Operation(op, write.Table, write.Key, members),
+            Operation("put", SharedHistory.Marks, "a", mark),
+            Operation("put", SharedHistory.Marks, "b", mark)
+        );
         var reply = await sites.SendAsync(write.Site, "POST", "/v1/txn", $$"""{"then":[{{operations}}]}""");
         write.IsRejected = reply.IsRejected;
         Written += reply.IsDone ? 1 : 0;
@@ -103,8 +111,12 @@ internal sealed class SiteClients(LinkedSites sites, SharedHistory history, Worl
         var reply = await sites.SendAsync(site, "GET", $"/v1/tables/{table}/rows/{key}");
 
         // A site that went back may get its own later writes after those that they have replaced.
-        if (reply.IsDone && !site.WentBack && history[(string)reply.Json["v"]!] is var shown
-            && shown.ReplacedBy.Find(later => later.Site == site && here.Contains(later)) is { } replacing)
+        if (
+            reply.IsDone
+            && !site.WentBack
+            && history[(string)reply.Json["v"]!] is var shown
+            && shown.ReplacedBy.Find(later => later.Site == site && here.Contains(later)) is { } replacing
+        )
         {
             world.Fail($"a read at {site} shows {shown.Mark} after {replacing}");
         }

@@ -11,8 +11,10 @@ internal sealed class SiteFaults(LinkedSites sites, SharedHistory history, SiteC
     private readonly World _world = sites.World;
 
     /// <summary>The length of each site's log when it had all tables. It is never set back further.</summary>
-    private readonly Dictionary<SimulatedSite, int> _shared =
-        sites.All.ToDictionary(site => site, site => site.Log.MaxApplied);
+    private readonly Dictionary<SimulatedSite, int> _shared = sites.All.ToDictionary(
+        site => site,
+        site => site.Log.MaxApplied
+    );
 
     private Task _naming = Task.CompletedTask;
 
@@ -20,7 +22,21 @@ internal sealed class SiteFaults(LinkedSites sites, SharedHistory history, SiteC
     public async Task RunAsync(TimeSpan time)
     {
         Action<SiteNode, TimeSpan>[] all =
-            [CutSite, CutSite, CutLink, CutNode, Delay, Kill, KillSite, Pause, Lag, Elect, Compact, Compact, MoveHome];
+        [
+            CutSite,
+            CutSite,
+            CutLink,
+            CutNode,
+            Delay,
+            Kill,
+            KillSite,
+            Pause,
+            Lag,
+            Elect,
+            Compact,
+            Compact,
+            MoveHome,
+        ];
         var brief = Array.FindAll(all, _ => _world.Chance(0.6));
         var goesBack = _world.Chance(0.4);
         while (time > TimeSpan.Zero)
@@ -57,8 +73,8 @@ internal sealed class SiteFaults(LinkedSites sites, SharedHistory history, SiteC
     private void CutSite(SiteNode node, TimeSpan time) =>
         Cut(node.Site.Nodes, sites.Nodes.Except(node.Site.Nodes), time, bothWays: true);
 
-    private void CutLink(SiteNode node, TimeSpan time) => Cut(
-        node.Site.Nodes, _world.Pick(sites.All.FindAll(site => site != node.Site)).Nodes, time, _world.Chance(0.5));
+    private void CutLink(SiteNode node, TimeSpan time) =>
+        Cut(node.Site.Nodes, _world.Pick(sites.All.FindAll(site => site != node.Site)).Nodes, time, _world.Chance(0.5));
 
     private void CutNode(SiteNode node, TimeSpan time) =>
         Cut([node], node.Site.Nodes.Where(other => other != node), time, bothWays: true);
@@ -104,10 +120,15 @@ internal sealed class SiteFaults(LinkedSites sites, SharedHistory history, SiteC
             using var rows = leader.Store.Read();
             var policy = new RetentionPolicy(TimeSpan.FromSeconds(1), null) { SiteBacklog = sites.Backlog };
             var floor = Compaction.FloorOf(
-                rows, leader.Process!.HistoryHolders, policy, leader.Process.Time.GetUtcNow());
+                rows,
+                leader.Process!.HistoryHolders,
+                policy,
+                leader.Process.Time.GetUtcNow()
+            );
             var compaction = EntryCodec.EncodeTransaction(Compaction.Of(Math.Max(1, floor)));
-            _world.Start(() => leader.Process.Consensus
-                .ProposeAsync(compaction, Durability.Quorum, CancellationToken.None).AsTask());
+            _world.Start(() =>
+                leader.Process.Consensus.ProposeAsync(compaction, Durability.Quorum, CancellationToken.None).AsTask()
+            );
         }
     }
 

@@ -32,8 +32,8 @@ internal sealed class SiteLog(SimulatedSite site, Network network, World world)
     public int MaxApplied { get; private set; }
 
     /// <summary>Whether a leader can prove to this node that it leads.</summary>
-    public bool Confirms(ModelConsensus asker) => HasQuorum() && AreConnected(_leader!.Node, asker.Node)
-        && asker.Leadership.Term == _term;
+    public bool Confirms(ModelConsensus asker) =>
+        HasQuorum() && AreConnected(_leader!.Node, asker.Node) && asker.Leadership.Term == _term;
 
     /// <summary>The entry of a deposed leader is never committed.</summary>
     public void Append(ModelConsensus proposer, SiteEntry entry)

@@ -42,7 +42,14 @@ internal sealed class SiteNode(SimulatedSite site, string name, string data)
 
     public override string ToString() => name;
 
-    private static RowStore Open(string folder) => RowStore.Open(
-        folder,
-        new RowStoreOptions { BlockCacheBytes = 8 << 20, WriteBufferBytes = 8 << 20, IndexesInBackground = false });
+    private static RowStore Open(string folder) =>
+        RowStore.Open(
+            folder,
+            new RowStoreOptions
+            {
+                BlockCacheBytes = 8 << 20,
+                WriteBufferBytes = 8 << 20,
+                IndexesInBackground = false,
+            }
+        );
 }

@@ -62,7 +62,16 @@ internal sealed class SiteProcess : ILoggerFactory, ILogger
         var copies = new TestCopies(store, _node.Data);
         var backups = new BackupSource(options, site.History, Consensus, store, copies, Time);
         var server = await NodeHost.StartApiAsync(
-            options, site.History, Consensus, store, leases, backups, static () => null, this, Time);
+            options,
+            site.History,
+            Consensus,
+            store,
+            leases,
+            backups,
+            static () => null,
+            this,
+            Time
+        );
         server.Node.LongReads.Milliseconds = static () => 0;
         HistoryHolders = server.Node.HistoryHolders;
         Dispatcher = new Dispatcher((HttpServices)server.Node);
@@ -79,17 +88,19 @@ internal sealed class SiteProcess : ILoggerFactory, ILogger
 
     void ILoggerFactory.AddProvider(ILoggerProvider provider) => throw new NotSupportedException();
 
-    void IDisposable.Dispose()
-    {
-    }
+    void IDisposable.Dispose() { }
 
     IDisposable? ILogger.BeginScope<TState>(TState state) => null;
 
     bool ILogger.IsEnabled(LogLevel logLevel) => logLevel >= LogLevel.Information;
 
     void ILogger.Log<TState>(
-        LogLevel logLevel, EventId eventId, TState state, Exception? exception,
-        Func<TState, Exception?, string> formatter)
+        LogLevel logLevel,
+        EventId eventId,
+        TState state,
+        Exception? exception,
+        Func<TState, Exception?, string> formatter
+    )
     {
         var world = _sites.World;
         world.Note($"{_node} logs: {formatter(state, exception)}");
@@ -99,6 +110,7 @@ internal sealed class SiteProcess : ILoggerFactory, ILogger
         // A comparison would otherwise hide what a link has skipped.
         world.Require(
             eventId.Id != DifferenceWarning || _sites.All.Exists(site => site.WentBack),
-            $"{_node} finds rows that its link should have brought");
+            $"{_node} finds rows that its link should have brought"
+        );
     }
 }

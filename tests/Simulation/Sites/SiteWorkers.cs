@@ -16,17 +16,23 @@ internal sealed class SiteWorkers(LinkedSites sites, SimulatedSite site, SharedH
     private readonly Dictionary<SharedWrite, TimeSpan> _claimedUntil = [];
 
     /// <summary>The puts that must be delivered here.</summary>
-    private IEnumerable<SharedWrite> Due => history.Writes
-        .Where(write => write is { Table: SharedHistory.Record, IsDelete: false, IsCertain: true })
-        .Where(write => write.Site == site);
+    private IEnumerable<SharedWrite> Due =>
+        history
+            .Writes.Where(write => write is { Table: SharedHistory.Record, IsDelete: false, IsCertain: true })
+            .Where(write => write.Site == site);
 
     public Task SubscribeAsync()
     {
         // With so many attempts no event becomes a dead letter.
         var retries = string.Join(',', Enumerable.Repeat("\"1s\"", 20));
-        return sites.InsistAsync(site, "PUT", Path, $$"""
+        return sites.InsistAsync(
+            site,
+            "PUT",
+            Path,
+            $$"""
             {"table":"{{SharedHistory.Record}}","claimFor":"{{_claimTime.Seconds}}s","retries":[{{retries}}]}
-            """);
+            """
+        );
     }
 
     /// <summary>Takes events once. It may fail some of them, or vanish with all.</summary>
@@ -60,15 +66,16 @@ internal sealed class SiteWorkers(LinkedSites sites, SimulatedSite site, SharedH
     }
 
     /// <summary>Works until every put of this site was done.</summary>
-    public Task FinishAsync() => world.UntilAsync(async () =>
-    {
-        await WorkAsync();
+    public Task FinishAsync() =>
+        world.UntilAsync(async () =>
+        {
+            await WorkAsync();
 
-        // A site that went back gets its lost writes back by a comparison, which has only the last one of each row.
-        return Due.FirstOrDefault(write => !_done.Contains(write) && !site.WentBack) is { } open
-            ? $"no worker has done {open}"
-            : null;
-    });
+            // A site that went back gets its lost writes back by a comparison, which has only the last one of each row.
+            return Due.FirstOrDefault(write => !_done.Contains(write) && !site.WentBack) is { } open
+                ? $"no worker has done {open}"
+                : null;
+        });
 
     private (string Id, SharedWrite? Write) Judge(JsonNode taken, TimeSpan start)
     {

@@ -19,9 +19,13 @@ internal static class SitesRun
         return clients.Written;
     }
 
-    public static string HomeDefinition(LinkedSites sites, SimulatedSite home) => Definition(sites, $$"""
-        "conflicts":"home","home":{"":"{{home}}"},"columns":[{"name":"n","type":"number","default":0}]
-        """);
+    public static string HomeDefinition(LinkedSites sites, SimulatedSite home) =>
+        Definition(
+            sites,
+            $$"""
+            "conflicts":"home","home":{"":"{{home}}"},"columns":[{"name":"n","type":"number","default":0}]
+            """
+        );
 
     private static string Definition(LinkedSites sites, string members) =>
         $$"""{"sites":[{{string.Join(',', sites.All.Select(site => $"\"{site}\""))}}],{{members}}}""";

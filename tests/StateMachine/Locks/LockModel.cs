@@ -1,8 +1,8 @@
 namespace RaftCluster.Tests.StateMachine.Locks;
 
 /// <summary>
-/// Leases, locks and the rows they keep, as plainly as can be: who holds what, who waits behind whom, and which keys need
-/// which lock. It shares no code with the state machine, and knows one table.
+/// Leases, locks and the rows they keep, as plainly as can be: who holds what, who waits behind whom, and which keys
+/// need which lock. It shares no code with the state machine, and knows one table.
 /// </summary>
 internal sealed class LockModel
 {
@@ -23,10 +23,14 @@ internal sealed class LockModel
     public List<(string Lock, long Number)> Fences { get; } = [];
 
     /// <summary>What the locks' rows should say.</summary>
-    public IEnumerable<string> Describe() => _locks.Where(entry => entry.Value is not { Holder: null, Guards.Count: 0 }).Select(
-        entry => $"{entry.Key}: {entry.Value.Holder?.Owner ?? "nobody"} {entry.Value.Fence} "
-            + $"[{string.Join(' ', entry.Value.Waiters.Select(waiter => $"{waiter.Owner}/{waiter.Lease}"))}] "
-            + $"guards [{string.Join(' ', entry.Value.Guards)}]");
+    public IEnumerable<string> Describe() =>
+        _locks
+            .Where(entry => entry.Value is not { Holder: null, Guards.Count: 0 })
+            .Select(entry =>
+                $"{entry.Key}: {entry.Value.Holder?.Owner ?? "nobody"} {entry.Value.Fence} "
+                + $"[{string.Join(' ', entry.Value.Waiters.Select(waiter => $"{waiter.Owner}/{waiter.Lease}"))}] "
+                + $"guards [{string.Join(' ', entry.Value.Guards)}]"
+            );
 
     public string Acquire(string name, string owner, bool queue, string[] guards)
     {
@@ -65,9 +69,15 @@ internal sealed class LockModel
     public string Release(string name, string? owner, long fence, bool force, bool dropGuard)
     {
         var entry = Of(name);
-        if (entry.Holder is not null && !force
-            && ((owner is null && fence == 0) || (owner ?? entry.Holder.Owner) != entry.Holder.Owner
-                || (fence == 0 ? entry.Fence : fence) != entry.Fence))
+        if (
+            entry.Holder is not null
+            && !force
+            && (
+                (owner is null && fence == 0)
+                || (owner ?? entry.Holder.Owner) != entry.Holder.Owner
+                || (fence == 0 ? entry.Fence : fence) != entry.Fence
+            )
+        )
         {
             return $"taken by {entry.Holder.Owner} {entry.Fence}";
         }
@@ -177,14 +187,19 @@ internal sealed class LockModel
     public string DeleteRange(string start, string end, (string Lock, long Number)[] fences)
     {
         // A range meets a prefix if a key could have both.
-        bool Meets(string guard) => string.CompareOrdinal(start, end) < 0 && string.CompareOrdinal(guard, end) < 0
+        bool Meets(string guard) =>
+            string.CompareOrdinal(start, end) < 0
+            && string.CompareOrdinal(guard, end) < 0
             && (string.CompareOrdinal(start, guard) <= 0 || start.StartsWith(guard, StringComparison.Ordinal));
         if (Fenced(fences, Meets) is { } fenced)
         {
             return fenced;
         }
 
-        var gone = Rows.Where(row => string.CompareOrdinal(row.Key, start) >= 0 && string.CompareOrdinal(row.Key, end) < 0).ToList();
+        var gone = Rows.Where(row =>
+                string.CompareOrdinal(row.Key, start) >= 0 && string.CompareOrdinal(row.Key, end) < 0
+            )
+            .ToList();
         gone.ForEach(row => Rows.Remove(row.Key));
         Revision += gone.Count > 0 ? 1 : 0;
         gone.ForEach(row => Outlive(row.Value));
@@ -202,8 +217,11 @@ internal sealed class LockModel
         }
 
         var missing = _locks.FirstOrDefault(entry =>
-            entry.Value.Guards.Any(meets) && !fences.Any(fence => fence.Lock == entry.Key));
-        return missing.Key is null ? null : $"fenced by {missing.Key} {(missing.Value.Holder is null ? 0 : missing.Value.Fence)}";
+            entry.Value.Guards.Any(meets) && !fences.Any(fence => fence.Lock == entry.Key)
+        );
+        return missing.Key is null
+            ? null
+            : $"fenced by {missing.Key} {(missing.Value.Holder is null ? 0 : missing.Value.Fence)}";
     }
 
     private string Grant(string name, Entry entry, Seat holder)

@@ -17,7 +17,10 @@ public sealed class SystemRowTests
 
     [Theory]
     [InlineData("worker 7", """{"ttl":10000,"implicit":false,"created":1764107100123456,"owner":"worker 7"}""")]
-    [InlineData("ö\"\\\n\u001f/<😀>", """{"ttl":10000,"implicit":false,"created":1764107100123456,"owner":"ö\"\\\u000a\u001f/<😀>"}""")]
+    [InlineData(
+        "ö\"\\\n\u001f/<😀>",
+        """{"ttl":10000,"implicit":false,"created":1764107100123456,"owner":"ö\"\\\u000a\u001f/<😀>"}"""
+    )]
     [InlineData(null, """{"ttl":10000,"implicit":false,"created":1764107100123456}""")]
     public void A_lease_has_these_bytes(string? owner, string json)
     {
@@ -38,13 +41,15 @@ public sealed class SystemRowTests
             [
                 new LockWaiter("b", 33, 1_764_107_100_223_456, [new Guard("kv", "cron/")]),
                 new LockWaiter("c", 35, 1_764_107_100_323_456, []),
-            ]);
+            ]
+        );
 
         Assert.Equal(Lock, Encoding.UTF8.GetString(row.ToJson()));
         Assert.Equal(Lock, Encoding.UTF8.GetString(LockRow.Read(row.ToJson()).ToJson()));
         Assert.Equal(
             """{"guard":[],"fence":31,"waiters":[]}""",
-            Encoding.UTF8.GetString(new LockRow([], 31, null, []).ToJson()));
+            Encoding.UTF8.GetString(new LockRow([], 31, null, []).ToJson())
+        );
     }
 
     [Theory]

@@ -10,8 +10,8 @@ using RaftCluster.Tests.Node.Log.Simulation;
 namespace RaftCluster.Tests.StateMachine.Recording;
 
 /// <summary>
-/// What a process had its disk do below one folder, call by call, by whatever code: so that what RocksDB does can be done
-/// again on a simulated disk, and cut off at any call.
+/// What a process had its disk do below one folder, call by call, by whatever code: so that what RocksDB does can be
+/// done again on a simulated disk, and cut off at any call.
 /// </summary>
 internal sealed class RecordedCalls
 {
@@ -36,7 +36,9 @@ internal sealed class RecordedCalls
         ((delegate* unmanaged<long, long, void>)NativeLibrary.GetExport(library, "record_mark"))(number, other);
     }
 
-    /// <summary>Runs the test that calls it in a process of its own and records that; skips, and says why, where that can't be.</summary>
+    /// <summary>
+    /// Runs the test that calls it in a process of its own and records that; skips, and says why, where that can't be.
+    /// </summary>
     /// <param name="folder">A folder for everything.</param>
     public static async Task<RecordedCalls> OfThisTestAsync(string folder)
     {
@@ -52,8 +54,14 @@ internal sealed class RecordedCalls
             Assert.Skip($"calls can't be recorded here: {unable.Message}");
         }
 
-        var (record, under) = (Path.Combine(folder, "record"), Directory.CreateDirectory(Path.Combine(folder, "disk")).FullName);
-        var start = new ProcessStartInfo(Environment.ProcessPath!, ["-method", $"{test.TestClass.TestClassName}.{test.MethodName}", "-noLogo"])
+        var (record, under) = (
+            Path.Combine(folder, "record"),
+            Directory.CreateDirectory(Path.Combine(folder, "disk")).FullName
+        );
+        var start = new ProcessStartInfo(
+            Environment.ProcessPath!,
+            ["-method", $"{test.TestClass.TestClassName}.{test.MethodName}", "-noLogo"]
+        )
         {
             RedirectStandardOutput = true,
         };
@@ -79,7 +87,8 @@ internal sealed class RecordedCalls
             switch (words[0])
             {
                 case "O":
-                    var file = Directory.Exists(words[4]) || IsFolder(words[4]) ? null : disk.Open(words[4], DiskOpen.Create);
+                    var file =
+                        Directory.Exists(words[4]) || IsFolder(words[4]) ? null : disk.Open(words[4], DiskOpen.Create);
                     if (words[3] == "1" && file!.Length > 0)
                     {
                         file.SetLength(0);

@@ -7,67 +7,92 @@ using static RaftCluster.Tests.StateMachine.Entries;
 
 namespace RaftCluster.Tests.StateMachine.Sites;
 
-/// <summary>Clusters that share a table end with the same rows, whatever was written where and in which order it came.</summary>
+/// <summary>
+/// Clusters that share a table end with the same rows, whatever was written where and in which order it came.
+/// </summary>
 public sealed class SharedRowsTests
 {
     private const string Table = "t";
     private static readonly RowStoreOptions _small = new() { BlockCacheBytes = 8 << 20, WriteBufferBytes = 8 << 20 };
 
     /// <summary>At a site: a write of one of few keys, a delete, or all that another site has of a key comes.</summary>
-    private static readonly Gen<(int Site, int Key, int What, int From)[]> _story =
-        Gen.Select(Gen.Int[0, 2], Gen.Int[0, 2], Gen.Int[0, 5], Gen.Int[0, 2]).Array[1, 30];
+    private static readonly Gen<(int Site, int Key, int What, int From)[]> _story = Gen.Select(
+        Gen.Int[0, 2],
+        Gen.Int[0, 2],
+        Gen.Int[0, 5],
+        Gen.Int[0, 2]
+    ).Array[1, 30];
 
     [Theory, Long]
     [InlineData("newest")]
     [InlineData("record")]
     [InlineData("merge")]
-    public void All_sites_end_with_the_same_rows(string rule) => _story.Seeded().Sample(
-        story =>
-        {
-            using var folder = new TemporaryFolder();
-            var sites = Enumerable.Range(0, 3).Select(site => Open(Path.Combine(folder.Path, $"{site}"), site, rule)).ToArray();
-            try
-            {
-                foreach (var (site, key, what, from) in story)
+    public void All_sites_end_with_the_same_rows(string rule) =>
+        _story
+            .Seeded()
+            .Sample(
+                story =>
                 {
-                    _ = what switch
+                    using var folder = new TemporaryFolder();
+                    var sites = Enumerable
+                        .Range(0, 3)
+                        .Select(site => Open(Path.Combine(folder.Path, $"{site}"), site, rule))
+                        .ToArray();
+                    try
                     {
-                        < 2 => sites[site].Do(new Operation.Put(Table, Bytes($"{key}"), Bytes($$"""{"n":{{what}}}"""), "application/json", default)),
-                        2 => sites[site].Do(new Operation.Delete(Table, Bytes($"{key}"))),
-                        _ => Bring(sites, from, site, key),
-                    };
-                }
+                        foreach (var (site, key, what, from) in story)
+                        {
+                            _ = what switch
+                            {
+                                < 2 => sites[site]
+                                    .Do(
+                                        new Operation.Put(
+                                            Table,
+                                            Bytes($"{key}"),
+                                            Bytes($$"""{"n":{{what}}}"""),
+                                            "application/json",
+                                            default
+                                        )
+                                    ),
+                                2 => sites[site].Do(new Operation.Delete(Table, Bytes($"{key}"))),
+                                _ => Bring(sites, from, site, key),
+                            };
+                        }
 
-                // Twice: what the first round brought to one site, the second brings on.
-                for (var round = 0; round < 2; round++)
-                {
-                    for (var pair = 0; pair < 9 * 3; pair++)
-                    {
-                        Bring(sites, pair % 3, pair / 3 % 3, pair / 9);
+                        // Twice: what the first round brought to one site, the second brings on.
+                        for (var round = 0; round < 2; round++)
+                        {
+                            for (var pair = 0; pair < 9 * 3; pair++)
+                            {
+                                Bring(sites, pair % 3, pair / 3 % 3, pair / 9);
+                            }
+                        }
+
+                        var revisions = sites.Select(site => site.Applied.Revision).ToArray();
+                        Assert.All(sites, site => Assert.Equal(Show(sites[0]), Show(site)));
+                        for (var pair = 0; pair < 9 * 3; pair++)
+                        {
+                            Bring(sites, pair % 3, pair / 3 % 3, pair / 9);
+                        }
+
+                        Assert.Equal(revisions, sites.Select(site => site.Applied.Revision));
                     }
-                }
-
-                var revisions = sites.Select(site => site.Applied.Revision).ToArray();
-                Assert.All(sites, site => Assert.Equal(Show(sites[0]), Show(site)));
-                for (var pair = 0; pair < 9 * 3; pair++)
-                {
-                    Bring(sites, pair % 3, pair / 3 % 3, pair / 9);
-                }
-
-                Assert.Equal(revisions, sites.Select(site => site.Applied.Revision));
-            }
-            finally
-            {
-                Array.ForEach(sites, site => site.Abandon());
-            }
-        },
-        iter: 150);
+                    finally
+                    {
+                        Array.ForEach(sites, site => site.Abandon());
+                    }
+                },
+                iter: 150
+            );
 
     [Fact]
     public void Losing_version_stays_readable_and_a_replaced_one_does_not_return()
     {
         using var folder = new TemporaryFolder();
-        var sites = Enumerable.Range(0, 2).Select(site => Open(Path.Combine(folder.Path, $"{site}"), site, "newest")).ToArray();
+        var sites = Enumerable
+            .Range(0, 2)
+            .Select(site => Open(Path.Combine(folder.Path, $"{site}"), site, "newest"))
+            .ToArray();
         Put(sites[0], "first");
         Bring(sites, 0, 1, 1);
         Put(sites[1], "second");
@@ -92,7 +117,10 @@ public sealed class SharedRowsTests
     public void Two_writers_who_agree_are_in_no_conflict(string rule)
     {
         using var folder = new TemporaryFolder();
-        var sites = Enumerable.Range(0, 2).Select(site => Open(Path.Combine(folder.Path, $"{site}"), site, rule)).ToArray();
+        var sites = Enumerable
+            .Range(0, 2)
+            .Select(site => Open(Path.Combine(folder.Path, $"{site}"), site, rule))
+            .ToArray();
         Put(sites[0], "same");
         Put(sites[1], "same");
         Bring(sites, 0, 1, 1);
@@ -106,7 +134,10 @@ public sealed class SharedRowsTests
     public void Row_of_a_restored_site_stays_deleted_after_its_tombstone_is_gone()
     {
         using var folder = new TemporaryFolder();
-        var sites = Enumerable.Range(0, 2).Select(site => Open(Path.Combine(folder.Path, $"{site}"), site, "newest")).ToArray();
+        var sites = Enumerable
+            .Range(0, 2)
+            .Select(site => Open(Path.Combine(folder.Path, $"{site}"), site, "newest"))
+            .ToArray();
         Put(sites[0], "old");
         Bring(sites, 0, 1, 1);
         sites[0].Do(new Operation.Delete(Table, Bytes("1")));
@@ -128,8 +159,24 @@ public sealed class SharedRowsTests
     private static RowStore Open(string folder, int site, string rule)
     {
         var store = RowStore.Open(folder, _small);
-        store.Do(new Operation.Put(SystemTables.Sites, Bytes("$own"), Bytes($$"""{"name":"s{{site}}","id":"{{site + 1:x16}}"}"""), "application/json", default));
-        store.Do(new Operation.Put(SystemTables.Tables, Bytes(Table), Bytes($$"""{"key":"given","sites":["s0","s1","s2"],"conflicts":"{{rule}}"}"""), "application/json", default));
+        store.Do(
+            new Operation.Put(
+                SystemTables.Sites,
+                Bytes("$own"),
+                Bytes($$"""{"name":"s{{site}}","id":"{{site + 1:x16}}"}"""),
+                "application/json",
+                default
+            )
+        );
+        store.Do(
+            new Operation.Put(
+                SystemTables.Tables,
+                Bytes(Table),
+                Bytes($$"""{"key":"given","sites":["s0","s1","s2"],"conflicts":"{{rule}}"}"""),
+                "application/json",
+                default
+            )
+        );
         return store;
     }
 
@@ -145,14 +192,32 @@ public sealed class SharedRowsTests
     private static string Show(RowStore site)
     {
         using var rows = site.Read();
-        return string.Join('\n', rows.Range(Table, KeyRange.All, rows.Position.Revision).Select(row => $"{Text(row.Key)}={Text(row.Value)}"))
-            + string.Join('\n', rows.Range(SystemTables.Versions, KeyRange.All, rows.Position.Revision)
-                .Select(row => string.Join(',', SharedRecord.Read(row.Value).Versions.Versions.Select(version => $"{version.Stamp} {version.IsDelete}"))));
+        return string.Join(
+                '\n',
+                rows.Range(Table, KeyRange.All, rows.Position.Revision)
+                    .Select(row => $"{Text(row.Key)}={Text(row.Value)}")
+            )
+            + string.Join(
+                '\n',
+                rows.Range(SystemTables.Versions, KeyRange.All, rows.Position.Revision)
+                    .Select(row =>
+                        string.Join(
+                            ',',
+                            SharedRecord
+                                .Read(row.Value)
+                                .Versions.Versions.Select(version => $"{version.Stamp} {version.IsDelete}")
+                        )
+                    )
+            );
     }
 
     private static List<string> Conflicts(RowStore site)
     {
         using var rows = site.Read();
-        return [.. rows.Range(SystemTables.Conflicts, KeyRange.All, rows.Position.Revision).Select(row => Encoding.UTF8.GetString(row.Value.Span))];
+        return
+        [
+            .. rows.Range(SystemTables.Conflicts, KeyRange.All, rows.Position.Revision)
+                .Select(row => Encoding.UTF8.GetString(row.Value.Span)),
+        ];
     }
 }

@@ -8,28 +8,46 @@ internal static class CertCommand
 {
     private const int MaxDays = 3650;
 
-    internal static Command Create(Terminal terminal, GlobalOptions globals) => new(
-        "cert",
-        "Makes certificates, by which nodes know each other and clients know nodes.\n\n"
-        + "If you have a CA already, use its certificates: one for each node, which names the node's id.")
-    {
-        Authority(terminal, globals),
-        Node(terminal, globals),
-        Client(terminal, globals),
-    };
+    internal static Command Create(Terminal terminal, GlobalOptions globals) =>
+        new(
+            "cert",
+            "Makes certificates, by which nodes know each other and clients know nodes.\n\n"
+                + "If you have a CA already, use its certificates: one for each node, which names the node's id."
+        )
+        {
+            Authority(terminal, globals),
+            Node(terminal, globals),
+            Client(terminal, globals),
+        };
 
     private static Command Authority(Terminal terminal, GlobalOptions globals)
     {
         var folder = Folder();
         var days = Days(MaxDays);
-        var command = new Command("ca", "Makes a CA: ca.crt, which nodes and clients get, and ca.key, which stays with you.") { folder, days };
-        command.SetAction(CommandContext.Action(terminal, globals, async context =>
+        var command = new Command(
+            "ca",
+            "Makes a CA: ca.crt, which nodes and clients get, and ca.key, which stays with you."
+        )
         {
-            var made = CertificateFiles.MakeAuthority(
-                context.Parsed.GetRequiredValue(folder), TimeSpan.FromDays(context.Parsed.GetValue(days)), terminal.Time.GetUtcNow());
-            await terminal.Out.WriteLineAsync(string.Join('\n', made));
-            return ExitCodes.Ok;
-        }));
+            folder,
+            days,
+        };
+        command.SetAction(
+            CommandContext.Action(
+                terminal,
+                globals,
+                async context =>
+                {
+                    var made = CertificateFiles.MakeAuthority(
+                        context.Parsed.GetRequiredValue(folder),
+                        TimeSpan.FromDays(context.Parsed.GetValue(days)),
+                        terminal.Time.GetUtcNow()
+                    );
+                    await terminal.Out.WriteLineAsync(string.Join('\n', made));
+                    return ExitCodes.Ok;
+                }
+            )
+        );
         return command;
     }
 
@@ -38,23 +56,37 @@ internal static class CertCommand
         var node = new Argument<string>("node") { Description = "The node's id." };
         var addresses = new Argument<string[]>("addresses")
         {
-            Description = "The names and IP addresses by which clients reach the node. 127.0.0.1 and localhost are always included.",
+            Description =
+                "The names and IP addresses by which clients reach the node. 127.0.0.1 and localhost are always included.",
             Arity = ArgumentArity.ZeroOrMore,
         };
         var folder = Folder();
         var days = Days(365);
-        var command = new Command("node", "Makes a node's certificate and its key, signed by the CA of the folder.") { node, addresses, folder, days };
-        command.SetAction(CommandContext.Action(terminal, globals, async context =>
+        var command = new Command("node", "Makes a node's certificate and its key, signed by the CA of the folder.")
         {
-            var made = CertificateFiles.MakeNode(
-                context.Parsed.GetRequiredValue(folder),
-                context.Parsed.GetRequiredValue(node),
-                context.Parsed.GetValue(addresses) ?? [],
-                TimeSpan.FromDays(context.Parsed.GetValue(days)),
-                terminal.Time.GetUtcNow());
-            await terminal.Out.WriteLineAsync(string.Join('\n', made));
-            return ExitCodes.Ok;
-        }));
+            node,
+            addresses,
+            folder,
+            days,
+        };
+        command.SetAction(
+            CommandContext.Action(
+                terminal,
+                globals,
+                async context =>
+                {
+                    var made = CertificateFiles.MakeNode(
+                        context.Parsed.GetRequiredValue(folder),
+                        context.Parsed.GetRequiredValue(node),
+                        context.Parsed.GetValue(addresses) ?? [],
+                        TimeSpan.FromDays(context.Parsed.GetValue(days)),
+                        terminal.Time.GetUtcNow()
+                    );
+                    await terminal.Out.WriteLineAsync(string.Join('\n', made));
+                    return ExitCodes.Ok;
+                }
+            )
+        );
         return command;
     }
 
@@ -65,39 +97,62 @@ internal static class CertCommand
         var days = Days(365);
         var command = new Command(
             "client",
-            "Makes a client's certificate and its key, signed by the CA of the folder. Nodes with --tls-client-ca accept it as the token of that name.") { name, folder, days };
-        command.SetAction(CommandContext.Action(terminal, globals, async context =>
+            "Makes a client's certificate and its key, signed by the CA of the folder. Nodes with --tls-client-ca accept it as the token of that name."
+        )
         {
-            var made = CertificateFiles.MakeClient(
-                context.Parsed.GetRequiredValue(folder),
-                context.Parsed.GetRequiredValue(name),
-                TimeSpan.FromDays(context.Parsed.GetValue(days)),
-                terminal.Time.GetUtcNow());
-            await terminal.Out.WriteLineAsync(string.Join('\n', made));
-            return ExitCodes.Ok;
-        }));
+            name,
+            folder,
+            days,
+        };
+        command.SetAction(
+            CommandContext.Action(
+                terminal,
+                globals,
+                async context =>
+                {
+                    var made = CertificateFiles.MakeClient(
+                        context.Parsed.GetRequiredValue(folder),
+                        context.Parsed.GetRequiredValue(name),
+                        TimeSpan.FromDays(context.Parsed.GetValue(days)),
+                        terminal.Time.GetUtcNow()
+                    );
+                    await terminal.Out.WriteLineAsync(string.Join('\n', made));
+                    return ExitCodes.Ok;
+                }
+            )
+        );
         return command;
     }
 
-    private static Option<string> Folder() => new("--folder")
-    {
-        Description = "The folder of the files.",
-        HelpName = "folder",
-        DefaultValueFactory = _ => "./certs",
-        Validators = { OutputPath.Check },
-    };
+    private static Option<string> Folder() =>
+        new("--folder")
+        {
+            Description = "The folder of the files.",
+            HelpName = "folder",
+            DefaultValueFactory = _ => "./certs",
+            Validators = { OutputPath.Check },
+        };
 
     private static Option<int> Days(int usual)
     {
         var days = new Option<int>("--days")
         {
-            Description = string.Create(CultureInfo.InvariantCulture, $"The time until it expires: 1 to {MaxDays} days."),
+            Description = string.Create(
+                CultureInfo.InvariantCulture,
+                $"The time until it expires: 1 to {MaxDays} days."
+            ),
             HelpName = "count",
             DefaultValueFactory = _ => usual,
         };
         days.Validators.Add(result =>
         {
-            if (result.Tokens is [{ Value: var text }] && (!int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var count) || count is 0 or > MaxDays))
+            if (
+                result.Tokens is [{ Value: var text }]
+                && (
+                    !int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var count)
+                    || count is 0 or > MaxDays
+                )
+            )
             {
                 result.AddError($"--days is 1 to {MaxDays}.");
             }

@@ -28,8 +28,17 @@ internal static class CertificateFiles
     {
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         var request = new CertificateRequest("CN=RaftCluster CA", key, HashAlgorithmName.SHA256);
-        request.CertificateExtensions.Add(new X509BasicConstraintsExtension(certificateAuthority: true, hasPathLengthConstraint: true, pathLengthConstraint: 0, critical: true));
-        request.CertificateExtensions.Add(new X509KeyUsageExtension(X509KeyUsageFlags.KeyCertSign | X509KeyUsageFlags.CrlSign, critical: true));
+        request.CertificateExtensions.Add(
+            new X509BasicConstraintsExtension(
+                certificateAuthority: true,
+                hasPathLengthConstraint: true,
+                pathLengthConstraint: 0,
+                critical: true
+            )
+        );
+        request.CertificateExtensions.Add(
+            new X509KeyUsageExtension(X509KeyUsageFlags.KeyCertSign | X509KeyUsageFlags.CrlSign, critical: true)
+        );
         request.CertificateExtensions.Add(new X509SubjectKeyIdentifierExtension(request.PublicKey, critical: false));
         using var made = request.CreateSelfSigned(now - _backdating, now + validity);
         return Write(folder, Authority, made.ExportCertificatePem(), key);
@@ -44,12 +53,24 @@ internal static class CertificateFiles
     /// <returns>The files that were made.</returns>
     /// <exception cref="IOException">The CA is missing, or a file already exists or can't be written.</exception>
     /// <exception cref="ArgumentException">An address is neither a DNS name nor an IP address.</exception>
-    internal static string[] MakeNode(string folder, string node, IEnumerable<string> addresses, TimeSpan validity, DateTimeOffset now)
+    internal static string[] MakeNode(
+        string folder,
+        string node,
+        IEnumerable<string> addresses,
+        TimeSpan validity,
+        DateTimeOffset now
+    )
     {
         using var authority = ReadAuthority(folder);
         var names = new SubjectAlternativeNameBuilder();
         names.AddDnsName(NameOf(node));
-        foreach (var address in addresses.Append("localhost").Append("127.0.0.1").Distinct().Where(address => address != node))
+        foreach (
+            var address in addresses
+                .Append("localhost")
+                .Append("127.0.0.1")
+                .Distinct()
+                .Where(address => address != node)
+        )
         {
             if (IPAddress.TryParse(address, out var ip))
             {
@@ -61,7 +82,15 @@ internal static class CertificateFiles
             }
         }
 
-        return MakeSigned(folder, authority, node, [_serverAuthentication, _clientAuthentication], names.Build(), validity, now);
+        return MakeSigned(
+            folder,
+            authority,
+            node,
+            [_serverAuthentication, _clientAuthentication],
+            names.Build(),
+            validity,
+            now
+        );
     }
 
     /// <summary>
@@ -75,11 +104,14 @@ internal static class CertificateFiles
     /// <param name="now">The current time.</param>
     internal static string[] MakeClient(string folder, string name, TimeSpan validity, DateTimeOffset now)
     {
-        if (name.Length is 0 or > 64
-            || !name.All(letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_' or '.' or ':' or '@'))
+        if (
+            name.Length is 0 or > 64
+            || !name.All(letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_' or '.' or ':' or '@')
+        )
         {
             throw new ArgumentException(
-                $"'{name}' is not a valid token name: 1 to 64 letters, digits, '-', '_', '.', ':' or '@'.");
+                $"'{name}' is not a valid token name: 1 to 64 letters, digits, '-', '_', '.', ':' or '@'."
+            );
         }
 
         using var authority = ReadAuthority(folder);
@@ -87,29 +119,49 @@ internal static class CertificateFiles
     }
 
     private static string[] MakeSigned(
-        string folder, X509Certificate2 authority, string name, OidCollection uses, X509Extension? names, TimeSpan validity, DateTimeOffset now)
+        string folder,
+        X509Certificate2 authority,
+        string name,
+        OidCollection uses,
+        X509Extension? names,
+        TimeSpan validity,
+        DateTimeOffset now
+    )
     {
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         var request = new CertificateRequest($"CN={name}", key, HashAlgorithmName.SHA256);
         request.CertificateExtensions.Add(new X509BasicConstraintsExtension(false, false, 0, critical: true));
-        request.CertificateExtensions.Add(new X509KeyUsageExtension(X509KeyUsageFlags.DigitalSignature, critical: true));
+        request.CertificateExtensions.Add(
+            new X509KeyUsageExtension(X509KeyUsageFlags.DigitalSignature, critical: true)
+        );
         request.CertificateExtensions.Add(new X509EnhancedKeyUsageExtension(uses, critical: false));
         if (names is not null)
         {
             request.CertificateExtensions.Add(names);
         }
 
-        request.CertificateExtensions.Add(X509AuthorityKeyIdentifierExtension.CreateFromCertificate(authority, includeKeyIdentifier: true, includeIssuerAndSerial: false));
+        request.CertificateExtensions.Add(
+            X509AuthorityKeyIdentifierExtension.CreateFromCertificate(
+                authority,
+                includeKeyIdentifier: true,
+                includeIssuerAndSerial: false
+            )
+        );
         var end = now + validity;
         var last = new DateTimeOffset(authority.NotAfter.ToUniversalTime(), TimeSpan.Zero);
-        using var made = request.Create(authority, now - _backdating, end < last ? end : last, RandomNumberGenerator.GetBytes(16));
+        using var made = request.Create(
+            authority,
+            now - _backdating,
+            end < last ? end : last,
+            RandomNumberGenerator.GetBytes(16)
+        );
         return Write(folder, name, made.ExportCertificatePem(), key);
     }
 
     private static X509Certificate2 ReadAuthority(string folder)
     {
         var certificate = Path.Combine(folder, $"{Authority}.crt");
-var key = Path.Combine(folder, $"{Authority}.key");
+        var key = Path.Combine(folder, $"{Authority}.key");
         if (!File.Exists(certificate) || !File.Exists(key))
         {
             throw new FileNotFoundException($"{folder} has no CA: 'raftctl cert ca' makes ca.crt and ca.key there.");
@@ -125,9 +177,10 @@ var key = Path.Combine(folder, $"{Authority}.key");
         }
     }
 
-    private static string NameOf(string text) => Uri.CheckHostName(text) == UriHostNameType.Dns
-        ? text
-        : throw new ArgumentException($"'{text}' is neither a name nor an IP address.");
+    private static string NameOf(string text) =>
+        Uri.CheckHostName(text) == UriHostNameType.Dns
+            ? text
+            : throw new ArgumentException($"'{text}' is neither a name nor an IP address.");
 
     private static string[] Write(string folder, string name, string certificate, ECDsa key)
     {

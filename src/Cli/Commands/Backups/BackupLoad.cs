@@ -22,19 +22,28 @@ internal static class BackupLoad
         var file = new Argument<string>("file") { Description = "The last file that the restore was given." };
         var command = new Command(
             "load",
-            "Brings the rows of placed tables into a cluster that was restored with --rows-later. It can be repeated.")
-        { file };
-        command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
+            "Brings the rows of placed tables into a cluster that was restored with --rows-later. It can be repeated."
+        )
         {
-            try
-            {
-                return await RunAsync(context, client, Path.GetFullPath(context.Parsed.GetRequiredValue(file)));
-            }
-            catch (Exception failed) when (failed is Win32Exception or UpRejectedException)
-            {
-                return context.Fail(ExitCodes.Local, "node-program", failed.Message);
-            }
-        }));
+            file,
+        };
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
+                {
+                    try
+                    {
+                        return await RunAsync(context, client, Path.GetFullPath(context.Parsed.GetRequiredValue(file)));
+                    }
+                    catch (Exception failed) when (failed is Win32Exception or UpRejectedException)
+                    {
+                        return context.Fail(ExitCodes.Local, "node-program", failed.Message);
+                    }
+                }
+            )
+        );
         return command;
     }
 
@@ -47,7 +56,7 @@ internal static class BackupLoad
         try
         {
             var said = process.StandardError.ReadToEndAsync(context.Cancellation);
-var loaded = 0L;
+            var loaded = 0L;
             await using var rows = new BufferedStream(process.StandardOutput.BaseStream, 128 << 10);
             while (await ReadBatchAsync(rows, context.Cancellation) is { Length: > 0 } batch)
             {
@@ -60,10 +69,14 @@ var loaded = 0L;
             await context.Terminal.Error.WriteAsync(await said);
             if (process.ExitCode == 0)
             {
-                await context.Terminal.Out.WriteLineAsync(context.Json
-                    ? string.Create(CultureInfo.InvariantCulture, $"{{\"loaded\":{loaded}}}")
-                    : string.Create(
-                        CultureInfo.InvariantCulture, $"loaded {loaded} rows into the tables that waited for them"));
+                await context.Terminal.Out.WriteLineAsync(
+                    context.Json
+                        ? string.Create(CultureInfo.InvariantCulture, $"{{\"loaded\":{loaded}}}")
+                        : string.Create(
+                            CultureInfo.InvariantCulture,
+                            $"loaded {loaded} rows into the tables that waited for them"
+                        )
+                );
             }
 
             return process.ExitCode;

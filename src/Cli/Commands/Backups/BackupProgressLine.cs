@@ -14,8 +14,12 @@ internal sealed class BackupProgressLine(Terminal terminal) : IProgress<BackupPr
     public void Report(BackupProgress value)
     {
         HasStarted = true;
-        var percent = value.Expected is > 0 and var expected ? $"{Math.Min(100, value.Bytes * 100 / expected),3} %, " : "";
-        _line.Show(seconds => $"{value.Info.Node}: {percent}{value.Bytes >> 10} KiB, {value.Bytes / seconds / (1 << 20):f1} MiB/s");
+        var percent = value.Expected is > 0 and var expected
+            ? $"{Math.Min(100, value.Bytes * 100 / expected), 3} %, "
+            : "";
+        _line.Show(seconds =>
+            $"{value.Info.Node}: {percent}{value.Bytes >> 10} KiB, {value.Bytes / seconds / (1 << 20):f1} MiB/s"
+        );
     }
 
     /// <summary>Ends the progress line.</summary>

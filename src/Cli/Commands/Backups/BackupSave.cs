@@ -16,7 +16,11 @@ internal sealed class BackupSave
     /// <summary>The minimum time a node gets to start the backup, however long earlier attempts took.</summary>
     private static readonly TimeSpan _minAttemptTime = TimeSpan.FromMilliseconds(500);
 
-    private readonly Argument<string> _file = new("file") { Description = "The file to make; '-' for standard output.", Validators = { OutputPath.Check } };
+    private readonly Argument<string> _file = new("file")
+    {
+        Description = "The file to make; '-' for standard output.",
+        Validators = { OutputPath.Check },
+    };
 
     private readonly Option<string?> _node = new("--node")
     {
@@ -32,7 +36,8 @@ internal sealed class BackupSave
 
     private readonly Option<bool> _local = new("--local")
     {
-        Description = "Backs up the node's local replica, which may lack acknowledged writes. For a cluster without a leader.",
+        Description =
+            "Backs up the node's local replica, which may lack acknowledged writes. For a cluster without a leader.",
     };
 
     private readonly Option<bool> _force = new("--force") { Description = "Overwrites an existing file." };
@@ -43,10 +48,15 @@ internal sealed class BackupSave
         var command = new Command(
             "save",
             "Saves a backup of a running cluster, with every write that was acknowledged before it began.\n\n"
-            + "The file ends with '.part' until all of it is checked and on the disk.\n"
-            + "--timeout is for finding a node. The transfer has no time limit.")
+                + "The file ends with '.part' until all of it is checked and on the disk.\n"
+                + "--timeout is for finding a node. The transfer has no time limit."
+        )
         {
-            save._file, save._node, save._since, save._local, save._force,
+            save._file,
+            save._node,
+            save._since,
+            save._local,
+            save._force,
         };
         command.SetAction(CommandContext.ClientAction(terminal, globals, save.RunAsync));
         return command;
@@ -59,7 +69,11 @@ internal sealed class BackupSave
         if (file != StandardOutput && Path.Exists(file) && !overwrites)
         {
             return context.Fail(
-                ExitCodes.Local, "exists", $"{file} is there already", "Nothing is overwritten without --force; name another file.");
+                ExitCodes.Local,
+                "exists",
+                $"{file} is there already",
+                "Nothing is overwritten without --force; name another file."
+            );
         }
 
         if (!TryReadSince(context, out var since, out var baseBackup, out var error))
@@ -72,12 +86,22 @@ internal sealed class BackupSave
         var named = context.Parsed.GetValue(_node);
         if (nodes.Count == 0 && named is null)
         {
-            return context.Fail(ExitCodes.Unavailable, "unreachable", "no member responds", "'raftctl status' shows them.");
+            return context.Fail(
+                ExitCodes.Unavailable,
+                "unreachable",
+                "no member responds",
+                "'raftctl status' shows them."
+            );
         }
 
         if (nodes.Count == 0)
         {
-            return context.Fail(ExitCodes.NotFound, "no-such-member", $"{named} is no member of this cluster", "'raftctl member list' shows them.");
+            return context.Fail(
+                ExitCodes.NotFound,
+                "no-such-member",
+                $"{named} is no member of this cluster",
+                "'raftctl member list' shows them."
+            );
         }
 
         var options = new BackupOptions
@@ -95,32 +119,61 @@ internal sealed class BackupSave
         catch (RaftClusterException dropped) when (dropped.Code == "compacted")
         {
             return context.Fail(
-                ExitCodes.Rejected, "compacted", dropped.Message, "Take a full backup: the same command without --since.");
+                ExitCodes.Rejected,
+                "compacted",
+                dropped.Message,
+                "Take a full backup: the same command without --since."
+            );
         }
         catch (ClusterUnavailableException late) when (late.InnerException is OperationCanceledException)
         {
             return context.Fail(
-                ExitCodes.Unavailable, "unreachable", late.Message,
-                "A node that is slow to start needs a longer --timeout; 'raftctl status' shows how the nodes are.");
+                ExitCodes.Unavailable,
+                "unreachable",
+                late.Message,
+                "A node that is slow to start needs a longer --timeout; 'raftctl status' shows how the nodes are."
+            );
         }
         catch (ReaderLeftException)
         {
-            return context.Fail(ExitCodes.Local, "unread", "standard output was closed before the backup was complete", "Discard what was written.");
+            return context.Fail(
+                ExitCodes.Local,
+                "unread",
+                "standard output was closed before the backup was complete",
+                "Discard what was written."
+            );
         }
         catch (InvalidDataException broken)
         {
-            return context.Fail(ExitCodes.Unavailable, "broken-backup", $"the received backup is invalid: {broken.Message}", "Nothing was saved; try again.");
+            return context.Fail(
+                ExitCodes.Unavailable,
+                "broken-backup",
+                $"the received backup is invalid: {broken.Message}",
+                "Nothing was saved; try again."
+            );
         }
     }
 
     private static async Task<int> SaveAsync(
-        CommandContext context, RaftClusterClient client, List<MemberInfo> nodes, BackupOptions options, BackupInfo? baseBackup, string file, bool overwrites)
+        CommandContext context,
+        RaftClusterClient client,
+        List<MemberInfo> nodes,
+        BackupOptions options,
+        BackupInfo? baseBackup,
+        string file,
+        bool overwrites
+    )
     {
         await using var target = SavedFile.Begin(file);
         var saved = await DownloadAsync(context, client, nodes, options, target.Stream);
         if (Mismatch(saved.Info, baseBackup) is { } mismatch)
         {
-            return context.Fail(ExitCodes.Rejected, "other-history", mismatch, "Take a full backup: the same command without --since.");
+            return context.Fail(
+                ExitCodes.Rejected,
+                "other-history",
+                mismatch,
+                "Take a full backup: the same command without --since."
+            );
         }
 
         await target.SaveAsync(overwrites);
@@ -129,7 +182,12 @@ internal sealed class BackupSave
     }
 
     private static async Task<int> WriteToStandardOutputAsync(
-        CommandContext context, RaftClusterClient client, List<MemberInfo> nodes, BackupOptions options, BackupInfo? baseBackup)
+        CommandContext context,
+        RaftClusterClient client,
+        List<MemberInfo> nodes,
+        BackupOptions options,
+        BackupInfo? baseBackup
+    )
     {
         var saved = await DownloadAsync(context, client, nodes, options, context.Terminal.OutBytes);
         await context.Terminal.OutBytes.FlushAsync(context.Cancellation);
@@ -138,7 +196,9 @@ internal sealed class BackupSave
             return context.Fail(ExitCodes.Rejected, "other-history", mismatch, "Discard what was written.");
         }
 
-        await context.Terminal.Error.WriteLineAsync(context.Json ? JsonOf("-", saved) : TextOf("standard output", saved));
+        await context.Terminal.Error.WriteLineAsync(
+            context.Json ? JsonOf("-", saved) : TextOf("standard output", saved)
+        );
         return ExitCodes.Ok;
     }
 
@@ -147,7 +207,12 @@ internal sealed class BackupSave
     /// of it.
     /// </summary>
     private static async Task<BackupResult> DownloadAsync(
-        CommandContext context, RaftClusterClient client, List<MemberInfo> nodes, BackupOptions options, Stream target)
+        CommandContext context,
+        RaftClusterClient client,
+        List<MemberInfo> nodes,
+        BackupOptions options,
+        Stream target
+    )
     {
         var begun = context.Terminal.Time.GetTimestamp();
         for (var at = 0; ; at++)
@@ -161,9 +226,14 @@ internal sealed class BackupSave
                 return await client.BackUpAsync(nodes[at].Url!, target, asked, shown, context.Cancellation);
             }
             catch (RaftClusterException failed)
-                when (!shown.HasStarted && at + 1 < nodes.Count && failed is ClusterUnavailableException or { Retryable: true })
+                when (!shown.HasStarted
+                    && at + 1 < nodes.Count
+                    && failed is ClusterUnavailableException or { Retryable: true }
+                )
             {
-                await context.Terminal.Error.WriteLineAsync($"raftctl: {nodes[at].Id} made no backup, so {nodes[at + 1].Id} is asked: {failed.Message}");
+                await context.Terminal.Error.WriteLineAsync(
+                    $"raftctl: {nodes[at].Id} made no backup, so {nodes[at + 1].Id} is asked: {failed.Message}"
+                );
             }
             finally
             {
@@ -184,19 +254,35 @@ internal sealed class BackupSave
         var views = await StatusCommand.ViewsAsync(client, context.Nodes, timeLimit, context.Cancellation);
         var statuses = views.Select(view => view.Status).OfType<ClusterStatus>().ToArray();
         // If no node responded, keep retrying until the timeout.
-        var status = StatusReport.LeaderOf(statuses) ?? statuses.FirstOrDefault() ?? await client.GetStatusAsync(context.Cancellation);
+        var status =
+            StatusReport.LeaderOf(statuses)
+            ?? statuses.FirstOrDefault()
+            ?? await client.GetStatusAsync(context.Cancellation);
         var named = context.Parsed.GetValue(_node);
-        var silent = statuses.Length == 0 || named is not null ? [] : views.Where(view => view.Status is null && view.Id is not null).ToArray();
+        var silent =
+            statuses.Length == 0 || named is not null
+                ? []
+                : views.Where(view => view.Status is null && view.Id is not null).ToArray();
         foreach (var view in silent)
         {
-            await context.Terminal.Error.WriteLineAsync($"raftctl: {view.Id} {(view.IsForeign ? "is of another cluster" : "does not respond")}, and is passed over");
+            await context.Terminal.Error.WriteLineAsync(
+                $"raftctl: {view.Id} {(view.IsForeign ? "is of another cluster" : "does not respond")}, and is passed over"
+            );
         }
 
         return
         [
-            .. status.Members
-                .Where(member => member.Url is not null && (named is null || member.Id == named) && silent.All(view => view.Id != member.Id))
-                .OrderBy(member => member.Id == status.Leader?.Id ? 2 : member.Role == "learner" ? 1 : 0)
+            .. status
+                .Members.Where(member =>
+                    member.Url is not null
+                    && (named is null || member.Id == named)
+                    && silent.All(view => view.Id != member.Id)
+                )
+                .OrderBy(member =>
+                    member.Id == status.Leader?.Id ? 2
+                    : member.Role == "learner" ? 1
+                    : 0
+                )
                 .ThenBy(member => member.Lag ?? 0)
                 .ThenBy(member => member.Id, StringComparer.Ordinal),
         ];
@@ -205,8 +291,8 @@ internal sealed class BackupSave
     private bool TryReadSince(CommandContext context, out long? since, out BackupInfo? baseBackup, out string? error)
     {
         since = null;
-baseBackup = null;
-error = null;
+        baseBackup = null;
+        error = null;
         if (context.Parsed.GetValue(_since) is not { } text)
         {
             return true;
@@ -240,17 +326,41 @@ error = null;
     private static string TextOf(string file, BackupResult saved)
     {
         var info = saved.Info;
-        var what = info.Since is { } since && since < info.Revision ? $"revisions {since + 1} to {info.Revision}" : $"revision {info.Revision}";
+        var what =
+            info.Since is { } since && since < info.Revision
+                ? $"revisions {since + 1} to {info.Revision}"
+                : $"revision {info.Revision}";
         return $"saved {file}: {what} of cluster {info.ClusterId}, epoch {info.Epoch}, from {info.Node}\n"
             + $"state hash {info.StateHash}, {saved.Bytes} bytes, SHA-256 {Convert.ToHexStringLower(saved.Sha256.Span)}";
     }
 
-    private static string JsonOf(string file, BackupResult saved) => JsonSerializer.Serialize(
-        new BackupLine(
-            file, saved.Info.Kind, saved.Info.Node, saved.Info.ClusterId, saved.Info.Epoch, saved.Info.Since, saved.Info.Revision,
-            saved.Info.StateHash, saved.Bytes, Convert.ToHexStringLower(saved.Sha256.Span)),
-        CliJson.Readable.BackupLine);
+    private static string JsonOf(string file, BackupResult saved) =>
+        JsonSerializer.Serialize(
+            new BackupLine(
+                file,
+                saved.Info.Kind,
+                saved.Info.Node,
+                saved.Info.ClusterId,
+                saved.Info.Epoch,
+                saved.Info.Since,
+                saved.Info.Revision,
+                saved.Info.StateHash,
+                saved.Bytes,
+                Convert.ToHexStringLower(saved.Sha256.Span)
+            ),
+            CliJson.Readable.BackupLine
+        );
 }
 
 internal sealed record BackupLine(
-    string File, string Kind, string Node, string ClusterId, int Epoch, long? Since, long Revision, string StateHash, long Bytes, string Sha256);
+    string File,
+    string Kind,
+    string Node,
+    string ClusterId,
+    int Epoch,
+    long? Since,
+    long Revision,
+    string StateHash,
+    long Bytes,
+    string Sha256
+);

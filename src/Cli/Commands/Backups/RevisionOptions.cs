@@ -5,17 +5,19 @@ namespace RaftCluster.Cli;
 /// <summary>What a restore or a recovery does with the revision.</summary>
 internal sealed class RevisionOptions
 {
-    internal Option<bool> Raise { get; } = new("--raise-revision")
-    {
-        Description =
-            "Continues above all revisions of the old cluster, and drops the history. Default: when etcd's clients have "
-            + "used the cluster.",
-    };
+    internal Option<bool> Raise { get; } =
+        new("--raise-revision")
+        {
+            Description =
+                "Continues above all revisions of the old cluster, and drops the history. Default: when etcd's clients have "
+                + "used the cluster.",
+        };
 
-    internal Option<bool> Keep { get; } = new("--keep-revision")
-    {
-        Description = "Keeps the revision and the history, also when etcd's clients have used the cluster.",
-    };
+    internal Option<bool> Keep { get; } =
+        new("--keep-revision")
+        {
+            Description = "Keeps the revision and the history, also when etcd's clients have used the cluster.",
+        };
 
     /// <summary>Returns the specified options as arguments for <c>raftcluster-node</c>.</summary>
     internal IEnumerable<string> ToArguments(ParseResult parsed) =>

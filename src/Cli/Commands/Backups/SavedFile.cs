@@ -15,11 +15,11 @@ internal sealed class SavedFile : IAsyncDisposable
 
     private bool _isSaved;
 
-    private SavedFile(string path, FileStream stream) 
-{
-_path = path;
-_stream = stream;
-}
+    private SavedFile(string path, FileStream stream)
+    {
+        _path = path;
+        _stream = stream;
+    }
 
     /// <summary>Where its bytes go.</summary>
     internal Stream Stream => _stream;
@@ -29,7 +29,12 @@ _stream = stream;
     internal static SavedFile Begin(string path)
     {
         path = Path.GetFullPath(path);
-        var how = new FileStreamOptions { Mode = FileMode.Create, Access = FileAccess.Write, Share = FileShare.None };
+        var how = new FileStreamOptions
+        {
+            Mode = FileMode.Create,
+            Access = FileAccess.Write,
+            Share = FileShare.None,
+        };
         if (!OperatingSystem.IsWindows())
         {
             how.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite; // All rows are in it.

@@ -11,62 +11,80 @@ internal static class ConflictCommand
 {
     private const string Form = "table/key";
 
-    internal static Command Create(Terminal terminal, GlobalOptions globals) => new(
-        "conflict",
-        "Shows and resolves conflicts: rows of a shared table, or of one without a leader, whose writers did not know of each other.\n\n"
-        + "  raftctl conflict list orders\n"
-        + "  raftctl conflict resolve orders/42 --take us")
-    {
-        List(terminal, globals),
-        Show(terminal, globals),
-        Resolve(terminal, globals),
-        ConflictWatch.Create(terminal, globals),
-    };
+    internal static Command Create(Terminal terminal, GlobalOptions globals) =>
+        new(
+            "conflict",
+            "Shows and resolves conflicts: rows of a shared table, or of one without a leader, whose writers did not know of each other.\n\n"
+                + "  raftctl conflict list orders\n"
+                + "  raftctl conflict resolve orders/42 --take us"
+        )
+        {
+            List(terminal, globals),
+            Show(terminal, globals),
+            Resolve(terminal, globals),
+            ConflictWatch.Create(terminal, globals),
+        };
 
     /// <summary>Formats a version as tab-separated columns: id, state, time and value.</summary>
     internal static string FormatVersion(RowVersion version) => string.Join('\t', Cells(version));
 
     private static string[] Cells(RowVersion version) =>
-    [
-        RowText.Escaped(version.Id),
-        StateOf(version.State),
-        version.Time.UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss.fff'Z'", CultureInfo.InvariantCulture),
-        version.Deleted ? "(removed)" : RowText.Printable(version.Value.GetRawText()),
-    ];
+        [
+            RowText.Escaped(version.Id),
+            StateOf(version.State),
+            version.Time.UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss.fff'Z'", CultureInfo.InvariantCulture),
+            version.Deleted ? "(removed)" : RowText.Printable(version.Value.GetRawText()),
+        ];
 
     private static Command List(Terminal terminal, GlobalOptions globals)
     {
         var table = new Argument<string>("table") { Description = "The table." };
-        var open = new Option<bool>("--open") { Description = "Only rows with an open conflict, not those with only losing versions." };
+        var open = new Option<bool>("--open")
+        {
+            Description = "Only rows with an open conflict, not those with only losing versions.",
+        };
         var prefix = new Option<string?>("--prefix") { Description = "Only rows with this key prefix." };
         var command = new Command(
             "list",
             "Lists the conflicts of a table: a line for each version, with the row's key, the version's id, state, time and value.\n"
-            + "With --json a line for each row.")
-        { table, prefix, open };
-        command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
+                + "With --json a line for each row."
+        )
         {
-            var list = new ListOutput(context, "conflicts", "key", "version", "state", "time", "value");
-            var rows = client.Conflicts.ListWithPrefixAsync(
-                context.Parsed.GetRequiredValue(table), context.Parsed.GetValue(prefix) ?? "",
-                cancellation: context.Cancellation);
-            await foreach (var row in rows)
-            {
-                if (context.Parsed.GetValue(open) && !row.IsOpen)
+            table,
+            prefix,
+            open,
+        };
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
                 {
-                    continue;
-                }
+                    var list = new ListOutput(context, "conflicts", "key", "version", "state", "time", "value");
+                    var rows = client.Conflicts.ListWithPrefixAsync(
+                        context.Parsed.GetRequiredValue(table),
+                        context.Parsed.GetValue(prefix) ?? "",
+                        cancellation: context.Cancellation
+                    );
+                    await foreach (var row in rows)
+                    {
+                        if (context.Parsed.GetValue(open) && !row.IsOpen)
+                        {
+                            continue;
+                        }
 
-                await WriteAsync(context, row, list, [RowText.Escaped(row.Key)]);
-                if (terminal.IsReaderGone())
-                {
-                    break;
-                }
-            }
+                        await WriteAsync(context, row, list, [RowText.Escaped(row.Key)]);
+                        if (terminal.IsReaderGone())
+                        {
+                            break;
+                        }
+                    }
 
-            list.End();
-            return ExitCodes.Ok;
-        }));
+                    list.End();
+                    return ExitCodes.Ok;
+                }
+            )
+        );
         return command;
     }
 
@@ -74,27 +92,42 @@ internal static class ConflictCommand
     {
         var row = Row();
         var command = new Command(
-            "show", "Shows the versions of a row: a line each with id, state, time and value. Those that lost are shown, too.") { row };
-        command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
+            "show",
+            "Shows the versions of a row: a line each with id, state, time and value. Those that lost are shown, too."
+        )
         {
-            var (table, key) = Split(context.Parsed.GetRequiredValue(row));
-            if (await FindAsync(context, client, table, key) is not { } found)
-            {
-                return Absent(context, table, key);
-            }
+            row,
+        };
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
+                {
+                    var (table, key) = Split(context.Parsed.GetRequiredValue(row));
+                    if (await FindAsync(context, client, table, key) is not { } found)
+                    {
+                        return Absent(context, table, key);
+                    }
 
-            var list = new ListOutput(context, "versions", "version", "state", "time", "value");
-            await WriteAsync(context, found, list, []);
-            list.End();
-            return ExitCodes.Ok;
-        }));
+                    var list = new ListOutput(context, "versions", "version", "state", "time", "value");
+                    await WriteAsync(context, found, list, []);
+                    list.End();
+                    return ExitCodes.Ok;
+                }
+            )
+        );
         return command;
     }
 
     private static Command Resolve(Terminal terminal, GlobalOptions globals)
     {
         var row = Row();
-        var take = new Option<string?>("--take") { Description = "Keeps this version. The beginning of its id is enough.", HelpName = "id" };
+        var take = new Option<string?>("--take")
+        {
+            Description = "Keeps this version. The beginning of its id is enough.",
+            HelpName = "id",
+        };
         var value = new Option<string?>("--value")
         {
             Description = "Writes the JSON object in this file (also as @file); - is standard input.",
@@ -104,47 +137,76 @@ internal static class ConflictCommand
         var command = new Command(
             "resolve",
             "Replaces the versions of a row that stand side by side by one. A version that comes meanwhile stays, as a new conflict.\n"
-            + "Also brings back a version that lost.")
-        { row, take, value, remove };
+                + "Also brings back a version that lost."
+        )
+        {
+            row,
+            take,
+            value,
+            remove,
+        };
         command.Validators.Add(result =>
         {
-            if ((result.Given(take) is null ? 0 : 1) + (result.Given(value) is null ? 0 : 1) + (result.Given(remove) ? 1 : 0) != 1)
+            if (
+                (result.Given(take) is null ? 0 : 1)
+                    + (result.Given(value) is null ? 0 : 1)
+                    + (result.Given(remove) ? 1 : 0)
+                != 1
+            )
             {
                 result.AddError("Specify the row's new value: --take, or --value, or --delete.");
             }
         });
-        command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
-        {
-            var (table, key) = Split(context.Parsed.GetRequiredValue(row));
-            var written = context.Parsed.GetValue(value) is { } file
-                ? await InputValue.ReadObjectFileAsync(terminal, file, "the row", context.Cancellation)
-                : null;
-            if (await FindAsync(context, client, table, key) is not { } found)
-            {
-                return Absent(context, table, key);
-            }
-
-            if (context.Parsed.GetValue(take) is { } id)
-            {
-                if (found.Find(id) is not { } chosen)
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
                 {
-                    return context.Fail(
-                        ExitCodes.NotFound,
-                        "no-version",
-                        $"'{id}' is the beginning of no version's id, or of several",
-                        $"The versions are {string.Join(", ", found.Versions.Select(static version => version.Id))}.");
+                    var (table, key) = Split(context.Parsed.GetRequiredValue(row));
+                    var written = context.Parsed.GetValue(value) is { } file
+                        ? await InputValue.ReadObjectFileAsync(terminal, file, "the row", context.Cancellation)
+                        : null;
+                    if (await FindAsync(context, client, table, key) is not { } found)
+                    {
+                        return Absent(context, table, key);
+                    }
+
+                    if (context.Parsed.GetValue(take) is { } id)
+                    {
+                        if (found.Find(id) is not { } chosen)
+                        {
+                            return context.Fail(
+                                ExitCodes.NotFound,
+                                "no-version",
+                                $"'{id}' is the beginning of no version's id, or of several",
+                                $"The versions are {string.Join(", ", found.Versions.Select(static version => version.Id))}."
+                            );
+                        }
+
+                        written = chosen.Deleted ? null : Encoding.UTF8.GetBytes(chosen.Value.GetRawText());
+                    }
+
+                    await client.Conflicts.ResolveAsync(
+                        table,
+                        found,
+                        written is null ? null : (ReadOnlyMemory<byte>?)written,
+                        context.Cancellation
+                    );
+                    context.Outcome = Outcome.Applied;
+                    await terminal.Out.WriteLineAsync(
+                        context.Json
+                            ? JsonSerializer.Serialize(
+                                new ResolvedLine(table, key, written is null ? "removed" : "written"),
+                                CliJson.Readable.ResolvedLine
+                            )
+                        : written is null ? "removed"
+                        : "written"
+                    );
+                    return ExitCodes.Ok;
                 }
-
-                written = chosen.Deleted ? null : Encoding.UTF8.GetBytes(chosen.Value.GetRawText());
-            }
-
-            await client.Conflicts.ResolveAsync(table, found, written is null ? null : (ReadOnlyMemory<byte>?)written, context.Cancellation);
-            context.Outcome = Outcome.Applied;
-            await terminal.Out.WriteLineAsync(context.Json
-                ? JsonSerializer.Serialize(new ResolvedLine(table, key, written is null ? "removed" : "written"), CliJson.Readable.ResolvedLine)
-                : written is null ? "removed" : "written");
-            return ExitCodes.Ok;
-        }));
+            )
+        );
         return command;
     }
 
@@ -163,7 +225,12 @@ internal static class ConflictCommand
     }
 
     /// <summary>Reads a row's versions, with the losing versions last.</summary>
-    private static async Task<RowConflict?> FindAsync(CommandContext context, RaftClusterClient client, string table, string key)
+    private static async Task<RowConflict?> FindAsync(
+        CommandContext context,
+        RaftClusterClient client,
+        string table,
+        string key
+    )
     {
         if (await client.Conflicts.GetAsync(table, key, context.Cancellation) is not { } found)
         {
@@ -174,7 +241,14 @@ internal static class ConflictCommand
         await foreach (var row in client.Conflicts.ListWithPrefixAsync(table, key, key, 1, context.Cancellation))
         {
             return row.Key == key
-                ? found with { Versions = [.. found.Versions, .. row.Versions.Where(static version => version.State == VersionState.Lost)] }
+                ? found with
+                {
+                    Versions =
+                    [
+                        .. found.Versions,
+                        .. row.Versions.Where(static version => version.State == VersionState.Lost),
+                    ],
+                }
                 : found;
         }
 
@@ -184,19 +258,24 @@ internal static class ConflictCommand
     private static int Absent(CommandContext context, string table, string key) =>
         context.Fail(ExitCodes.NotFound, "not-found", $"there is no row '{key}' in {table}");
 
-    private static string StateOf(VersionState state) => state switch
-    {
-        VersionState.Open => "open",
-        VersionState.Lost => "lost",
-        _ => "current",
-    };
+    private static string StateOf(VersionState state) =>
+        state switch
+        {
+            VersionState.Open => "open",
+            VersionState.Lost => "lost",
+            _ => "current",
+        };
 
     private static Argument<string> Row()
     {
         var row = new Argument<string>("row") { Description = $"The row, as {Form}: orders/42.", HelpName = Form };
         row.Validators.Add(static result =>
         {
-            if (result.Tokens is [var word] && word.Value.IndexOf('/') is var at && (at < 1 || at == word.Value.Length - 1))
+            if (
+                result.Tokens is [var word]
+                && word.Value.IndexOf('/') is var at
+                && (at < 1 || at == word.Value.Length - 1)
+            )
             {
                 result.AddError($"A row is named {Form}, as orders/42, not '{word.Value}'.");
             }
@@ -205,5 +284,6 @@ internal static class ConflictCommand
     }
 
     /// <summary>A table's name has no slash; a key may have any number.</summary>
-    private static (string Table, string Key) Split(string row) => (row[..row.IndexOf('/')], row[(row.IndexOf('/') + 1)..]);
+    private static (string Table, string Key) Split(string row) =>
+        (row[..row.IndexOf('/')], row[(row.IndexOf('/') + 1)..]);
 }

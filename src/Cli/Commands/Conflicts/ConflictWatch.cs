@@ -32,40 +32,71 @@ internal static class ConflictWatch
         var command = new Command(
             "watch",
             "Prints each open conflict of a table once, as 'conflict list' does, until interrupted.\n\n"
-            + "  raftctl conflict watch orders --exec ./decide\n\n"
-            + "The command gets the row on standard input, as 'conflict list --json' prints it, and its address in RAFT_TABLE and RAFT_KEY.\n"
-            + "It prints what the row becomes: a JSON object, or null to remove it. If it prints nothing, or fails, the conflict stays open\n"
-            + "until the row changes. If several processes watch a table, one decides at a time, and the next takes over when it exits.")
-        { table, prefix, exec, every, once };
-        command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
+                + "  raftctl conflict watch orders --exec ./decide\n\n"
+                + "The command gets the row on standard input, as 'conflict list --json' prints it, and its address in RAFT_TABLE and RAFT_KEY.\n"
+                + "It prints what the row becomes: a JSON object, or null to remove it. If it prints nothing, or fails, the conflict stays open\n"
+                + "until the row changes. If several processes watch a table, one decides at a time, and the next takes over when it exits."
+        )
         {
-            var watched = new Rows(context.Parsed.GetRequiredValue(table), context.Parsed.GetValue(prefix) ?? "");
-            var pause = context.Parsed.GetValue(once) ? (TimeSpan?)null : context.Parsed.GetValue(every);
-            try
-            {
-                if (context.Parsed.GetValue(exec) is not { } program)
+            table,
+            prefix,
+            exec,
+            every,
+            once,
+        };
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
                 {
-                    await FollowAsync(context, client, watched, pause, (row, _) => ShowAsync(context, row), context.Cancellation);
-                    return ExitCodes.Ok;
-                }
+                    var watched = new Rows(
+                        context.Parsed.GetRequiredValue(table),
+                        context.Parsed.GetValue(prefix) ?? ""
+                    );
+                    var pause = context.Parsed.GetValue(once) ? (TimeSpan?)null : context.Parsed.GetValue(every);
+                    try
+                    {
+                        if (context.Parsed.GetValue(exec) is not { } program)
+                        {
+                            await FollowAsync(
+                                context,
+                                client,
+                                watched,
+                                pause,
+                                (row, _) => ShowAsync(context, row),
+                                context.Cancellation
+                            );
+                            return ExitCodes.Ok;
+                        }
 
-                return await DecideAsync(context, client, watched, program, pause);
-            }
-            catch (OperationCanceledException) when (context.Cancellation.IsCancellationRequested)
-            {
-                // An interrupt is the normal way to end this command.
-                return ExitCodes.Ok;
-            }
-        }));
+                        return await DecideAsync(context, client, watched, program, pause);
+                    }
+                    catch (OperationCanceledException) when (context.Cancellation.IsCancellationRequested)
+                    {
+                        // An interrupt is the normal way to end this command.
+                        return ExitCodes.Ok;
+                    }
+                }
+            )
+        );
         return command;
     }
 
     private static async Task<int> DecideAsync(
-        CommandContext context, RaftClusterClient client, Rows rows, string program, TimeSpan? pause)
+        CommandContext context,
+        RaftClusterClient client,
+        Rows rows,
+        string program,
+        TimeSpan? pause
+    )
     {
         var name = rows.Prefix.Length == 0 ? $"conflicts/{rows.Table}" : $"conflicts/{rows.Table}/{rows.Prefix}";
         await using var held = await LockWait.RunAsync(
-            context, client, enough => client.Locks.AcquireAsync(name, cancellation: enough));
+            context,
+            client,
+            enough => client.Locks.AcquireAsync(name, cancellation: enough)
+        );
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(context.Cancellation, held.Lost);
         var decider = new Decider(context, client, rows.Table, program);
         try
@@ -73,9 +104,14 @@ internal static class ConflictWatch
             await FollowAsync(context, client, rows, pause, decider.DecideAsync, stop.Token);
             return decider.HasFailed ? ExitCodes.Rejected : ExitCodes.Ok;
         }
-        catch (OperationCanceledException) when (held.Lost.IsCancellationRequested && !context.Cancellation.IsCancellationRequested)
+        catch (OperationCanceledException)
+            when (held.Lost.IsCancellationRequested && !context.Cancellation.IsCancellationRequested)
         {
-            return context.Fail(ExitCodes.LockLost, "lock-lost", $"the lock '{held.Name}' was lost: another process may decide now");
+            return context.Fail(
+                ExitCodes.LockLost,
+                "lock-lost",
+                $"the lock '{held.Name}' was lost: another process may decide now"
+            );
         }
     }
 
@@ -83,8 +119,13 @@ internal static class ConflictWatch
     /// Polls for open conflicts, and calls <paramref name="handle"/> once for each, and again when its row changes.
     /// </summary>
     private static async Task FollowAsync(
-        CommandContext context, RaftClusterClient client, Rows rows, TimeSpan? pause,
-        Func<RowConflict, CancellationToken, Task> handle, CancellationToken stop)
+        CommandContext context,
+        RaftClusterClient client,
+        Rows rows,
+        TimeSpan? pause,
+        Func<RowConflict, CancellationToken, Task> handle,
+        CancellationToken stop
+    )
     {
         var known = new Dictionary<string, string>(StringComparer.Ordinal);
         while (true)
@@ -115,9 +156,13 @@ internal static class ConflictWatch
 
     private static async Task ShowAsync(CommandContext context, RowConflict row)
     {
-        foreach (var line in context.Json
-            ? [JsonSerializer.Serialize(row, CliJson.Readable.RowConflict)]
-            : row.Versions.Select(version => $"{RowText.Escaped(row.Key)}\t{ConflictCommand.FormatVersion(version)}"))
+        foreach (
+            var line in context.Json
+                ? [JsonSerializer.Serialize(row, CliJson.Readable.RowConflict)]
+                : row.Versions.Select(version =>
+                    $"{RowText.Escaped(row.Key)}\t{ConflictCommand.FormatVersion(version)}"
+                )
+        )
         {
             await context.Terminal.Out.WriteLineAsync(line);
         }

@@ -37,7 +37,10 @@ internal sealed class Decider(CommandContext context, RaftClusterClient client, 
         try
         {
             using var json = JsonDocument.Parse(output);
-            value = json.RootElement.ValueKind is JsonValueKind.Null ? null : JsonSerializer.SerializeToUtf8Bytes(json.RootElement, CliJson.Readable.JsonElement);
+            value =
+                json.RootElement.ValueKind is JsonValueKind.Null
+                    ? null
+                    : JsonSerializer.SerializeToUtf8Bytes(json.RootElement, CliJson.Readable.JsonElement);
         }
         catch (JsonException malformed)
         {
@@ -61,12 +64,17 @@ internal sealed class Decider(CommandContext context, RaftClusterClient client, 
     private async Task<(int Code, string Said)> RunAsync(RowConflict row, CancellationToken stop)
     {
         string[] shell = OperatingSystem.IsWindows() ? ["cmd.exe", "/c", program] : ["/bin/sh", "-c", program];
-        var start = new ProcessStartInfo(shell[0], shell[1..]) { UseShellExecute = false, RedirectStandardInput = true, RedirectStandardOutput = true };
+        var start = new ProcessStartInfo(shell[0], shell[1..])
+        {
+            UseShellExecute = false,
+            RedirectStandardInput = true,
+            RedirectStandardOutput = true,
+        };
         start.Environment["RAFT_TABLE"] = table;
-start.Environment["RAFT_KEY"] = row.Key;
+        start.Environment["RAFT_KEY"] = row.Key;
         start.Environment["RAFT_ENDPOINTS"] = context.Endpoints;
-        using var process = Process.Start(InheritedBytes.PreserveIn(start))
-            ?? throw new Win32Exception("no process was started");
+        using var process =
+            Process.Start(InheritedBytes.PreserveIn(start)) ?? throw new Win32Exception("no process was started");
         try
         {
             var output = process.StandardOutput.ReadToEndAsync(stop);
@@ -99,14 +107,17 @@ start.Environment["RAFT_KEY"] = row.Key;
     {
         HasFailed = true;
         return context.Terminal.Error.WriteLineAsync(
-            $"raftctl: {table}/{RowText.Escaped(row.Key)} stays as it is: {RowText.Printable(why)}");
+            $"raftctl: {table}/{RowText.Escaped(row.Key)} stays as it is: {RowText.Printable(why)}"
+        );
     }
 
     private async Task PrintResultAsync(RowConflict row, string result)
     {
-        await context.Terminal.Out.WriteLineAsync(context.Json
-            ? JsonSerializer.Serialize(new ResolvedLine(table, row.Key, result), CliJson.Readable.ResolvedLine)
-            : $"{RowText.Escaped(row.Key)}\t{result}");
+        await context.Terminal.Out.WriteLineAsync(
+            context.Json
+                ? JsonSerializer.Serialize(new ResolvedLine(table, row.Key, result), CliJson.Readable.ResolvedLine)
+                : $"{RowText.Escaped(row.Key)}\t{result}"
+        );
         await context.Terminal.Out.FlushAsync(context.Cancellation);
     }
 }

@@ -25,10 +25,15 @@ internal sealed class FormatDetector(ImportFormat? specified)
 {
     private static readonly (string Member, ImportFormat Format)[] _marks =
     [
-        .. ((string[])["flags", "Flags", "LockIndex", "ModifyIndex", "CreateIndex"]).Select(name => (name, ImportFormat.Consul)),
-        .. ((string[])["create_revision", "mod_revision", "createRevision", "modRevision"]).Select(name => (name, ImportFormat.Etcd)),
-        .. ((string[])["found", "revision", "created", "contentType", "value64", "ttlMs"]).Select(
-            name => (name, ImportFormat.Raftctl)),
+        .. ((string[])["flags", "Flags", "LockIndex", "ModifyIndex", "CreateIndex"]).Select(name =>
+            (name, ImportFormat.Consul)
+        ),
+        .. ((string[])["create_revision", "mod_revision", "createRevision", "modRevision"]).Select(name =>
+            (name, ImportFormat.Etcd)
+        ),
+        .. ((string[])["found", "revision", "created", "contentType", "value64", "ttlMs"]).Select(name =>
+            (name, ImportFormat.Raftctl)
+        ),
     ];
 
     // Most rows of a file have the same properties, so check the last match first.
@@ -76,7 +81,8 @@ internal sealed class FormatDetector(ImportFormat? specified)
         if (_hasEtcd && !_hasEtcdValue)
         {
             throw new InvalidDataException(
-                "no row of the file has a value, as etcd prints them with --keys-only: nothing was written; if all values are empty, --format etcd says so");
+                "no row of the file has a value, as etcd prints them with --keys-only: nothing was written; if all values are empty, --format etcd says so"
+            );
         }
 
         if (!_hasBare || _bare is not null)
@@ -85,10 +91,12 @@ internal sealed class FormatDetector(ImportFormat? specified)
         }
 
         // What 'consul kv import' takes is an array, and its flags may be left out.
-        _bare = _isInArray && _allReadable && !_allKeysEncoded
-            ? ImportFormat.Consul
-            : throw new InvalidDataException(
-                "the rows have a key and a value alone, and every value can be text or base64: --format says which, as raftctl (text), consul (values are base64) or etcd (keys too)");
+        _bare =
+            _isInArray && _allReadable && !_allKeysEncoded
+                ? ImportFormat.Consul
+                : throw new InvalidDataException(
+                    "the rows have a key and a value alone, and every value can be text or base64: --format says which, as raftctl (text), consul (values are base64) or etcd (keys too)"
+                );
     }
 
     /// <summary>Returns a row's format.</summary>
@@ -128,7 +136,7 @@ internal sealed class FormatDetector(ImportFormat? specified)
         if (value.ValueKind != JsonValueKind.String)
         {
             _hasBare = true;
-_bare = ImportFormat.Raftctl;
+            _bare = ImportFormat.Raftctl;
             return;
         }
 
@@ -146,7 +154,11 @@ _bare = ImportFormat.Raftctl;
         }
 
         _allReadable &= IsReadable(bytes);
-        _allKeysEncoded &= row.TryGetProperty("key", out var key) && key.ValueKind == JsonValueKind.String && Decoded(key) is { } name && IsReadable(name);
+        _allKeysEncoded &=
+            row.TryGetProperty("key", out var key)
+            && key.ValueKind == JsonValueKind.String
+            && Decoded(key) is { } name
+            && IsReadable(name);
     }
 
     private static byte[]? Decoded(JsonElement text)
@@ -166,9 +178,13 @@ _bare = ImportFormat.Raftctl;
     /// Whether a string that happens to be valid base64 is probably plain text: a word such as <c>port</c> or
     /// <c>8080</c>, or a hex hash.
     /// </summary>
-    private static bool IsWord(string text) => !text.EndsWith('=') && (text.Length < 32 || text.All(char.IsAsciiHexDigit));
+    private static bool IsWord(string text) =>
+        !text.EndsWith('=') && (text.Length < 32 || text.All(char.IsAsciiHexDigit));
 
     /// <summary>Whether bytes are UTF-8 text without unusual control characters.</summary>
     private static bool IsReadable(byte[] bytes) =>
-        Utf8.IsValid(bytes) && !Encoding.UTF8.GetString(bytes).Any(letter => char.IsControl(letter) && letter is not ('\n' or '\r' or '\t'));
+        Utf8.IsValid(bytes)
+        && !Encoding
+            .UTF8.GetString(bytes)
+            .Any(letter => char.IsControl(letter) && letter is not ('\n' or '\r' or '\t'));
 }

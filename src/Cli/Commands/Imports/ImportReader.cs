@@ -87,7 +87,10 @@ internal sealed class ImportReader(Stream file, ImportFormat? format)
         catch (InvalidOperationException)
         {
             // The parser throws this for a string with invalid UTF-16.
-            return new ImportedRow(record.Line, "", default) { Error = "it has half a surrogate pair, which is no text" };
+            return new ImportedRow(record.Line, "", default)
+            {
+                Error = "it has half a surrogate pair, which is no text",
+            };
         }
     }
 
@@ -114,7 +117,10 @@ internal sealed class ImportReader(Stream file, ImportFormat? format)
             read = read with { TimeLeft = TimeSpan.FromMilliseconds(Math.Floor(left)) };
         }
 
-        if (row.TryGetProperty("contentType", out var type) && type.ValueKind is not (JsonValueKind.String or JsonValueKind.Null))
+        if (
+            row.TryGetProperty("contentType", out var type)
+            && type.ValueKind is not (JsonValueKind.String or JsonValueKind.Null)
+        )
         {
             return read with { Error = "its contentType is no text" };
         }
@@ -122,7 +128,15 @@ internal sealed class ImportReader(Stream file, ImportFormat? format)
         read = read with { ContentType = type.ValueKind == JsonValueKind.String ? type.GetString() : null };
         if (row.TryGetProperty("value64", out _))
         {
-            return Bytes(row, "value64") is { } bytes ? read with { Value = bytes } : read with { Error = "its value64 is no base64" };
+            return Bytes(row, "value64") is { } bytes
+                ? read with
+                {
+                    Value = bytes,
+                }
+                : read with
+                {
+                    Error = "its value64 is no base64",
+                };
         }
 
         if (!row.TryGetProperty("value", out var value))
@@ -133,8 +147,16 @@ internal sealed class ImportReader(Stream file, ImportFormat? format)
         return value.ValueKind switch
         {
             JsonValueKind.String => read with { Value = Encoding.UTF8.GetBytes(value.GetString()!) },
-            JsonValueKind.Object => read with { Value = JsonMarshal.GetRawUtf8Value(value).ToArray(), ContentType = null, IsObject = true },
-            JsonValueKind.Number or JsonValueKind.True or JsonValueKind.False => read with { Value = JsonMarshal.GetRawUtf8Value(value).ToArray() },
+            JsonValueKind.Object => read with
+            {
+                Value = JsonMarshal.GetRawUtf8Value(value).ToArray(),
+                ContentType = null,
+                IsObject = true,
+            },
+            JsonValueKind.Number or JsonValueKind.True or JsonValueKind.False => read with
+            {
+                Value = JsonMarshal.GetRawUtf8Value(value).ToArray(),
+            },
             JsonValueKind.Null => read with { Error = "its value is null, which is no text: \"\" is an empty one" },
             _ => read with { Error = "its value is an array, and not text" },
         };
@@ -156,18 +178,24 @@ internal sealed class ImportReader(Stream file, ImportFormat? format)
         var key = KeyText.Of(name);
 
         // An empty value is left out, and so is a lease that is none.
-        var read = new ImportedRow(record.Line, key, default) { IsLeased = row.TryGetProperty("lease", out var lease) && lease.ToString() != "0" };
+        var read = new ImportedRow(record.Line, key, default)
+        {
+            IsLeased = row.TryGetProperty("lease", out var lease) && lease.ToString() != "0",
+        };
         if (!row.TryGetProperty("value", out _))
-{
-return read;
-}
+        {
+            return read;
+        }
 
-if (Bytes(row, "value") is { } value)
-{
-return read with { Value = value };
-}
+        if (Bytes(row, "value") is { } value)
+        {
+            return read with { Value = value };
+        }
 
-return read with { Error = "its value is no base64, as etcd's are" };
+        return read with
+        {
+            Error = "its value is no base64, as etcd's are",
+        };
     }
 
     private static ImportedRow Consul(JsonRecord record)
@@ -182,37 +210,47 @@ return read with { Error = "its value is no base64, as etcd's are" };
         var name = row.TryGetProperty("Value", out _) ? "Value" : "value";
         var read = new ImportedRow(record.Line, key, default)
         {
-            HasFlags = (row.TryGetProperty("flags", out var flags) || row.TryGetProperty("Flags", out flags)) && flags.ToString() is not ("0" or ""),
+            HasFlags =
+                (row.TryGetProperty("flags", out var flags) || row.TryGetProperty("Flags", out flags))
+                && flags.ToString() is not ("0" or ""),
         };
         if (!row.TryGetProperty(name, out var value))
-{
-return read with { Error = "it has no value" };
-}
+        {
+            return read with { Error = "it has no value" };
+        }
 
-if (value.ValueKind == JsonValueKind.Null)
-{
-return read;
-}
+        if (value.ValueKind == JsonValueKind.Null)
+        {
+            return read;
+        }
 
-if (Bytes(row, name) is { } bytes)
-{
-return read with { Value = bytes };
-}
+        if (Bytes(row, name) is { } bytes)
+        {
+            return read with { Value = bytes };
+        }
 
-return read with { Error = "its value is no base64, as Consul's are" };
+        return read with
+        {
+            Error = "its value is no base64, as Consul's are",
+        };
     }
 
-    private static ImportedRow Keyless(JsonRecord record) => new(record.Line, "", default)
-    {
-        Error = record.Value.TryGetProperty("changes", out _)
-            ? "it is a change, as 'raftctl watch --json' prints them, and no row: 'raftctl list --json' prints rows"
-            : "it has no key",
-    };
+    private static ImportedRow Keyless(JsonRecord record) =>
+        new(record.Line, "", default)
+        {
+            Error = record.Value.TryGetProperty("changes", out _)
+                ? "it is a change, as 'raftctl watch --json' prints them, and no row: 'raftctl list --json' prints rows"
+                : "it has no key",
+        };
 
     /// <summary>A member that is a JSON string; null when there is none.</summary>
     private static string? Text(JsonElement row, string name) =>
         row.TryGetProperty(name, out var found) && found.ValueKind == JsonValueKind.String ? found.GetString() : null;
 
     private static byte[]? Bytes(JsonElement row, string name) =>
-        row.TryGetProperty(name, out var found) && found.ValueKind == JsonValueKind.String && found.TryGetBytesFromBase64(out var bytes) ? bytes : null;
+        row.TryGetProperty(name, out var found)
+        && found.ValueKind == JsonValueKind.String
+        && found.TryGetBytesFromBase64(out var bytes)
+            ? bytes
+            : null;
 }

@@ -13,7 +13,14 @@ namespace RaftCluster.Cli;
 /// <param name="KeepsExisting">Whether existing rows are left unchanged.</param>
 /// <param name="WithLeased">Whether rows that had a lease are imported as permanent rows.</param>
 /// <param name="SkipsRejected">Whether rows that can't be written are named and left out.</param>
-internal sealed record ImportPlan(string? Table, string Prefix, string? To, bool KeepsExisting, bool WithLeased, bool SkipsRejected)
+internal sealed record ImportPlan(
+    string? Table,
+    string Prefix,
+    string? To,
+    bool KeepsExisting,
+    bool WithLeased,
+    bool SkipsRejected
+)
 {
     private static readonly TimeSpan _maxTtl = TimeSpan.FromDays(365);
 
@@ -22,8 +29,7 @@ internal sealed record ImportPlan(string? Table, string Prefix, string? To, bool
     /// <summary>
     /// Whether a row is skipped because it had a lease and the file has no usable remaining time for it.
     /// </summary>
-    internal bool LeavesOut(ImportedRow row) =>
-        row.IsLeased && !WithLeased && !(row.TimeLeft <= _maxTtl);
+    internal bool LeavesOut(ImportedRow row) => row.IsLeased && !WithLeased && !(row.TimeLeft <= _maxTtl);
 
     /// <summary>Returns a row's time to live; null for no expiry.</summary>
     /// <remarks>A node whose clock is behind may list slightly more than the maximum TTL that nodes accept.</remarks>
@@ -38,14 +44,18 @@ internal sealed record ImportPlan(string? Table, string Prefix, string? To, bool
     }
 
     /// <summary>Validates a row. Returns the error, or null.</summary>
-    internal string? Validate(ImportedRow row) => row.Error
-        ?? (row.IsObject && !HasColumns ? "it has columns: --table says which table it goes to"
+    internal string? Validate(ImportedRow row) =>
+        row.Error
+        ?? (
+            row.IsObject && !HasColumns ? "it has columns: --table says which table it goes to"
             : !row.IsObject && HasColumns ? $"it has no columns, and so can't go to the table {Table}"
             : row.Key.Length == 0 ? "its key is empty"
-            : null);
+            : null
+        );
 
     /// <summary>Whether a row matches the prefix. A row with an unreadable key counts as matching.</summary>
-    internal bool Matches(ImportedRow row) => row.Key.Length == 0 || row.Key.StartsWith(Prefix, StringComparison.Ordinal);
+    internal bool Matches(ImportedRow row) =>
+        row.Key.Length == 0 || row.Key.StartsWith(Prefix, StringComparison.Ordinal);
 
     internal string KeyOf(ImportedRow row) => To is null ? row.Key : To + row.Key[Prefix.Length..];
 }
@@ -84,7 +94,8 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
             await Parallel.ForEachAsync(
                 RowsToWrite(reader),
                 new ParallelOptions { MaxDegreeOfParallelism = atOnce, CancellationToken = context.Cancellation },
-                async (write, _) => await WriteAsync(write));
+                async (write, _) => await WriteAsync(write)
+            );
         }
         catch (Exception failed) when (failed is InvalidDataException or IOException or OperationCanceledException)
         {
@@ -103,19 +114,23 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
         {
             await context.Terminal.Error.WriteLineAsync(
                 $"{Rows(_late)} written, but had not come back from the home site in time. "
-                + "'raftctl site list' shows how far it lags.");
+                    + "'raftctl site list' shows how far it lags."
+            );
         }
 
         return (_rejected, _late) switch
         {
-            ( > 0, _) => ExitCodes.Rejected,
+            (> 0, _) => ExitCodes.Rejected,
             (_, > 0) => ExitCodes.NotOnEveryDisk,
             _ => ExitCodes.Ok,
         };
     }
 
     /// <summary>Yields the rows to write, each once no other write of its key is in flight.</summary>
-    private async IAsyncEnumerable<Writing> RowsToWrite(ImportReader reader, [EnumeratorCancellation] CancellationToken cancellation = default)
+    private async IAsyncEnumerable<Writing> RowsToWrite(
+        ImportReader reader,
+        [EnumeratorCancellation] CancellationToken cancellation = default
+    )
     {
         await foreach (var row in reader.ReadAsync(cancellation))
         {
@@ -154,7 +169,11 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
             }
 
             _flagged += row.HasFlags ? 1 : 0;
-            var writing = new Writing(row, key, new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously));
+            var writing = new Writing(
+                row,
+                key,
+                new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)
+            );
             _inFlight[key] = writing.End.Task;
             yield return writing;
         }
@@ -179,9 +198,10 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
         _progress.Show(Progress);
     }
 
-    private FormattableString Progress(double seconds) => total is null
-        ? (FormattableString)$"{_tried:N0} rows, {_tried / seconds:N0}/s"
-        : $"{_tried:N0} of {total:N0} rows, {_tried / seconds:N0}/s";
+    private FormattableString Progress(double seconds) =>
+        total is null
+            ? (FormattableString)$"{_tried:N0} rows, {_tried / seconds:N0}/s"
+            : $"{_tried:N0} of {total:N0} rows, {_tried / seconds:N0}/s";
 
     private async Task TryAsync(Writing write)
     {
@@ -215,13 +235,19 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
     }
 
     /// <summary>Whether a failure is specific to this row, so that others can still be written.</summary>
-    private static bool IsRowError(Exception failure) => failure switch
-    {
-        ArgumentException => true,
-        ClusterUnavailableException or OutcomeUnknownException => false,
-        RaftClusterException { Retryable: false, Problem.Status: >= 400 and < 500, Code: not ("table-absent" or "unauthenticated") } => true,
-        _ => false,
-    };
+    private static bool IsRowError(Exception failure) =>
+        failure switch
+        {
+            ArgumentException => true,
+            ClusterUnavailableException or OutcomeUnknownException => false,
+            RaftClusterException
+            {
+                Retryable: false,
+                Problem.Status: >= 400 and < 500,
+                Code: not ("table-absent" or "unauthenticated")
+            } => true,
+            _ => false,
+        };
 
     private async Task RejectAsync(ImportedRow row, Exception why)
     {
@@ -232,7 +258,9 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
         }
 
         _ = Interlocked.Increment(ref _rejected);
-        await context.Terminal.Error.WriteLineAsync($"{DescribeRow(row)} is left out: {RowText.Printable(why.Message)}");
+        await context.Terminal.Error.WriteLineAsync(
+            $"{DescribeRow(row)} is left out: {RowText.Printable(why.Message)}"
+        );
     }
 
     private string WhereItEnded(Exception failure)
@@ -240,76 +268,97 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
         var kept = _kept > 0 ? $", {Rows(_kept)} there already" : "";
         var others = string.Create(
             CultureInfo.InvariantCulture,
-            $"{Rows(_written)} written{kept}{(_unknown > 0 ? $", and up to {_unknown} more may be" : "")}.");
+            $"{Rows(_written)} written{kept}{(_unknown > 0 ? $", and up to {_unknown} more may be" : "")}."
+        );
         var fate = failure is OutcomeUnknownException ? "may not have been written" : "was not written";
-        return _stop is not { } stop || failure is OperationCanceledException ? others
+        return _stop is not { } stop || failure is OperationCanceledException
+            ? others
             : $"{DescribeRow(stop.Row)} {fate}, and ended it; {others} {NextStep(failure)}";
     }
 
-    private static string NextStep(Exception failure) => failure switch
-    {
-        RaftClusterException { Code: "quota-exceeded" } =>
-            "Raise the quota first, with 'raftctl table create TABLE --or-change' and --max-rows or --max-bytes. Then "
-            + "run it again.",
-        RaftClusterException { Code: "disk-full" } => "Free some disk space first. Then run it again.",
-        RaftClusterException { Code: "table-absent" } =>
-            "Make the table first, with 'raftctl table create'. Then run it again.",
-        RaftClusterException { Code: "unauthenticated" } => "Run it again with a token that the nodes know.",
-        _ when failure is InvalidDataException || IsRowError(failure) =>
-            "--skip-refused names such rows, and continues without them.",
-        _ => "Run again, it writes them all.",
-    };
+    private static string NextStep(Exception failure) =>
+        failure switch
+        {
+            RaftClusterException { Code: "quota-exceeded" } =>
+                "Raise the quota first, with 'raftctl table create TABLE --or-change' and --max-rows or --max-bytes. Then "
+                    + "run it again.",
+            RaftClusterException { Code: "disk-full" } => "Free some disk space first. Then run it again.",
+            RaftClusterException { Code: "table-absent" } =>
+                "Make the table first, with 'raftctl table create'. Then run it again.",
+            RaftClusterException { Code: "unauthenticated" } => "Run it again with a token that the nodes know.",
+            _ when failure is InvalidDataException || IsRowError(failure) =>
+                "--skip-refused names such rows, and continues without them.",
+            _ => "Run again, it writes them all.",
+        };
 
-    internal static string DescribeRow(ImportedRow row) => row.Key.Length == 0
-        ? string.Create(CultureInfo.InvariantCulture, $"The row on line {row.Line}")
-        : string.Create(CultureInfo.InvariantCulture, $"The row '{RowText.Escaped(row.Key)}' on line {row.Line}");
+    internal static string DescribeRow(ImportedRow row) =>
+        row.Key.Length == 0
+            ? string.Create(CultureInfo.InvariantCulture, $"The row on line {row.Line}")
+            : string.Create(CultureInfo.InvariantCulture, $"The row '{RowText.Escaped(row.Key)}' on line {row.Line}");
 
-    private static string Rows(long count) => string.Create(CultureInfo.InvariantCulture, $"{count} {(count == 1 ? "row was" : "rows were")}");
+    private static string Rows(long count) =>
+        string.Create(CultureInfo.InvariantCulture, $"{count} {(count == 1 ? "row was" : "rows were")}");
 
     private async Task PrintSummaryAsync(ImportReader reader)
     {
         if (context.Json)
         {
             var line = new ImportLine(
-                _written, _kept, _leased, _rejected > 0 ? _rejected : null,
-                reader.Formats.Count > 0 ? [.. reader.Formats.Select(NameOf)] : null, reader.HasMore ? true : null,
-                _expiring > 0 ? _expiring : null, _expired > 0 ? _expired : null);
+                _written,
+                _kept,
+                _leased,
+                _rejected > 0 ? _rejected : null,
+                reader.Formats.Count > 0 ? [.. reader.Formats.Select(NameOf)] : null,
+                reader.HasMore ? true : null,
+                _expiring > 0 ? _expiring : null,
+                _expired > 0 ? _expired : null
+            );
             await context.Terminal.Out.WriteLineAsync(JsonSerializer.Serialize(line, CliJson.Default.ImportLine));
             return;
         }
 
-        await context.Terminal.Error.WriteLineAsync(reader.Formats.Count > 0
-            ? $"Read as {string.Join(" and ", reader.Formats.Select(DescriptionOf))}."
-            : "The file has no rows.");
+        await context.Terminal.Error.WriteLineAsync(
+            reader.Formats.Count > 0
+                ? $"Read as {string.Join(" and ", reader.Formats.Select(DescriptionOf))}."
+                : "The file has no rows."
+        );
 
         if (reader.HasMore)
         {
-            await context.Terminal.Error.WriteLineAsync("The file says that there were more rows than it has: it was made with a limit.");
+            await context.Terminal.Error.WriteLineAsync(
+                "The file says that there were more rows than it has: it was made with a limit."
+            );
         }
 
         if (_flagged > 0)
         {
-            await context.Terminal.Error.WriteLineAsync(string.Create(
-                CultureInfo.InvariantCulture, $"{_flagged} rows had flags of Consul's; rows here have none, so these are gone."));
+            await context.Terminal.Error.WriteLineAsync(
+                string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"{_flagged} rows had flags of Consul's; rows here have none, so these are gone."
+                )
+            );
         }
 
         await context.Terminal.Out.WriteLineAsync(
             $"{_written} rows written"
-            + (_expiring > 0 ? $", {_expiring} of them with the time that they had left" : "")
-            + (_expired > 0 ? $", {_expired} had expired" : "")
-            + (plan.KeepsExisting ? $", {_kept} were there already" : "")
-            + (_leased > 0 ? $", {_leased} with a lease left out (--with-leased includes them)" : "")
-            + (_rejected > 0 ? $", {_rejected} refused" : ""));
+                + (_expiring > 0 ? $", {_expiring} of them with the time that they had left" : "")
+                + (_expired > 0 ? $", {_expired} had expired" : "")
+                + (plan.KeepsExisting ? $", {_kept} were there already" : "")
+                + (_leased > 0 ? $", {_leased} with a lease left out (--with-leased includes them)" : "")
+                + (_rejected > 0 ? $", {_rejected} refused" : "")
+        );
     }
 
     private static string NameOf(ImportFormat format) => format.ToString().ToLowerInvariant();
 
-    private static string DescriptionOf(ImportFormat format) => format switch
-    {
-        ImportFormat.Etcd => "etcd's rows (keys and values in base64)",
-        ImportFormat.Consul => "Consul's rows (values in base64)",
-        _ => "raftctl's rows (keys and values as text)",
-    };
+    private static string DescriptionOf(ImportFormat format) =>
+        format switch
+        {
+            ImportFormat.Etcd => "etcd's rows (keys and values in base64)",
+            ImportFormat.Consul => "Consul's rows (values in base64)",
+            _ => "raftctl's rows (keys and values as text)",
+        };
 
     private sealed record Stop(ImportedRow Row, Exception Failure);
 

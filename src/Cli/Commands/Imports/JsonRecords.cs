@@ -40,8 +40,16 @@ internal sealed class JsonRecords(Stream file)
     private int _length;
     private bool _isEnd;
     private long _line = 1;
+
     // Tolerate harmless hand edits: trailing commas and comments.
-    private JsonReaderState _state = new(new JsonReaderOptions { AllowMultipleValues = true, AllowTrailingCommas = true, CommentHandling = JsonCommentHandling.Skip });
+    private JsonReaderState _state = new(
+        new JsonReaderOptions
+        {
+            AllowMultipleValues = true,
+            AllowTrailingCommas = true,
+            CommentHandling = JsonCommentHandling.Skip,
+        }
+    );
 
     private enum Within
     {
@@ -92,8 +100,13 @@ internal sealed class JsonRecords(Stream file)
 
         _buffer.AsSpan(_begin, buffered).CopyTo(_buffer);
         _begin = 0;
-_length = buffered;
-        var count = await file.ReadAtLeastAsync(_buffer.AsMemory(buffered), least, throwOnEndOfStream: false, cancellation);
+        _length = buffered;
+        var count = await file.ReadAtLeastAsync(
+            _buffer.AsMemory(buffered),
+            least,
+            throwOnEndOfStream: false,
+            cancellation
+        );
         _length += count;
         _isEnd = count < least;
     }
@@ -178,14 +191,15 @@ _length = buffered;
                 return isResponse is null ? (false, null) : TakeObject(ref reader);
             default:
                 throw new InvalidDataException(
-                    $"line {LineOf(reader)} has {Named(reader.TokenType)} where a row is expected, which is a JSON object with a key and a value");
+                    $"line {LineOf(reader)} has {Named(reader.TokenType)} where a row is expected, which is a JSON object with a key and a value"
+                );
         }
     }
 
     private (bool IsWhole, JsonRecord? Record) TakeObject(ref Utf8JsonReader reader)
     {
         var begin = (int)reader.TokenStartIndex;
-var line = LineOf(reader);
+        var line = LineOf(reader);
         if (!JsonElement.TryParseValue(ref reader, out var value))
         {
             return (false, null);
@@ -197,7 +211,8 @@ var line = LineOf(reader);
             throw new InvalidDataException(TextErrors.NotUtf8(bytes, line));
         }
 
-        var place = !_within.TryPeek(out var within) ? RecordPlace.File
+        var place =
+            !_within.TryPeek(out var within) ? RecordPlace.File
             : within == Within.Etcd ? RecordPlace.Etcd
             : within == Within.Node ? RecordPlace.Node
             : RecordPlace.Array;
@@ -215,7 +230,7 @@ var line = LineOf(reader);
         }
 
         var isEtcd = reader.ValueTextEquals("kvs"u8);
-var isNode = reader.ValueTextEquals("items"u8);
+        var isNode = reader.ValueTextEquals("items"u8);
         var saysMore = reader.ValueTextEquals("more"u8) || reader.ValueTextEquals("next"u8);
         if (!reader.Read())
         {
@@ -237,12 +252,20 @@ var isNode = reader.ValueTextEquals("items"u8);
     {
         while (reader.Read())
         {
-            if (reader.TokenType == JsonTokenType.EndObject || reader.ValueTextEquals("key"u8) || reader.ValueTextEquals("Key"u8))
+            if (
+                reader.TokenType == JsonTokenType.EndObject
+                || reader.ValueTextEquals("key"u8)
+                || reader.ValueTextEquals("Key"u8)
+            )
             {
                 return false;
             }
 
-            if (reader.ValueTextEquals("kvs"u8) || reader.ValueTextEquals("items"u8) || reader.ValueTextEquals("header"u8))
+            if (
+                reader.ValueTextEquals("kvs"u8)
+                || reader.ValueTextEquals("items"u8)
+                || reader.ValueTextEquals("header"u8)
+            )
             {
                 return true;
             }
@@ -256,7 +279,8 @@ var isNode = reader.ValueTextEquals("items"u8);
         return null;
     }
 
-    private long LineOf(in Utf8JsonReader reader) => _line + _buffer.AsSpan(_begin, (int)reader.TokenStartIndex).Count((byte)'\n');
+    private long LineOf(in Utf8JsonReader reader) =>
+        _line + _buffer.AsSpan(_begin, (int)reader.TokenStartIndex).Count((byte)'\n');
 
     /// <summary>Saves the reader's position for the next call.</summary>
     private void SavePosition(in Utf8JsonReader reader)
@@ -267,11 +291,12 @@ var isNode = reader.ValueTextEquals("items"u8);
         _state = reader.CurrentState;
     }
 
-    private static string Named(JsonTokenType type) => type switch
-    {
-        JsonTokenType.String => "a text",
-        JsonTokenType.Number => "a number",
-        JsonTokenType.Null => "null",
-        _ => "a truth value",
-    };
+    private static string Named(JsonTokenType type) =>
+        type switch
+        {
+            JsonTokenType.String => "a text",
+            JsonTokenType.Number => "a number",
+            JsonTokenType.Null => "null",
+            _ => "a truth value",
+        };
 }

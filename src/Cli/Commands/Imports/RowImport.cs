@@ -10,8 +10,9 @@ internal sealed class RowImport(CommandContext context, RaftClusterClient client
 
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(200);
 
-    private readonly Lazy<Task<TableDefinition?>> _table = new(
-        () => client.Tables.GetAsync(plan.Table!, cancellation: context.Cancellation));
+    private readonly Lazy<Task<TableDefinition?>> _table = new(() =>
+        client.Tables.GetAsync(plan.Table!, cancellation: context.Cancellation)
+    );
 
     /// <summary>
     /// Writes a row. An exported row may be too large for a plain put, or have a generated key, and is then resent as
@@ -20,7 +21,10 @@ internal sealed class RowImport(CommandContext context, RaftClusterClient client
     internal async Task<PutResult> PutAsync(string key, ImportedRow row, Func<bool> isStopped)
     {
         var left = plan.TimeToLiveOf(row);
-        var mustStay = left is null && (row.IsListed || row.IsLeased) && plan.HasColumns
+        var mustStay =
+            left is null
+            && (row.IsListed || row.IsLeased)
+            && plan.HasColumns
             && (await _table.Value)?.Leaderless?.TimeToLive is not null;
         var options = new WriteOptions
         {
@@ -53,7 +57,8 @@ internal sealed class RowImport(CommandContext context, RaftClusterClient client
             return PutInTableAsync(key, row, options, isStopped);
         }
 
-        var fitsAddress = !key.Contains('\0', StringComparison.Ordinal)
+        var fitsAddress =
+            !key.Contains('\0', StringComparison.Ordinal)
             && (key.Length <= MaxAddressLength / 9 || 3 * KeyText.ToBytes(key).Length <= MaxAddressLength);
         return fitsAddress
             ? client.PutAsync(key, row.Value, options, context.Cancellation)
@@ -65,7 +70,10 @@ internal sealed class RowImport(CommandContext context, RaftClusterClient client
     {
         var address = RowAddress.Kv(key);
         var put = address.Put(row.Value, options with { When = Precondition.None });
-        var result = await client.Transaction().If(plan.KeepsExisting ? [address.Absent()] : []).Then(put)
+        var result = await client
+            .Transaction()
+            .If(plan.KeepsExisting ? [address.Absent()] : [])
+            .Then(put)
             .CommitAsync(cancellation: context.Cancellation);
         return result.Succeeded
             ? new PutResult.Written(result.Revision, result.Of(put).Version, Created: false)
@@ -75,10 +83,14 @@ internal sealed class RowImport(CommandContext context, RaftClusterClient client
     /// <summary>Writes a row of a table, retrying until the timeout while too few replicas acknowledge it.</summary>
     /// <remarks>The node rejects a retry that could replace the write of another client.</remarks>
     private async Task<PutResult> PutInTableAsync(
-        string key, ImportedRow row, WriteOptions options, Func<bool> isStopped)
+        string key,
+        ImportedRow row,
+        WriteOptions options,
+        Func<bool> isStopped
+    )
     {
         var rows = client.Table(plan.Table!);
-var time = context.Terminal.Time;
+        var time = context.Terminal.Time;
         var began = time.GetTimestamp();
         OutcomeUnknownException? open = null;
         while (true)

@@ -21,22 +21,43 @@ internal static class ElectCommand
         var command = new RunningCommand(
             "elect",
             "Campaigns until elected, runs a command while it leads, and resigns.\n\n"
-            + "  raftctl elect scheduler --value 10.0.0.7:80 -- ./scheduler\n\n"
-            + "The election is the lock of that name, so 'raftctl lock --help' applies here too. The leader's value is\n"
-            + "the row 'elections/NAME'.",
-            "raftctl elect NAME --value TEXT -- COMMAND")
+                + "  raftctl elect scheduler --value 10.0.0.7:80 -- ./scheduler\n\n"
+                + "The election is the lock of that name, so 'raftctl lock --help' applies here too. The leader's value is\n"
+                + "the row 'elections/NAME'.",
+            "raftctl elect NAME --value TEXT -- COMMAND"
+        )
         {
-            name, value,
+            name,
+            value,
             Leader(terminal, globals),
             Watch(terminal, globals),
         };
         var hold = new HoldOptionsOf(command);
-        command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
-        {
-            var lead = await LockWait.RunAsync(context, client, enough => client.Elections.CampaignAsync(
-                context.Parsed.GetRequiredValue(name), context.Parsed.GetRequiredValue(value), hold.From(context.Parsed), enough));
-            return await HeldRun.RunAsync(context, new Hold("lead", lead.Fence, lead.ResignAsync, lead.Lost), hold);
-        }));
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
+                {
+                    var lead = await LockWait.RunAsync(
+                        context,
+                        client,
+                        enough =>
+                            client.Elections.CampaignAsync(
+                                context.Parsed.GetRequiredValue(name),
+                                context.Parsed.GetRequiredValue(value),
+                                hold.From(context.Parsed),
+                                enough
+                            )
+                    );
+                    return await HeldRun.RunAsync(
+                        context,
+                        new Hold("lead", lead.Fence, lead.ResignAsync, lead.Lost),
+                        hold
+                    );
+                }
+            )
+        );
         return command;
     }
 
@@ -44,55 +65,86 @@ internal static class ElectCommand
     {
         var name = Name();
         var command = new Command("leader", "Prints the leader's value; exit code 1 if there is no leader.") { name };
-        command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
-        {
-            var election = context.Parsed.GetRequiredValue(name);
-            var leader = await client.Elections.GetLeaderAsync(election, cancellation: context.Cancellation);
-            if (leader is null && !context.Json)
-            {
-                return context.Fail(ExitCodes.NotFound, "no-leader", $"nobody leads '{election}'");
-            }
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
+                {
+                    var election = context.Parsed.GetRequiredValue(name);
+                    var leader = await client.Elections.GetLeaderAsync(election, cancellation: context.Cancellation);
+                    if (leader is null && !context.Json)
+                    {
+                        return context.Fail(ExitCodes.NotFound, "no-leader", $"nobody leads '{election}'");
+                    }
 
-            await ShowAsync(context, election, leader);
-            return leader is null ? ExitCodes.NotFound : ExitCodes.Ok;
-        }));
+                    await ShowAsync(context, election, leader);
+                    return leader is null ? ExitCodes.NotFound : ExitCodes.Ok;
+                }
+            )
+        );
         return command;
     }
 
     private static Command Watch(Terminal terminal, GlobalOptions globals)
     {
         var name = Name();
-        var command = new Command("watch", "Prints the leader's value, and each change, until interrupted. An empty line means that there is no leader.") { name };
-        command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
+        var command = new Command(
+            "watch",
+            "Prints the leader's value, and each change, until interrupted. An empty line means that there is no leader."
+        )
         {
-            var election = context.Parsed.GetRequiredValue(name);
-            try
-            {
-                using var stop = CancellationTokenSource.CreateLinkedTokenSource(context.Cancellation);
-                await using var leaders = client.Elections.ObserveAsync(election, stop.Token).GetAsyncEnumerator(stop.Token);
-                while (await LockWait.RunAsync(context, client, async enough =>
+            name,
+        };
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
                 {
-                    using var ends = enough.Register(stop.Cancel);
-                    return await leaders.MoveNextAsync();
-                }))
-                {
-                    await ShowAsync(context, election, leaders.Current);
-                }
-            }
-            catch (OperationCanceledException)
-            {
-                // An interrupt is the normal way to end this command.
-            }
+                    var election = context.Parsed.GetRequiredValue(name);
+                    try
+                    {
+                        using var stop = CancellationTokenSource.CreateLinkedTokenSource(context.Cancellation);
+                        await using var leaders = client
+                            .Elections.ObserveAsync(election, stop.Token)
+                            .GetAsyncEnumerator(stop.Token);
+                        while (
+                            await LockWait.RunAsync(
+                                context,
+                                client,
+                                async enough =>
+                                {
+                                    using var ends = enough.Register(stop.Cancel);
+                                    return await leaders.MoveNextAsync();
+                                }
+                            )
+                        )
+                        {
+                            await ShowAsync(context, election, leaders.Current);
+                        }
+                    }
+                    catch (OperationCanceledException)
+                    {
+                        // An interrupt is the normal way to end this command.
+                    }
 
-            return ExitCodes.Ok;
-        }));
+                    return ExitCodes.Ok;
+                }
+            )
+        );
         return command;
     }
 
     private static Argument<string> Name() => new("name") { Description = "The election's name." };
 
     private static Task ShowAsync(CommandContext context, string election, ElectedLeader? leader) =>
-        context.Terminal.Out.WriteLineAsync(context.Json
-            ? JsonSerializer.Serialize(new ElectedLine(election, leader?.Value, leader?.Revision), CliJson.Readable.ElectedLine)
-            : RowText.Shown(context.Terminal, leader?.Value ?? ""));
+        context.Terminal.Out.WriteLineAsync(
+            context.Json
+                ? JsonSerializer.Serialize(
+                    new ElectedLine(election, leader?.Value, leader?.Revision),
+                    CliJson.Readable.ElectedLine
+                )
+                : RowText.Shown(context.Terminal, leader?.Value ?? "")
+        );
 }

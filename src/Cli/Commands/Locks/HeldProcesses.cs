@@ -25,12 +25,14 @@ internal sealed class HeldProcesses(int command, string mark)
     /// <summary>A process. Its start time distinguishes it from a later one with the same id.</summary>
     private readonly record struct Entry(int Id, long Started);
 
-    /// <summary>Sends a signal to all of them, parents first: a shell must not go on to its next line when its child is gone.</summary>
+    /// <summary>
+    /// Sends a signal to all of them, parents first: a shell must not go on to its next line when its child is gone.
+    /// </summary>
     internal void Signal(int signal)
     {
         var signalled = new HashSet<Entry>();
         // Repeat, to catch processes that were started while the others were being signalled.
-        for (var added = true; added;)
+        for (var added = true; added; )
         {
             added = false;
             foreach (var entry in Find().Where(signalled.Add))
@@ -71,9 +73,11 @@ internal sealed class HeldProcesses(int command, string mark)
     }
 
     /// <summary>Whether a process is running. A zombie is not.</summary>
-    internal static bool IsRunning(int process) => OperatingSystem.IsLinux() ? Read(process) is not null : Posix.Exists(process);
+    internal static bool IsRunning(int process) =>
+        OperatingSystem.IsLinux() ? Read(process) is not null : Posix.Exists(process);
 
-    private static bool IsAlive(Entry entry) => OperatingSystem.IsLinux() ? Read(entry.Id) is { } found && found.Entry == entry : Posix.Exists(entry.Id);
+    private static bool IsAlive(Entry entry) =>
+        OperatingSystem.IsLinux() ? Read(entry.Id) is { } found && found.Entry == entry : Posix.Exists(entry.Id);
 
     private List<Entry> Find()
     {
@@ -84,7 +88,11 @@ internal sealed class HeldProcesses(int command, string mark)
             found.AddRange(others.Where(info => info.Parent == found[at].Entry.Id));
         }
 
-        return [.. found.Select(info => info.Entry), .. others.Except(found).Where(info => IsMarked(info.Entry.Id)).Select(info => info.Entry)];
+        return
+        [
+            .. found.Select(info => info.Entry),
+            .. others.Except(found).Where(info => IsMarked(info.Entry.Id)).Select(info => info.Entry),
+        ];
     }
 
     /// <summary>All processes but this one.</summary>
@@ -95,19 +103,32 @@ internal sealed class HeldProcesses(int command, string mark)
             return Listed();
         }
 
-        return [.. Directory.EnumerateDirectories("/proc")
-            .Select(folder => int.TryParse(Path.GetFileName(folder), out var id) && id != Environment.ProcessId ? Read(id) : null)
-            .OfType<Look>()];
+        return
+        [
+            .. Directory
+                .EnumerateDirectories("/proc")
+                .Select(folder =>
+                    int.TryParse(Path.GetFileName(folder), out var id) && id != Environment.ProcessId ? Read(id) : null
+                )
+                .OfType<Look>(),
+        ];
     }
 
     /// <summary>Lists the processes with ps, on systems without /proc.</summary>
     private static List<Look> Listed()
     {
-        using var list = Process.Start(new ProcessStartInfo("ps", ["-A", "-o", "pid=,ppid="]) { RedirectStandardOutput = true })!;
-        return [.. list.StandardOutput.ReadToEnd().Split('\n', StringSplitOptions.RemoveEmptyEntries)
-            .Select(line => line.Split(' ', StringSplitOptions.RemoveEmptyEntries))
-            .Select(fields => new Look(new Entry((int)Number(fields[0]), 0), (int)Number(fields[1])))
-            .Where(info => info.Entry.Id != list.Id && info.Entry.Id != Environment.ProcessId)];
+        using var list = Process.Start(
+            new ProcessStartInfo("ps", ["-A", "-o", "pid=,ppid="]) { RedirectStandardOutput = true }
+        )!;
+        return
+        [
+            .. list
+                .StandardOutput.ReadToEnd()
+                .Split('\n', StringSplitOptions.RemoveEmptyEntries)
+                .Select(line => line.Split(' ', StringSplitOptions.RemoveEmptyEntries))
+                .Select(fields => new Look(new Entry((int)Number(fields[0]), 0), (int)Number(fields[1])))
+                .Where(info => info.Entry.Id != list.Id && info.Entry.Id != Environment.ProcessId),
+        ];
     }
 
     private bool IsMarked(int process)

@@ -29,7 +29,11 @@ internal static class HeldRun
         catch (Win32Exception failed)
         {
             _ = await ReleaseAsync(context, hold);
-            return context.Fail(ExitCodes.CommandNotStarted, "command-not-started", $"'{command[0]}' can't be started: {failed.Message}");
+            return context.Fail(
+                ExitCodes.CommandNotStarted,
+                "command-not-started",
+                $"'{command[0]}' can't be started: {failed.Message}"
+            );
         }
 
         var heldToTheEnd = await ReleaseAsync(context, hold);
@@ -45,7 +49,9 @@ internal static class HeldRun
                 ? $"the {hold.What} '{hold.Fence.Lock}' was lost: the command was stopped"
                 : string.Create(
                     CultureInfo.InvariantCulture,
-                    $"the {hold.What} '{hold.Fence.Lock}' was lost before the command ended, with exit code {exitCode}"));
+                    $"the {hold.What} '{hold.Fence.Lock}' was lost before the command ended, with exit code {exitCode}"
+                )
+        );
     }
 
     /// <summary>Its exit code; null when it was stopped because the lock was lost.</summary>
@@ -62,7 +68,10 @@ internal static class HeldRun
         var exited = process.WaitForExitAsync(CancellationToken.None);
         var processes = new HeldProcesses(process.Id, mark);
         signals.ForwardTo(processes, exited);
-        await ReportAsync(context, new HoldLine("running", hold.Fence.Lock, hold.Fence.ToString(), hold.Owner, hold.Lease, process.Id));
+        await ReportAsync(
+            context,
+            new HoldLine("running", hold.Fence.Lock, hold.Fence.ToString(), hold.Owner, hold.Lease, process.Id)
+        );
         var lost = Task.Delay(Timeout.InfiniteTimeSpan, hold.Lost);
         if (await Task.WhenAny(exited, lost) == exited)
         {
@@ -70,7 +79,10 @@ internal static class HeldRun
             return process.ExitCode;
         }
 
-        await ReportAsync(context, new HoldLine("lost", hold.Fence.Lock, hold.Fence.ToString(), hold.Owner, hold.Lease, process.Id));
+        await ReportAsync(
+            context,
+            new HoldLine("lost", hold.Fence.Lock, hold.Fence.ToString(), hold.Owner, hold.Lease, process.Id)
+        );
         await StopAsync(process, processes, exited, grace, context.Terminal.Time);
         return null;
     }
@@ -79,7 +91,13 @@ internal static class HeldRun
     /// Stops the children of a command that a signal killed, so that they don't run alongside the next holder's. A
     /// command that exits normally may leave processes running on purpose.
     /// </summary>
-    private static async Task StopChildrenAsync(Process process, HeldProcesses processes, int signal, TimeSpan grace, TimeProvider time)
+    private static async Task StopChildrenAsync(
+        Process process,
+        HeldProcesses processes,
+        int signal,
+        TimeSpan grace,
+        TimeProvider time
+    )
     {
         if (signal != 0 && process.ExitCode == 128 + signal)
         {
@@ -92,7 +110,13 @@ internal static class HeldRun
         }
     }
 
-    private static async Task StopAsync(Process process, HeldProcesses processes, Task exited, TimeSpan grace, TimeProvider time)
+    private static async Task StopAsync(
+        Process process,
+        HeldProcesses processes,
+        Task exited,
+        TimeSpan grace,
+        TimeProvider time
+    )
     {
         if (OperatingSystem.IsWindows())
         {
@@ -116,15 +140,17 @@ internal static class HeldRun
         catch (RaftClusterException failed)
         {
             await context.Terminal.Error.WriteLineAsync(
-                $"raftctl: the {hold.What} '{hold.Fence.Lock}' could not be released and ends with its time to live: {failed.Message}");
+                $"raftctl: the {hold.What} '{hold.Fence.Lock}' could not be released and ends with its time to live: {failed.Message}"
+            );
             return !hold.Lost.IsCancellationRequested;
         }
     }
 
     /// <summary>Reports an event on standard error, with --json only. Standard output belongs to the command.</summary>
-    private static Task ReportAsync(CommandContext context, HoldLine line) => context.Json
-        ? context.Terminal.Error.WriteLineAsync(JsonSerializer.Serialize(line, CliJson.Readable.HoldLine))
-        : Task.CompletedTask;
+    private static Task ReportAsync(CommandContext context, HoldLine line) =>
+        context.Json
+            ? context.Terminal.Error.WriteLineAsync(JsonSerializer.Serialize(line, CliJson.Readable.HoldLine))
+            : Task.CompletedTask;
 
     private static ProcessStartInfo Start(CommandContext context, Hold hold, string mark, string[] command)
     {

@@ -7,7 +7,12 @@ namespace RaftCluster.Cli;
 /// <param name="Fence">The grant.</param>
 /// <param name="Release">Releases it; returns false if it was already lost.</param>
 /// <param name="Lost">Cancelled when it is lost.</param>
-internal sealed record Hold(string What, Fence Fence, Func<CancellationToken, Task<bool>> Release, CancellationToken Lost)
+internal sealed record Hold(
+    string What,
+    Fence Fence,
+    Func<CancellationToken, Task<bool>> Release,
+    CancellationToken Lost
+)
 {
     internal string? Owner { get; init; }
 

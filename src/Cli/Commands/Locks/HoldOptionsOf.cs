@@ -29,7 +29,8 @@ internal sealed class HoldOptionsOf
 
     private readonly Option<string?> _owner = new("--owner")
     {
-        Description = "The holder's name. To the cluster, the same owner is the same holder. Default: a new, unique name.",
+        Description =
+            "The holder's name. To the cluster, the same owner is the same holder. Default: a new, unique name.",
         HelpName = "name",
     };
 
@@ -60,10 +61,11 @@ internal sealed class HoldOptionsOf
     internal TimeSpan GraceOfOrphan(ParseResult parsed) =>
         TimeSpan.FromTicks(Math.Min(Grace(parsed).Ticks, parsed.GetValue(_ttl).Ticks / 3));
 
-    internal LockOptions From(ParseResult parsed) => new()
-    {
-        TimeToLive = parsed.GetValue(_ttl),
-        Wait = parsed.GetValue(_wait),
-        Owner = parsed.GetValue(_owner),
-    };
+    internal LockOptions From(ParseResult parsed) =>
+        new()
+        {
+            TimeToLive = parsed.GetValue(_ttl),
+            Wait = parsed.GetValue(_wait),
+            Owner = parsed.GetValue(_owner),
+        };
 }

@@ -14,7 +14,8 @@ internal static class LockCommand
         var name = new Argument<string>("name") { Description = "The lock's name." };
         var guard = new Option<string[]>("--guard")
         {
-            Description = "From now on, rows with this prefix can be written only with this lock's fence; may be repeated.",
+            Description =
+                "From now on, rows with this prefix can be written only with this lock's fence; may be repeated.",
             HelpName = "prefix",
             Arity = ArgumentArity.OneOrMore,
         };
@@ -27,34 +28,57 @@ internal static class LockCommand
         var command = new RunningCommand(
             "lock",
             "Runs a command while it holds a lock, releases the lock, and ends with the command's exit code.\n\n"
-            + "  raftctl lock jobs/nightly --wait 1m -- ./nightly.sh\n\n"
-            + "The command gets RAFT_LOCK (the name), RAFT_FENCE (name;N) and RAFT_ENDPOINTS in its environment, and writes of raftctl\n"
-            + "in there carry the fence by themselves. raftctl passes signals on to it. If the lock is lost (the cluster could\n"
-            + "not be reached for --ttl, or another client released it) the command is stopped: SIGTERM, then SIGKILL after --grace.\n"
-            + "Everything that the command started is stopped with it, also by SIGINT, SIGTERM and SIGQUIT, and when\n"
-            + "raftctl is killed. Only a process that has left its parent and dropped RAFT_HOLD is not found.\n\n"
-            + "Additional exit codes: 75 another owner holds the lock and the wait timed out, 76 the lock was lost, 127 the command can't be started.",
-            "raftctl lock NAME -- COMMAND")
+                + "  raftctl lock jobs/nightly --wait 1m -- ./nightly.sh\n\n"
+                + "The command gets RAFT_LOCK (the name), RAFT_FENCE (name;N) and RAFT_ENDPOINTS in its environment, and writes of raftctl\n"
+                + "in there carry the fence by themselves. raftctl passes signals on to it. If the lock is lost (the cluster could\n"
+                + "not be reached for --ttl, or another client released it) the command is stopped: SIGTERM, then SIGKILL after --grace.\n"
+                + "Everything that the command started is stopped with it, also by SIGINT, SIGTERM and SIGQUIT, and when\n"
+                + "raftctl is killed. Only a process that has left its parent and dropped RAFT_HOLD is not found.\n\n"
+                + "Additional exit codes: 75 another owner holds the lock and the wait timed out, 76 the lock was lost, 127 the command can't be started.",
+            "raftctl lock NAME -- COMMAND"
+        )
         {
-            name, guard, table,
+            name,
+            guard,
+            table,
             Status(terminal, globals),
             Release(terminal, globals),
         };
         var hold = new HoldOptionsOf(command);
-        command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
-        {
-            var options = hold.From(context.Parsed) with
-            {
-                Guard = [.. (context.Parsed.GetValue(guard) ?? []).Select(prefix => new LockGuard(context.Parsed.GetRequiredValue(table), prefix))],
-            };
-            await ScopeAdvice.OfGuardsAsync(context, client, options.Guard);
-            var held = await LockWait.RunAsync(
-                context, client, enough => client.Locks.AcquireAsync(context.Parsed.GetRequiredValue(name), options, enough));
-            return await HeldRun.RunAsync(
-                context,
-                new Hold("lock", held.Fence, held.ReleaseAsync, held.Lost) { Owner = held.Owner, Lease = held.Lease },
-                hold);
-        }));
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
+                {
+                    var options = hold.From(context.Parsed) with
+                    {
+                        Guard =
+                        [
+                            .. (context.Parsed.GetValue(guard) ?? []).Select(prefix => new LockGuard(
+                                context.Parsed.GetRequiredValue(table),
+                                prefix
+                            )),
+                        ],
+                    };
+                    await ScopeAdvice.OfGuardsAsync(context, client, options.Guard);
+                    var held = await LockWait.RunAsync(
+                        context,
+                        client,
+                        enough => client.Locks.AcquireAsync(context.Parsed.GetRequiredValue(name), options, enough)
+                    );
+                    return await HeldRun.RunAsync(
+                        context,
+                        new Hold("lock", held.Fence, held.ReleaseAsync, held.Lost)
+                        {
+                            Owner = held.Owner,
+                            Lease = held.Lease,
+                        },
+                        hold
+                    );
+                }
+            )
+        );
         return command;
     }
 
@@ -75,43 +99,62 @@ internal static class LockCommand
 
     private static Command Status(Terminal terminal, GlobalOptions globals)
     {
-        var name = new Argument<string?>("name") { Description = "The lock's name. Default: all that are held, or guard rows.", Arity = ArgumentArity.ZeroOrOne };
+        var name = new Argument<string?>("name")
+        {
+            Description = "The lock's name. Default: all that are held, or guard rows.",
+            Arity = ArgumentArity.ZeroOrOne,
+        };
         var command = new Command(
             "status",
             "Shows the holder of a lock and its queue; exit code 1 if it is not held.\n\n"
-            + "Without a name, as 'raftctl lock list', it lists the locks: a line each with name, fence, owner, since when, and how many\n"
-            + "wait; NDJSON with --json.")
-        { name };
-        command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
+                + "Without a name, as 'raftctl lock list', it lists the locks: a line each with name, fence, owner, since when, and how many\n"
+                + "wait; NDJSON with --json."
+        )
         {
-            if (context.Parsed.GetValue(name) is not { } asked)
-            {
-                return await ListAsync(context, client);
-            }
+            name,
+        };
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
+                {
+                    if (context.Parsed.GetValue(name) is not { } asked)
+                    {
+                        return await ListAsync(context, client);
+                    }
 
-            var status = await client.Locks.GetAsync(asked, cancellation: context.Cancellation);
-            var isHeld = status?.Owner is not null;
-            if (context.Json)
-            {
-                await terminal.Out.WriteLineAsync(JsonSerializer.Serialize(new LockLine(asked, isHeld, status), CliJson.Readable.LockLine));
-                return isHeld ? ExitCodes.Ok : ExitCodes.NotFound;
-            }
+                    var status = await client.Locks.GetAsync(asked, cancellation: context.Cancellation);
+                    var isHeld = status?.Owner is not null;
+                    if (context.Json)
+                    {
+                        await terminal.Out.WriteLineAsync(
+                            JsonSerializer.Serialize(new LockLine(asked, isHeld, status), CliJson.Readable.LockLine)
+                        );
+                        return isHeld ? ExitCodes.Ok : ExitCodes.NotFound;
+                    }
 
-            await terminal.Out.WriteLineAsync(isHeld
-                ? $"held by '{RowText.Escaped(status!.Owner!)}', fence {new Fence(asked, status.Fence)}{Since(status.Since)}"
-                : "free");
-            foreach (var guard in status?.Guard ?? [])
-            {
-                await terminal.Out.WriteLineAsync($"guards {guard.Table} '{RowText.Escaped(guard.Prefix)}'");
-            }
+                    await terminal.Out.WriteLineAsync(
+                        isHeld
+                            ? $"held by '{RowText.Escaped(status!.Owner!)}', fence {new Fence(asked, status.Fence)}{Since(status.Since)}"
+                            : "free"
+                    );
+                    foreach (var guard in status?.Guard ?? [])
+                    {
+                        await terminal.Out.WriteLineAsync($"guards {guard.Table} '{RowText.Escaped(guard.Prefix)}'");
+                    }
 
-            foreach (var waiter in status?.Waiters ?? [])
-            {
-                await terminal.Out.WriteLineAsync($"'{RowText.Escaped(waiter.Owner)}' waits{Since(waiter.Since)}");
-            }
+                    foreach (var waiter in status?.Waiters ?? [])
+                    {
+                        await terminal.Out.WriteLineAsync(
+                            $"'{RowText.Escaped(waiter.Owner)}' waits{Since(waiter.Since)}"
+                        );
+                    }
 
-            return isHeld ? ExitCodes.Ok : ExitCodes.NotFound;
-        }));
+                    return isHeld ? ExitCodes.Ok : ExitCodes.NotFound;
+                }
+            )
+        );
         return command;
     }
 
@@ -131,7 +174,8 @@ internal static class LockCommand
                 found.Fence.ToString(CultureInfo.InvariantCulture),
                 found.Owner is { } owner ? RowText.Escaped(owner) : "-",
                 found.Since?.ToString("yyyy-MM-dd'T'HH:mm:ss'Z'", CultureInfo.InvariantCulture) ?? "-",
-                string.Create(CultureInfo.InvariantCulture, $"{found.Waiting} waiting")]);
+                string.Create(CultureInfo.InvariantCulture, $"{found.Waiting} waiting"),
+            ]);
         }
 
         list.End();
@@ -141,47 +185,80 @@ internal static class LockCommand
     private static Command Release(Terminal terminal, GlobalOptions globals)
     {
         var name = new Argument<string>("name") { Description = "The lock's name." };
-        var owner = new Option<string?>("--owner") { Description = "Releases this owner's hold, or ends its wait.", HelpName = "name" };
-        var fence = new Option<long?>("--fence") { Description = "Releases the lock only if this is the fence of its holder.", HelpName = "number" };
-        var force = new Option<bool>("--force") { Description = "Releases the lock, regardless of its holder." };
-        var drop = new Option<bool>("--drop-guard") { Description = "Also lets everybody write the rows that the lock guards." };
-        var command = new Command("release", "Releases a lock. The next in the queue gets it. Exit code 1 if it was not held as specified.")
+        var owner = new Option<string?>("--owner")
         {
-            name, owner, fence, force, drop,
+            Description = "Releases this owner's hold, or ends its wait.",
+            HelpName = "name",
+        };
+        var fence = new Option<long?>("--fence")
+        {
+            Description = "Releases the lock only if this is the fence of its holder.",
+            HelpName = "number",
+        };
+        var force = new Option<bool>("--force") { Description = "Releases the lock, regardless of its holder." };
+        var drop = new Option<bool>("--drop-guard")
+        {
+            Description = "Also lets everybody write the rows that the lock guards.",
+        };
+        var command = new Command(
+            "release",
+            "Releases a lock. The next in the queue gets it. Exit code 1 if it was not held as specified."
+        )
+        {
+            name,
+            owner,
+            fence,
+            force,
+            drop,
         };
         command.Validators.Add(result =>
         {
-            var ways = (result.Given(owner) is null ? 0 : 1) + (result.Given(fence) is null ? 0 : 1) + (result.Given(force) ? 1 : 0);
+            var ways =
+                (result.Given(owner) is null ? 0 : 1)
+                + (result.Given(fence) is null ? 0 : 1)
+                + (result.Given(force) ? 1 : 0);
             if (ways != 1)
             {
                 result.AddError("Say whose hold ends: --owner, or --fence, or --force.");
             }
         });
-        command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
-        {
-            var asked = context.Parsed.GetRequiredValue(name);
-            var release = new LockRelease
-            {
-                Owner = context.Parsed.GetValue(owner),
-                Fence = context.Parsed.GetValue(fence),
-                Force = context.Parsed.GetValue(force),
-                DropGuard = context.Parsed.GetValue(drop),
-            };
-            var released = await client.Locks.ReleaseAsync(asked, release, context.Cancellation);
-            if (context.Json)
-            {
-                await terminal.Out.WriteLineAsync(JsonSerializer.Serialize(new ReleaseLine(asked, released), CliJson.Readable.ReleaseLine));
-                return released ? ExitCodes.Ok : ExitCodes.NotFound;
-            }
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
+                {
+                    var asked = context.Parsed.GetRequiredValue(name);
+                    var release = new LockRelease
+                    {
+                        Owner = context.Parsed.GetValue(owner),
+                        Fence = context.Parsed.GetValue(fence),
+                        Force = context.Parsed.GetValue(force),
+                        DropGuard = context.Parsed.GetValue(drop),
+                    };
+                    var released = await client.Locks.ReleaseAsync(asked, release, context.Cancellation);
+                    if (context.Json)
+                    {
+                        await terminal.Out.WriteLineAsync(
+                            JsonSerializer.Serialize(new ReleaseLine(asked, released), CliJson.Readable.ReleaseLine)
+                        );
+                        return released ? ExitCodes.Ok : ExitCodes.NotFound;
+                    }
 
-            if (!released)
-            {
-                return context.Fail(ExitCodes.NotFound, "not-held", $"there is no such hold on the lock '{asked}'");
-            }
+                    if (!released)
+                    {
+                        return context.Fail(
+                            ExitCodes.NotFound,
+                            "not-held",
+                            $"there is no such hold on the lock '{asked}'"
+                        );
+                    }
 
-            await terminal.Out.WriteLineAsync("released");
-            return ExitCodes.Ok;
-        }));
+                    await terminal.Out.WriteLineAsync("released");
+                    return ExitCodes.Ok;
+                }
+            )
+        );
         return command;
     }
 

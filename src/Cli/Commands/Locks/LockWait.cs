@@ -18,7 +18,11 @@ internal static class LockWait
     /// </param>
     /// <param name="client">The cluster.</param>
     /// <param name="wait">Starts the wait.</param>
-    internal static async Task<T> RunAsync<T>(CommandContext context, RaftClusterClient client, Func<CancellationToken, Task<T>> wait)
+    internal static async Task<T> RunAsync<T>(
+        CommandContext context,
+        RaftClusterClient client,
+        Func<CancellationToken, Task<T>> wait
+    )
     {
         var time = context.Terminal.Time;
         using var enough = CancellationTokenSource.CreateLinkedTokenSource(context.Cancellation);
@@ -36,21 +40,27 @@ internal static class LockWait
             if (await UnreachableReasonAsync(context, client) is not { } why)
             {
                 reached = time.GetTimestamp();
-hasWarned = false;
+                hasWarned = false;
                 continue;
             }
 
             if (!hasWarned && !waiting.IsCompleted)
             {
                 hasWarned = true;
-                await context.Terminal.Error.WriteLineAsync($"raftctl: no node can be reached, and it is tried until one can: {why}");
+                await context.Terminal.Error.WriteLineAsync(
+                    $"raftctl: no node can be reached, and it is tried until one can: {why}"
+                );
             }
 
             if (context.IsTimeoutSpecified && time.GetElapsedTime(reached) >= context.Timeout)
             {
                 await enough.CancelAsync();
                 await waiting.ContinueWith(static _ => { }, TaskScheduler.Default);
-                throw new ClusterUnavailableException($"No node could be reached: {why}.", context.Nodes[0], inner: null);
+                throw new ClusterUnavailableException(
+                    $"No node could be reached: {why}.",
+                    context.Nodes[0],
+                    inner: null
+                );
             }
         }
     }
@@ -58,19 +68,21 @@ hasWarned = false;
     /// <summary>Why no node can be reached; null when one can.</summary>
     private static async Task<string?> UnreachableReasonAsync(CommandContext context, RaftClusterClient client)
     {
-        var responses = await Task.WhenAll(context.Nodes.Select(async node =>
-        {
-            try
+        var responses = await Task.WhenAll(
+            context.Nodes.Select(async node =>
             {
-                // Not cancellable: on an interrupt the wait ends by itself, after leaving the queue.
-                _ = await client.GetHealthAsync(node, _firstCheck, CancellationToken.None);
-                return null;
-            }
-            catch (RaftClusterException failed)
-            {
-                return $"{node.Authority}: {RootCause.Of(failed)}";
-            }
-        }));
+                try
+                {
+                    // Not cancellable: on an interrupt the wait ends by itself, after leaving the queue.
+                    _ = await client.GetHealthAsync(node, _firstCheck, CancellationToken.None);
+                    return null;
+                }
+                catch (RaftClusterException failed)
+                {
+                    return $"{node.Authority}: {RootCause.Of(failed)}";
+                }
+            })
+        );
         return responses.All(response => response is not null) ? string.Join("; ", responses) : null;
     }
 }

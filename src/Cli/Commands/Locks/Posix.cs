@@ -26,15 +26,16 @@ internal static partial class Posix
         : [PosixSignal.SIGQUIT, (PosixSignal)10, (PosixSignal)12, (PosixSignal)14];
 
     /// <summary>The number of a signal that this program listens to.</summary>
-    internal static int NumberOf(PosixSignal signal) => signal switch
-    {
-        PosixSignal.SIGHUP => 1,
-        PosixSignal.SIGINT => 2,
-        PosixSignal.SIGQUIT => 3,
-        PosixSignal.SIGTERM => SIGTERM,
-        > 0 => (int)signal,
-        _ => throw new ArgumentOutOfRangeException(nameof(signal), signal, null),
-    };
+    internal static int NumberOf(PosixSignal signal) =>
+        signal switch
+        {
+            PosixSignal.SIGHUP => 1,
+            PosixSignal.SIGINT => 2,
+            PosixSignal.SIGQUIT => 3,
+            PosixSignal.SIGTERM => SIGTERM,
+            > 0 => (int)signal,
+            _ => throw new ArgumentOutOfRangeException(nameof(signal), signal, null),
+        };
 
     /// <summary>Sends a signal, ignoring a process that no longer exists.</summary>
     internal static void Send(int process, int signal) => _ = Kill(process, signal);

@@ -34,7 +34,9 @@ internal sealed class RunningCommand(string name, string description, string for
     /// an error, because scripts may rely on it.
     /// </summary>
     internal static string? WarningOf(ParseResult parsed) =>
-        parsed.CommandResult is { Command: RunningCommand running } found && found.Tokens.Count >= 2 && found.Tokens.Count == CountAfterDashes(parsed.Tokens)
+        parsed.CommandResult is { Command: RunningCommand running } found
+        && found.Tokens.Count >= 2
+        && found.Tokens.Count == CountAfterDashes(parsed.Tokens)
             ? $"no name stands before '--', so '{found.Tokens[0].Value}' is the name, and '{found.Tokens[1].Value}' runs. Was this meant: {running.Form}"
             : null;
 

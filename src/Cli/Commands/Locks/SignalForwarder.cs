@@ -17,11 +17,19 @@ internal sealed class SignalForwarder : IDisposable
         _relay = relay;
         _relay.Received += On;
         // By default these would kill raftctl, and leave the command running with a lock that expires.
-        _registrations = [.. Posix.SignalsOfPrograms.Select(signal => PosixSignalRegistration.Create(signal, caught =>
-        {
-            caught.Cancel = true;
-            On(caught.Signal);
-        }))];
+        _registrations =
+        [
+            .. Posix.SignalsOfPrograms.Select(signal =>
+                PosixSignalRegistration.Create(
+                    signal,
+                    caught =>
+                    {
+                        caught.Cancel = true;
+                        On(caught.Signal);
+                    }
+                )
+            ),
+        ];
     }
 
     /// <summary>The number of the last signal that was forwarded; 0 for none.</summary>
@@ -35,7 +43,7 @@ internal sealed class SignalForwarder : IDisposable
         lock (_lock)
         {
             _processes = processes;
-_exited = exited;
+            _exited = exited;
             _early.ForEach(Forward);
         }
     }

@@ -55,9 +55,11 @@ internal sealed class Watchdog : IDisposable
     /// <param name="time">The clock.</param>
     internal static async Task<int> StopAsync(string[] words, TimeProvider time)
     {
-        if (words is not [var first, var mark, var last]
+        if (
+            words is not [var first, var mark, var last]
             || !long.TryParse(first, CultureInfo.InvariantCulture, out var grace)
-            || !int.TryParse(last, CultureInfo.InvariantCulture, out var command))
+            || !int.TryParse(last, CultureInfo.InvariantCulture, out var command)
+        )
         {
             return ExitCodes.Usage;
         }

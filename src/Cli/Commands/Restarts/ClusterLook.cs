@@ -16,16 +16,18 @@ internal sealed record MemberLook(ListedMember Listed, ClusterStatus? Status)
     internal bool IsVoter => Listed.Role == "voter";
 
     /// <summary>Why the member is unhealthy; null if it is healthy.</summary>
-    internal string? Trouble => Status switch
-    {
-        null => $"{Id} can't be reached",
-        { Rebuilding: { } lost } => $"{Id} is being rebuilt: {lost}",
-        { IncompleteCopies: > 0 } => $"the others have yet to fill {Id}'s replica of the tables without a leader",
-        { Leader: null } => $"{Id} knows no leader",
-        { LeaderUnreachable: { } why } => $"{Id} is not ready: {why}",
-        _ when Listed.Lag is not <= MaxLag => $"{Id} is {Listed.Lag?.ToString(System.Globalization.CultureInfo.InvariantCulture) ?? "?"} entries behind",
-        _ => null,
-    };
+    internal string? Trouble =>
+        Status switch
+        {
+            null => $"{Id} can't be reached",
+            { Rebuilding: { } lost } => $"{Id} is being rebuilt: {lost}",
+            { IncompleteCopies: > 0 } => $"the others have yet to fill {Id}'s replica of the tables without a leader",
+            { Leader: null } => $"{Id} knows no leader",
+            { LeaderUnreachable: { } why } => $"{Id} is not ready: {why}",
+            _ when Listed.Lag is not <= MaxLag =>
+                $"{Id} is {Listed.Lag?.ToString(System.Globalization.CultureInfo.InvariantCulture) ?? "?"} entries behind",
+            _ => null,
+        };
 }
 
 /// <summary>The state of all members at one moment.</summary>
@@ -50,23 +52,30 @@ internal sealed record ClusterLook(ImmutableArray<MemberLook> Members, string? L
         var left = Voters - (Find(id) is { IsVoter: true } ? 1 : 0);
         var needed = (Voters / 2) + 1;
         if (Leader is null)
-{
-return "nobody leads";
-}
+        {
+            return "nobody leads";
+        }
 
-if (left < needed)
-{
-return $"{needed} of the {Voters} voters are needed to commit anything, and without {id} only {left} would be left";
-}
+        if (left < needed)
+        {
+            return $"{needed} of the {Voters} voters are needed to commit anything, and without {id} only {left} would be left";
+        }
 
-if (Members.FirstOrDefault(member => member.Status is { Drained: true }) is { } drained)
-{
-return $"{drained.Id} is drained, and could not lead: 'raftctl node undrain {drained.Id}' when its maintenance has ended";
-}
+        if (Members.FirstOrDefault(member => member.Status is { Drained: true }) is { } drained)
+        {
+            return $"{drained.Id} is drained, and could not lead: 'raftctl node undrain {drained.Id}' when its maintenance has ended";
+        }
 
-return Members.Select(member => member.Trouble).FirstOrDefault(trouble => trouble is not null);
+        return Members.Select(member => member.Trouble).FirstOrDefault(trouble => trouble is not null);
     }
 
-    private static async Task<MemberLook> InspectAsync(RaftClusterClient client, ListedMember member, CancellationToken cancellation) =>
-        new(member, member.Url is { } url ? (await NodeView.QueryAsync(client, url, _timeLimit, cancellation)).Status : null);
+    private static async Task<MemberLook> InspectAsync(
+        RaftClusterClient client,
+        ListedMember member,
+        CancellationToken cancellation
+    ) =>
+        new(
+            member,
+            member.Url is { } url ? (await NodeView.QueryAsync(client, url, _timeLimit, cancellation)).Status : null
+        );
 }

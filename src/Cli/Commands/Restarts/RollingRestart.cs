@@ -15,7 +15,12 @@ namespace RaftCluster.Cli;
 /// <param name="within">How long a node may take until it is back.</param>
 /// <param name="skip">Nodes that are left as they are.</param>
 internal sealed class RollingRestart(
-    CommandContext context, RaftClusterClient client, string? exec, TimeSpan within, IReadOnlyList<string> skip)
+    CommandContext context,
+    RaftClusterClient client,
+    string? exec,
+    TimeSpan within,
+    IReadOnlyList<string> skip
+)
 {
     /// <summary>Problems shorter than this, such as an election or a slow response, are tolerated.</summary>
     private static readonly TimeSpan _transientTolerance = TimeSpan.FromSeconds(10);
@@ -43,7 +48,9 @@ internal sealed class RollingRestart(
         if (!isConfirmed)
         {
             // For programs standard output is JSON alone.
-            await (context.Json ? context.Terminal.Error : context.Terminal.Out).WriteLineAsync($"would restart {string.Join(", then ", Order(snapshot))}");
+            await (context.Json ? context.Terminal.Error : context.Terminal.Out).WriteLineAsync(
+                $"would restart {string.Join(", then ", Order(snapshot))}"
+            );
             return context.Fail(ExitCodes.Usage, "not-begun", "nothing was done", "Add --yes to start.");
         }
 
@@ -66,17 +73,23 @@ internal sealed class RollingRestart(
     }
 
     /// <summary>Learners and followers first, whoever leads last.</summary>
-    private IEnumerable<string> Order(ClusterLook snapshot) => snapshot.Members
-        .Where(member => !_done.Contains(member.Id))
-        .OrderBy(member => member.Id == snapshot.Leader ? 2 : member.IsVoter ? 1 : 0)
-        .ThenBy(member => member.Id, StringComparer.Ordinal)
-        .Select(member => member.Id);
+    private IEnumerable<string> Order(ClusterLook snapshot) =>
+        snapshot
+            .Members.Where(member => !_done.Contains(member.Id))
+            .OrderBy(member =>
+                member.Id == snapshot.Leader ? 2
+                : member.IsVoter ? 1
+                : 0
+            )
+            .ThenBy(member => member.Id, StringComparer.Ordinal)
+            .Select(member => member.Id);
 
     private string? Next(ClusterLook snapshot) => Order(snapshot).FirstOrDefault();
 
-    private string Resumption() => _done.Count == 0
-        ? "No node was restarted."
-        : $"The same command with --skip {string.Join(',', _done)} continues from here.";
+    private string Resumption() =>
+        _done.Count == 0
+            ? "No node was restarted."
+            : $"The same command with --skip {string.Join(',', _done)} continues from here.";
 
     private async Task RestartAsync(string id)
     {
@@ -90,7 +103,8 @@ internal sealed class RollingRestart(
         catch (OperationCanceledException)
         {
             await context.Terminal.Error.WriteLineAsync(
-                $"raftctl: interrupted; {id} may be drained still: 'raftctl node undrain {id}'. {Resumption()}");
+                $"raftctl: interrupted; {id} may be drained still: 'raftctl node undrain {id}'. {Resumption()}"
+            );
             throw;
         }
 
@@ -123,7 +137,10 @@ internal sealed class RollingRestart(
         try
         {
             var leader = await client.DrainAsync(id, drained: true, context.Cancellation);
-            await ReportAsync(new RestartLine("drained", id), $"{id}: drained{(leader is null ? "" : $"; {leader.Id} leads")}");
+            await ReportAsync(
+                new RestartLine("drained", id),
+                $"{id}: drained{(leader is null ? "" : $"; {leader.Id} leads")}"
+            );
         }
         catch (RaftClusterException rejected) when (rejected.Code == "leader-not-changed" && tries < MaxDrains)
         {
@@ -134,7 +151,10 @@ internal sealed class RollingRestart(
         catch (RaftClusterException rejected)
         {
             throw new RestartStoppedException(
-                ExitCodes.Rejected, $"{id} can't be drained: {rejected.Message}", $"'raftctl node undrain {id}' makes sure that it is not. ");
+                ExitCodes.Rejected,
+                $"{id} can't be drained: {rejected.Message}",
+                $"'raftctl node undrain {id}' makes sure that it is not. "
+            );
         }
     }
 
@@ -147,7 +167,10 @@ internal sealed class RollingRestart(
         catch (RaftClusterException rejected)
         {
             throw new RestartStoppedException(
-                ExitCodes.Rejected, $"{id} is back, and can't be undrained: {rejected.Message}", $"'raftctl node undrain {id}' tries it again. ");
+                ExitCodes.Rejected,
+                $"{id} is back, and can't be undrained: {rejected.Message}",
+                $"'raftctl node undrain {id}' tries it again. "
+            );
         }
     }
 
@@ -155,15 +178,23 @@ internal sealed class RollingRestart(
     {
         if (exec is null)
         {
-            await ReportAsync(new RestartLine("restart", node.Id), $"{node.Id}: restart it now; waiting for it to come back");
+            await ReportAsync(
+                new RestartLine("restart", node.Id),
+                $"{node.Id}: restart it now; waiting for it to come back"
+            );
             return;
         }
 
         await ReportAsync(new RestartLine("restarting", node.Id), $"{node.Id}: restarting");
-        var (code, said) = await RunAsync(exec
-            .Replace("{node}", node.Id, StringComparison.Ordinal)
-            .Replace("{host}", node.Listed.Url!.Host, StringComparison.Ordinal)
-            .Replace("{pid}", node.Status!.Pid?.ToString(CultureInfo.InvariantCulture) ?? "", StringComparison.Ordinal));
+        var (code, said) = await RunAsync(
+            exec.Replace("{node}", node.Id, StringComparison.Ordinal)
+                .Replace("{host}", node.Listed.Url!.Host, StringComparison.Ordinal)
+                .Replace(
+                    "{pid}",
+                    node.Status!.Pid?.ToString(CultureInfo.InvariantCulture) ?? "",
+                    StringComparison.Ordinal
+                )
+        );
         if (code != 0)
         {
             throw new RestartStoppedException(
@@ -171,7 +202,8 @@ internal sealed class RollingRestart(
                 $"the command that restarts {node.Id} ended with exit code {code}{(said.Length > 0 ? $": {said}" : "")}",
                 await UndrainIfStillRunningAsync(node)
                     ? $"{node.Id} runs on as before, and is drained no more. "
-                    : $"{node.Id} is left drained: 'raftctl node undrain {node.Id}' when it is well. ");
+                    : $"{node.Id} is left drained: 'raftctl node undrain {node.Id}' when it is well. "
+            );
         }
     }
 
@@ -203,12 +235,14 @@ internal sealed class RollingRestart(
     private async Task<(int Code, string Said)> RunAsync(string command)
     {
         string[] shell = OperatingSystem.IsWindows() ? ["cmd.exe", "/c", command] : ["/bin/sh", "-c", command];
-        using var process = Process.Start(new ProcessStartInfo(shell[0], shell[1..])
-        {
-            UseShellExecute = false,
-            RedirectStandardOutput = true,
-            RedirectStandardError = true,
-        })!;
+        using var process = Process.Start(
+            new ProcessStartInfo(shell[0], shell[1..])
+            {
+                UseShellExecute = false,
+                RedirectStandardOutput = true,
+                RedirectStandardError = true,
+            }
+        )!;
         var said = await Task.WhenAll(RelayAsync(process.StandardOutput), RelayAsync(process.StandardError));
         await process.WaitForExitAsync(context.Cancellation);
         return (process.ExitCode, said[1].Length > 0 ? said[1] : said[0]);
@@ -236,15 +270,18 @@ internal sealed class RollingRestart(
             {
                 var snapshot = await ClusterLook.TakeAsync(client, context.Cancellation);
                 var node = snapshot.Find(id);
-                trouble = node is null ? $"{id} is a member no more"
-                    : node.Status is { } status && status.Started == startedBefore ? $"{id} was not restarted: it runs since {startedBefore:O}"
+                trouble =
+                    node is null ? $"{id} is a member no more"
+                    : node.Status is { } status && status.Started == startedBefore
+                        ? $"{id} was not restarted: it runs since {startedBefore:O}"
                     : node.Trouble;
                 if (trouble is null)
                 {
                     var took = context.Terminal.Time.GetElapsedTime(startedAt);
                     await ReportAsync(
                         new RestartLine("back", id, node!.Status!.Version, (long)took.TotalMilliseconds),
-                        $"{id}: back after {Durations.Short(took)}, version {node.Status.Version ?? "unknown"}");
+                        $"{id}: back after {Durations.Short(took)}, version {node.Status.Version ?? "unknown"}"
+                    );
                     return;
                 }
             }
@@ -258,7 +295,8 @@ internal sealed class RollingRestart(
                 throw new RestartStoppedException(
                     ExitCodes.Unavailable,
                     $"{id} is not back within {Durations.Short(within)}: {trouble}",
-                    $"{id} is left drained: when it is healthy, 'raftctl node undrain {id}', and add it to --skip. ");
+                    $"{id} is left drained: when it is healthy, 'raftctl node undrain {id}', and add it to --skip. "
+                );
             }
 
             await PauseAsync();
@@ -269,8 +307,10 @@ internal sealed class RollingRestart(
 
     private Task PauseAsync() => Task.Delay(_pause, context.Terminal.Time, context.Cancellation);
 
-    private Task ReportAsync(RestartLine line, string words) => context.Terminal.Out.WriteLineAsync(
-        context.Json ? JsonSerializer.Serialize(line, CliJson.Readable.RestartLine) : words);
+    private Task ReportAsync(RestartLine line, string words) =>
+        context.Terminal.Out.WriteLineAsync(
+            context.Json ? JsonSerializer.Serialize(line, CliJson.Readable.RestartLine) : words
+        );
 }
 
 /// <summary>Stops a rolling restart.</summary>

@@ -2,14 +2,17 @@ using System.CommandLine;
 
 namespace RaftCluster.Cli;
 
-/// <summary><c>raftctl rolling-restart</c>: every node is restarted, one after the other, while the cluster serves.</summary>
+/// <summary>
+/// <c>raftctl rolling-restart</c>: every node is restarted, one after the other, while the cluster serves.
+/// </summary>
 internal static class RollingRestartCommand
 {
     internal static Command Create(Terminal terminal, GlobalOptions globals)
     {
         var exec = new Option<string?>("--exec")
         {
-            Description = "How a node is restarted: a command for the shell, with {node}, {host} and {pid}. "
+            Description =
+                "How a node is restarted: a command for the shell, with {node}, {host} and {pid}. "
                 + "Without it, restart each node when prompted.",
             HelpName = "command",
         };
@@ -24,22 +27,43 @@ internal static class RollingRestartCommand
         {
             Description = "Nodes not to restart, as n1,n2: those that are done, when you resume after a stop.",
             HelpName = "nodes",
-            CustomParser = static result => [.. result.Tokens
-                .SelectMany(token => token.Value.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries))],
+            CustomParser = static result =>
+                [
+                    .. result.Tokens.SelectMany(token =>
+                        token.Value.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries)
+                    ),
+                ],
             DefaultValueFactory = _ => [],
         };
-        var yes = new Option<bool>("--yes") { Description = "Starts the restart. Without it, raftctl shows the order and does nothing." };
+        var yes = new Option<bool>("--yes")
+        {
+            Description = "Starts the restart. Without it, raftctl shows the order and does nothing.",
+        };
         var command = new Command(
             "rolling-restart",
             "Restarts the nodes one after the other, the leader last. It drains each node, restarts it, and waits until it is back.\n"
-            + "It stops at the first error. docs/operate/upgrade.md has the whole procedure.")
-        { exec, within, skip, yes };
-        command.SetAction(CommandContext.ClientAction(terminal, globals, (context, client) => new RollingRestart(
-            context,
-            client,
-            context.Parsed.GetValue(exec),
-            context.Parsed.GetValue(within),
-            context.Parsed.GetValue(skip) ?? []).RunAsync(context.Parsed.GetValue(yes))));
+                + "It stops at the first error. docs/operate/upgrade.md has the whole procedure."
+        )
+        {
+            exec,
+            within,
+            skip,
+            yes,
+        };
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                (context, client) =>
+                    new RollingRestart(
+                        context,
+                        client,
+                        context.Parsed.GetValue(exec),
+                        context.Parsed.GetValue(within),
+                        context.Parsed.GetValue(skip) ?? []
+                    ).RunAsync(context.Parsed.GetValue(yes))
+            )
+        );
         return command;
     }
 }

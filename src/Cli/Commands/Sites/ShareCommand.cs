@@ -12,15 +12,23 @@ internal static class ShareCommand
     internal static Command Share(Terminal terminal, GlobalOptions globals)
     {
         var name = Table();
-        var with = new Option<string[]>("--with") { Description = "The sites to share it with; may be repeated.", HelpName = "site", Required = true, AllowMultipleArgumentsPerToken = true };
+        var with = new Option<string[]>("--with")
+        {
+            Description = "The sites to share it with; may be repeated.",
+            HelpName = "site",
+            Required = true,
+            AllowMultipleArgumentsPerToken = true,
+        };
         var conflicts = new Option<ConflictRule?>("--conflicts")
         {
-            Description = "The rule for writes that did not know of each other: newest (default), merge, record, prompt or home.",
+            Description =
+                "The rule for writes that did not know of each other: newest (default), merge, record, prompt or home.",
             HelpName = "rule",
         };
         var homes = new Option<string[]>("--home")
         {
-            Description = "With --conflicts home: the site that writes all rows, or those with this key prefix: eu/=eu. May be repeated.",
+            Description =
+                "With --conflicts home: the site that writes all rows, or those with this key prefix: eu/=eu. May be repeated.",
             HelpName = "[prefix=]site",
             AllowMultipleArgumentsPerToken = true,
         };
@@ -29,52 +37,84 @@ internal static class ShareCommand
             Description = "Shares rows that have sums. If another site has these rows too, their values add up.",
         };
         var command = new Command(
-            "share", "Shares a table with other clusters: each of them reads and writes it, also while it is cut off.")
-        { name, with, conflicts, homes, addSums };
-        command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
+            "share",
+            "Shares a table with other clusters: each of them reads and writes it, also while it is cut off."
+        )
         {
-            var sites = await client.Sites.ListAsync(context.Cancellation);
-            var others = context.Parsed.GetRequiredValue(with).SelectMany(static site => site.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries)).ToList();
-            var unknown = others.Find(site => sites.Items.All(known => known.Name != site));
-            if (sites.Name is null || unknown is not null)
-            {
-                return context.Fail(
-                    ExitCodes.Rejected,
-                    "no-site",
-                    sites.Name is null ? "this cluster has no name among sites" : $"there is no site '{unknown}'",
-                    "Link the clusters first: raftctl site add us http://us1:8001");
-            }
+            name,
+            with,
+            conflicts,
+            homes,
+            addSums,
+        };
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
+                {
+                    var sites = await client.Sites.ListAsync(context.Cancellation);
+                    var others = context
+                        .Parsed.GetRequiredValue(with)
+                        .SelectMany(static site =>
+                            site.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries)
+                        )
+                        .ToList();
+                    var unknown = others.Find(site => sites.Items.All(known => known.Name != site));
+                    if (sites.Name is null || unknown is not null)
+                    {
+                        return context.Fail(
+                            ExitCodes.Rejected,
+                            "no-site",
+                            sites.Name is null
+                                ? "this cluster has no name among sites"
+                                : $"there is no site '{unknown}'",
+                            "Link the clusters first: raftctl site add us http://us1:8001"
+                        );
+                    }
 
-            var table = context.Parsed.GetRequiredValue(name);
-var stated = context.Parsed.GetValue(homes) ?? [];
-            var rule = context.Parsed.GetValue(conflicts) ?? (stated.Length > 0 ? ConflictRule.Home : null);
-            var before = await FindAsync(client, table, context.Cancellation);
-            var risksRows = before is { Sites: null } && !context.Parsed.GetValue(addSums)
-                && await HasRowsAsync(client, table, context.Cancellation);
-            var sharing = new Sharing(table, before, rule, risksRows);
-            if (RejectSums(context, sharing) is { } rejected)
-            {
-                return rejected;
-            }
+                    var table = context.Parsed.GetRequiredValue(name);
+                    var stated = context.Parsed.GetValue(homes) ?? [];
+                    var rule = context.Parsed.GetValue(conflicts) ?? (stated.Length > 0 ? ConflictRule.Home : null);
+                    var before = await FindAsync(client, table, context.Cancellation);
+                    var risksRows =
+                        before is { Sites: null }
+                        && !context.Parsed.GetValue(addSums)
+                        && await HasRowsAsync(client, table, context.Cancellation);
+                    var sharing = new Sharing(table, before, rule, risksRows);
+                    if (RejectSums(context, sharing) is { } rejected)
+                    {
+                        return rejected;
+                    }
 
-            var code = await ChangeAsync(context, client, table, found => found with
-            {
-                Sites = [.. (found.Sites ?? [sites.Name]).Union(others)],
-                Conflicts = rule ?? found.Conflicts,
-                Columns = sharing.DropsRules && found.Columns is { } columns
-                    ? [.. columns.Select(static column => column with { Merge = null })]
-                    : found.Columns,
-                Home = stated.Length > 0 || (found.Home is null && rule == ConflictRule.Home)
-                    ? HomesOf(stated, sites.Name)
-                    : found.Home,
-            });
-            if (code == ExitCodes.Ok)
-            {
-                await WarnAsync(terminal, sharing);
-            }
+                    var code = await ChangeAsync(
+                        context,
+                        client,
+                        table,
+                        found =>
+                            found with
+                            {
+                                Sites = [.. (found.Sites ?? [sites.Name]).Union(others)],
+                                Conflicts = rule ?? found.Conflicts,
+                                Columns =
+                                    sharing.DropsRules && found.Columns is { } columns
+                                        ? [.. columns.Select(static column => column with { Merge = null })]
+                                        : found.Columns,
+                                Home =
+                                    stated.Length > 0 || (found.Home is null && rule == ConflictRule.Home)
+                                        ? HomesOf(stated, sites.Name)
+                                        : found.Home,
+                            }
+                    );
+                    if (code == ExitCodes.Ok)
+                    {
+                        await WarnAsync(terminal, sharing);
+                    }
 
-            return code;
-        }));
+                    return code;
+                }
+            )
+        );
         return command;
     }
 
@@ -83,25 +123,44 @@ var stated = context.Parsed.GetValue(homes) ?? [];
         var name = Table();
         var force = new Option<bool>("--force")
         {
-            Description = "Leaves though this site is a home, or has rows on its clients' leases. "
+            Description =
+                "Leaves though this site is a home, or has rows on its clients' leases. "
                 + "Its writes that are still on their way stay here.",
         };
         var command = new Command(
-            "unshare", "Ends the sharing of a table in this cluster. Its rows stay, here and there.")
-        { name, force };
-        command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
+            "unshare",
+            "Ends the sharing of a table in this cluster. Its rows stay, here and there."
+        )
         {
-            var table = context.Parsed.GetRequiredValue(name);
-            var before = await FindAsync(client, table, context.Cancellation);
-            await client.Sites.UnshareAsync(table, context.Parsed.GetValue(force), context.Cancellation);
-            if (RulesOf(before).Count > 0 && RulesOf(await FindAsync(client, table, context.Cancellation)).Count == 0)
-            {
-                await WarnLostRulesAsync(
-                    terminal, table, before, "to share it with them again, PUT a definition that states them");
-            }
+            name,
+            force,
+        };
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
+                {
+                    var table = context.Parsed.GetRequiredValue(name);
+                    var before = await FindAsync(client, table, context.Cancellation);
+                    await client.Sites.UnshareAsync(table, context.Parsed.GetValue(force), context.Cancellation);
+                    if (
+                        RulesOf(before).Count > 0
+                        && RulesOf(await FindAsync(client, table, context.Cancellation)).Count == 0
+                    )
+                    {
+                        await WarnLostRulesAsync(
+                            terminal,
+                            table,
+                            before,
+                            "to share it with them again, PUT a definition that states them"
+                        );
+                    }
 
-            return ExitCodes.Ok;
-        }));
+                    return ExitCodes.Ok;
+                }
+            )
+        );
         return command;
     }
 
@@ -111,32 +170,65 @@ var stated = context.Parsed.GetValue(homes) ?? [];
         var command = new Command(
             "join",
             "Lets a table join that of the other sites when 'raftctl site list' asks you to decide.\n"
-            + "Rows from an earlier sharing then merge, also those that another site has deleted since.")
-        { name };
-        command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
+                + "Rows from an earlier sharing then merge, also those that another site has deleted since."
+        )
         {
-            await client.Sites.JoinAsync(context.Parsed.GetRequiredValue(name), context.Cancellation);
-            return ExitCodes.Ok;
-        }));
+            name,
+        };
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
+                {
+                    await client.Sites.JoinAsync(context.Parsed.GetRequiredValue(name), context.Cancellation);
+                    return ExitCodes.Ok;
+                }
+            )
+        );
         return command;
     }
 
     internal static Command Home(Terminal terminal, GlobalOptions globals)
     {
         var name = Table();
-        var home = new Argument<string>("home") { Description = "The site, or prefix=site for the rows with this key prefix: eu/=us.", HelpName = "[prefix=]site" };
-        var force = new Option<bool>("--force") { Description = "Takes the rows from a site that is lost for good. Its later writes become conflicts." };
+        var home = new Argument<string>("home")
+        {
+            Description = "The site, or prefix=site for the rows with this key prefix: eu/=us.",
+            HelpName = "[prefix=]site",
+        };
+        var force = new Option<bool>("--force")
+        {
+            Description = "Takes the rows from a site that is lost for good. Its later writes become conflicts.",
+        };
         var command = new Command(
             "home",
             "Moves rows of a shared table to another home site. Run it at the site that writes them now.\n"
-            + "Until the new one has all that was written before, such writes are rejected, and nothing is done.")
-        { name, home, force };
-        command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
+                + "Until the new one has all that was written before, such writes are rejected, and nothing is done."
+        )
         {
-            var (prefix, site) = HomeOf(context.Parsed.GetRequiredValue(home));
-            await client.Sites.MoveHomeAsync(context.Parsed.GetRequiredValue(name), prefix, site, context.Parsed.GetValue(force), context.Cancellation);
-            return ExitCodes.Ok;
-        }));
+            name,
+            home,
+            force,
+        };
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
+                {
+                    var (prefix, site) = HomeOf(context.Parsed.GetRequiredValue(home));
+                    await client.Sites.MoveHomeAsync(
+                        context.Parsed.GetRequiredValue(name),
+                        prefix,
+                        site,
+                        context.Parsed.GetValue(force),
+                        context.Cancellation
+                    );
+                    return ExitCodes.Ok;
+                }
+            )
+        );
         return command;
     }
 
@@ -149,7 +241,8 @@ var stated = context.Parsed.GetValue(homes) ?? [];
                 "table-conflict",
                 $"the column {sum.Name} is a sum: if another site has rows of {sharing.Table} too, their values add up",
                 "Drop the table at all sites but one, and share it there with --add-sums: the others copy it. "
-                + "To add up the values of tables that were never shared, use --add-sums at each site")
+                    + "To add up the values of tables that were never shared, use --add-sums at each site"
+            )
             : null;
 
     private static async Task WarnAsync(Terminal terminal, Sharing sharing)
@@ -159,8 +252,9 @@ var stated = context.Parsed.GetValue(homes) ?? [];
         {
             await terminal.Error.WriteLineAsync(
                 $"raftctl: the rows of {table} have no times yet. Where another site has other values, the newer "
-                + $"ones may lose: see 'raftctl conflict list {table}'. If this site has shared the table before, "
-                + "'raftctl site list' may ask you to decide");
+                    + $"ones may lose: see 'raftctl conflict list {table}'. If this site has shared the table before, "
+                    + "'raftctl site list' may ask you to decide"
+            );
         }
 
         if (sharing.DropsRules)
@@ -170,31 +264,39 @@ var stated = context.Parsed.GetValue(homes) ?? [];
         else if (rule == ConflictRule.Merge && RulesOf(before).Count == 0)
         {
             await terminal.Error.WriteLineAsync(
-                $"raftctl: no column of {table} is a sum, a set or a map, so the newest value of each column wins");
+                $"raftctl: no column of {table} is a sum, a set or a map, so the newest value of each column wins"
+            );
         }
     }
 
     private static Task<TableDefinition?> FindAsync(
-        RaftClusterClient client, string table, CancellationToken cancellation) =>
-        client.Tables.GetAsync(table, new ReadOptions { Consistency = Consistency.Linearizable }, cancellation);
+        RaftClusterClient client,
+        string table,
+        CancellationToken cancellation
+    ) => client.Tables.GetAsync(table, new ReadOptions { Consistency = Consistency.Linearizable }, cancellation);
 
     /// <summary>Only the list of tables counts their rows.</summary>
     private static async Task<bool> HasRowsAsync(
-        RaftClusterClient client, string table, CancellationToken cancellation) =>
-        (await client.Tables.ListAsync(new ReadOptions { Consistency = Consistency.Linearizable }, cancellation))
-            .Any(found => found.Name == table && found.Rows != 0);
+        RaftClusterClient client,
+        string table,
+        CancellationToken cancellation
+    ) =>
+        (await client.Tables.ListAsync(new ReadOptions { Consistency = Consistency.Linearizable }, cancellation)).Any(
+            found => found.Name == table && found.Rows != 0
+        );
 
     private static List<string> RulesOf(TableDefinition? table) =>
-    [
-        .. (table?.Columns ?? [])
-            .Where(static column => column.Merge is ColumnMerge.Sum or ColumnMerge.Set or ColumnMerge.Map)
-            .Select(static column => $"{column.Name} ({column.Merge.ToString()!.ToLowerInvariant()})"),
-    ];
+        [
+            .. (table?.Columns ?? [])
+                .Where(static column => column.Merge is ColumnMerge.Sum or ColumnMerge.Set or ColumnMerge.Map)
+                .Select(static column => $"{column.Name} ({column.Merge.ToString()!.ToLowerInvariant()})"),
+        ];
 
     private static Task WarnLostRulesAsync(Terminal terminal, string table, TableDefinition? before, string advice) =>
         RulesOf(before) is { Count: > 0 } rules
             ? terminal.Error.WriteLineAsync(
-                $"raftctl: {table} has lost the merge rules of {string.Join(", ", rules)}: {advice}")
+                $"raftctl: {table} has lost the merge rules of {string.Join(", ", rules)}: {advice}"
+            )
             : Task.CompletedTask;
 
     /// <summary>Parses the homes. Keys that no prefix covers keep the local site as their home.</summary>
@@ -212,12 +314,21 @@ var stated = context.Parsed.GetValue(homes) ?? [];
     private static (string Prefix, string Site) HomeOf(string text) =>
         text.LastIndexOf('=') is >= 0 and var at ? (text[..at], text[(at + 1)..]) : ("", text);
 
-    private static async Task<int> ChangeAsync(CommandContext context, RaftClusterClient client, string table, Func<TableDefinition, TableDefinition> change)
+    private static async Task<int> ChangeAsync(
+        CommandContext context,
+        RaftClusterClient client,
+        string table,
+        Func<TableDefinition, TableDefinition> change
+    )
     {
         var changed = await TableChange.ApplyAsync(client, table, change, new WriteOptions(), context.Cancellation);
         return changed is DefineResult.Defined
             ? ExitCodes.Ok
-            : context.Fail(ExitCodes.PreconditionFailed, "precondition-failed", "the table's definition kept changing; nothing was done");
+            : context.Fail(
+                ExitCodes.PreconditionFailed,
+                "precondition-failed",
+                "the table's definition kept changing; nothing was done"
+            );
     }
 
     private static Argument<string> Table() => new("table") { Description = "The table's name." };

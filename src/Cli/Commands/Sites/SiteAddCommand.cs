@@ -13,56 +13,116 @@ internal static class SiteAddCommand
 
     internal static Command Create(Terminal terminal, GlobalOptions globals, Argument<string> name)
     {
-        var urls = new Argument<string[]>("url") { Description = "The HTTP API of one or more of its nodes.", Arity = ArgumentArity.OneOrMore };
-        var back = new Option<string[]>("--back") { Description = "The addresses at which it reaches this cluster, if not at those of the members.", HelpName = "url" };
-        var token = new Option<string?>("--their-token-file") { Description = "An administrator's token of the other cluster, if it has other ones.", HelpName = "file" };
-        var authorities = new Option<string?>("--their-ca") { Description = "The CA of the other cluster, if it has another one.", HelpName = "file" };
-        var command = new Command("add", "Links this cluster and another one, in both directions. Each must have a name: 'raftctl site name'.")
+        var urls = new Argument<string[]>("url")
         {
-            name, urls, back, token, authorities,
+            Description = "The HTTP API of one or more of its nodes.",
+            Arity = ArgumentArity.OneOrMore,
         };
-        command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
+        var back = new Option<string[]>("--back")
         {
-            var called = context.Parsed.GetRequiredValue(name);
-var theirs = new List<Uri>();
-var ours = new List<Uri>();
-            if ((Read(context.Parsed.GetRequiredValue(urls), theirs) ?? Read(context.Parsed.GetValue(back) ?? [], ours)) is { } wrong)
-            {
-                return context.Fail(ExitCodes.Usage, "usage", $"'{wrong}' is no address of a node: http://host:port");
-            }
+            Description = "The addresses at which it reaches this cluster, if not at those of the members.",
+            HelpName = "url",
+        };
+        var token = new Option<string?>("--their-token-file")
+        {
+            Description = "An administrator's token of the other cluster, if it has other ones.",
+            HelpName = "file",
+        };
+        var authorities = new Option<string?>("--their-ca")
+        {
+            Description = "The CA of the other cluster, if it has another one.",
+            HelpName = "file",
+        };
+        var command = new Command(
+            "add",
+            "Links this cluster and another one, in both directions. Each must have a name: 'raftctl site name'."
+        )
+        {
+            name,
+            urls,
+            back,
+            token,
+            authorities,
+        };
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
+                {
+                    var called = context.Parsed.GetRequiredValue(name);
+                    var theirs = new List<Uri>();
+                    var ours = new List<Uri>();
+                    if (
+                        (
+                            Read(context.Parsed.GetRequiredValue(urls), theirs)
+                            ?? Read(context.Parsed.GetValue(back) ?? [], ours)
+                        ) is
+                        { } wrong
+                    )
+                    {
+                        return context.Fail(
+                            ExitCodes.Usage,
+                            "usage",
+                            $"'{wrong}' is no address of a node: http://host:port"
+                        );
+                    }
 
-            using var other = new RaftClusterClient(
-                globals.ClientOptions(context.Parsed, terminal, [.. theirs], context.Parsed.GetValue(token), context.Parsed.GetValue(authorities)));
-            var here = await client.Sites.ListAsync(context.Cancellation);
-            SiteList there;
-            try
-            {
-                there = await other.Sites.ListAsync(context.Cancellation);
-            }
-            catch (RaftClusterException failed)
-            {
-                return OfOtherSite(failed, called).Report(terminal, context.Json);
-            }
+                    using var other = new RaftClusterClient(
+                        globals.ClientOptions(
+                            context.Parsed,
+                            terminal,
+                            [.. theirs],
+                            context.Parsed.GetValue(token),
+                            context.Parsed.GetValue(authorities)
+                        )
+                    );
+                    var here = await client.Sites.ListAsync(context.Cancellation);
+                    SiteList there;
+                    try
+                    {
+                        there = await other.Sites.ListAsync(context.Cancellation);
+                    }
+                    catch (RaftClusterException failed)
+                    {
+                        return OfOtherSite(failed, called).Report(terminal, context.Json);
+                    }
 
-            if (Reject(context, here, there, called, theirs[0].GetLeftPart(UriPartial.Authority)) is { } rejected)
-            {
-                return rejected;
-            }
+                    if (
+                        Reject(context, here, there, called, theirs[0].GetLeftPart(UriPartial.Authority)) is
+                        { } rejected
+                    )
+                    {
+                        return rejected;
+                    }
 
-            // An address that is not a member's belongs to a proxy or gateway, and the members' addresses may then be
-            // unreachable.
-            var members = await MembersAsync(other, context.Cancellation);
-            await client.Sites.AddAsync(called, theirs.TrueForAll(members.Contains) ? theirs.Union(members) : theirs, context.Cancellation);
-            await other.Sites.AddAsync(here.Name!, ours.Count > 0 ? ours : await MembersAsync(client, context.Cancellation), context.Cancellation);
-            var waits = await Task.WhenAll(WaitAsync(context, client, called), WaitAsync(context, other, here.Name!));
-            await terminal.Out.WriteLineAsync($"{here.Name} and {called} are linked");
-            foreach (var why in waits.OfType<string>())
-            {
-                await terminal.Error.WriteLineAsync($"raftctl: {why}");
-            }
+                    // An address that is not a member's belongs to a proxy or gateway, and the members' addresses may then be
+                    // unreachable.
+                    var members = await MembersAsync(other, context.Cancellation);
+                    await client.Sites.AddAsync(
+                        called,
+                        theirs.TrueForAll(members.Contains) ? theirs.Union(members) : theirs,
+                        context.Cancellation
+                    );
+                    await other.Sites.AddAsync(
+                        here.Name!,
+                        ours.Count > 0 ? ours : await MembersAsync(client, context.Cancellation),
+                        context.Cancellation
+                    );
+                    var waits = await Task.WhenAll(
+                        WaitAsync(context, client, called),
+                        WaitAsync(context, other, here.Name!)
+                    );
+                    await terminal.Out.WriteLineAsync($"{here.Name} and {called} are linked");
+                    foreach (var why in waits.OfType<string>())
+                    {
+                        await terminal.Error.WriteLineAsync($"raftctl: {why}");
+                    }
 
-            return ExitCodes.Ok;
-        }));
+                    return ExitCodes.Ok;
+                }
+            )
+        );
         return command;
     }
 
@@ -83,9 +143,18 @@ var ours = new List<Uri>();
     /// <returns>The first invalid address; null if all are valid.</returns>
     private static string? Read(string[] stated, List<Uri> urls)
     {
-        foreach (var text in stated.SelectMany(static text => text.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries).DefaultIfEmpty(text)))
+        foreach (
+            var text in stated.SelectMany(static text =>
+                text.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries)
+                    .DefaultIfEmpty(text)
+            )
+        )
         {
-            if (!Uri.TryCreate(text, UriKind.Absolute, out var url) || url.Scheme is not ("http" or "https") || url.PathAndQuery != "/")
+            if (
+                !Uri.TryCreate(text, UriKind.Absolute, out var url)
+                || url.Scheme is not ("http" or "https")
+                || url.PathAndQuery != "/"
+            )
             {
                 return text;
             }
@@ -96,30 +165,49 @@ var ours = new List<Uri>();
         return null;
     }
 
-    private static int? Reject(CommandContext context, SiteList here, SiteList there, string called, string url) 
-{
-if (here.Name is null)
-{
-return context.Fail(ExitCodes.Rejected, "no-name", "this cluster has no name among sites", "Give it one first: raftctl site name eu");
-}
+    private static int? Reject(CommandContext context, SiteList here, SiteList there, string called, string url)
+    {
+        if (here.Name is null)
+        {
+            return context.Fail(
+                ExitCodes.Rejected,
+                "no-name",
+                "this cluster has no name among sites",
+                "Give it one first: raftctl site name eu"
+            );
+        }
 
-if (there.Name is null)
-{
-return context.Fail(ExitCodes.Rejected, "no-name", $"the cluster at {url} has no name among sites", $"Give it one first: raftctl --endpoints {url} site name {called}");
-}
+        if (there.Name is null)
+        {
+            return context.Fail(
+                ExitCodes.Rejected,
+                "no-name",
+                $"the cluster at {url} has no name among sites",
+                $"Give it one first: raftctl --endpoints {url} site name {called}"
+            );
+        }
 
-if (there.Name == here.Name)
-{
-return context.Fail(ExitCodes.Rejected, "same-name", $"this cluster and the one at {url} are both called {here.Name}", "Each site needs a name of its own: raftctl site name NAME");
-}
+        if (there.Name == here.Name)
+        {
+            return context.Fail(
+                ExitCodes.Rejected,
+                "same-name",
+                $"this cluster and the one at {url} are both called {here.Name}",
+                "Each site needs a name of its own: raftctl site name NAME"
+            );
+        }
 
-if (there.Name != called)
-{
-return context.Fail(ExitCodes.Rejected, "other-name", $"the cluster at {url} is called {there.Name}, not {called}");
-}
+        if (there.Name != called)
+        {
+            return context.Fail(
+                ExitCodes.Rejected,
+                "other-name",
+                $"the cluster at {url} is called {there.Name}, not {called}"
+            );
+        }
 
-return RejectNamesake(context, here, there) ?? RejectNamesake(context, there, here);
-}
+        return RejectNamesake(context, here, there) ?? RejectNamesake(context, there, here);
+    }
 
     private static int? RejectNamesake(CommandContext context, SiteList one, SiteList other) =>
         one.Items.Any(site => site.Name == other.Name && (site.Lineage ?? other.Lineage) != other.Lineage)
@@ -127,7 +215,8 @@ return RejectNamesake(context, here, there) ?? RejectNamesake(context, there, he
                 ExitCodes.Rejected,
                 "same-name",
                 $"{one.Name} is linked with another cluster that is called {other.Name}",
-                $"Rename the new one. If it replaces a lost one, first run at {one.Name}: raftctl site remove {other.Name}")
+                $"Rename the new one. If it replaces a lost one, first run at {one.Name}: raftctl site remove {other.Name}"
+            )
             : null;
 
     private static async Task<List<Uri>> MembersAsync(RaftClusterClient client, CancellationToken cancellation) =>

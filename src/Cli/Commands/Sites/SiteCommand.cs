@@ -10,40 +10,52 @@ internal static class SiteCommand
 {
     private static readonly string[] _headings = ["site", "state", "lag", "backlog", "clock", "tables", "addresses"];
 
-    internal static Command Create(Terminal terminal, GlobalOptions globals) => new("site", "Links this cluster with others, to share tables with them.")
-    {
-        SiteAddCommand.Create(terminal, globals, Site()),
-        List(terminal, globals),
-        SiteCompareCommand.Create(terminal, globals),
-        Name(terminal, globals),
-        Remove(terminal, globals),
-    };
+    internal static Command Create(Terminal terminal, GlobalOptions globals) =>
+        new("site", "Links this cluster with others, to share tables with them.")
+        {
+            SiteAddCommand.Create(terminal, globals, Site()),
+            List(terminal, globals),
+            SiteCompareCommand.Create(terminal, globals),
+            Name(terminal, globals),
+            Remove(terminal, globals),
+        };
 
     private static Command List(Terminal terminal, GlobalOptions globals)
     {
-        var command = new Command("list", "Shows the other sites with lag, backlog and clock, the open conflicts, and why a link waits.");
-        command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
-        {
-            var sites = await client.Sites.ListAsync(context.Cancellation);
-            if (context.Json)
-            {
-                await terminal.Out.WriteLineAsync(JsonSerializer.Serialize(sites, CliJson.Readable.SiteList));
-            }
-            else if (terminal.IsInteractive)
-            {
-                var list = new ListOutput(context, "other sites", _headings);
-                sites.Items.Select(Cells).ToList().ForEach(cells => list.Add(cells));
-                await terminal.Out.WriteLineAsync(RowText.Printable(Summary(sites)));
-                list.End();
-                Remarks(sites).ToList().ForEach(remark => terminal.Out.WriteLine(RowText.Printable(remark)));
-            }
-            else
-            {
-                await terminal.Out.WriteLineAsync(RowText.Printable(string.Join('\n', Lines(sites)), keepsLines: true));
-            }
+        var command = new Command(
+            "list",
+            "Shows the other sites with lag, backlog and clock, the open conflicts, and why a link waits."
+        );
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
+                {
+                    var sites = await client.Sites.ListAsync(context.Cancellation);
+                    if (context.Json)
+                    {
+                        await terminal.Out.WriteLineAsync(JsonSerializer.Serialize(sites, CliJson.Readable.SiteList));
+                    }
+                    else if (terminal.IsInteractive)
+                    {
+                        var list = new ListOutput(context, "other sites", _headings);
+                        sites.Items.Select(Cells).ToList().ForEach(cells => list.Add(cells));
+                        await terminal.Out.WriteLineAsync(RowText.Printable(Summary(sites)));
+                        list.End();
+                        Remarks(sites).ToList().ForEach(remark => terminal.Out.WriteLine(RowText.Printable(remark)));
+                    }
+                    else
+                    {
+                        await terminal.Out.WriteLineAsync(
+                            RowText.Printable(string.Join('\n', Lines(sites)), keepsLines: true)
+                        );
+                    }
 
-            return context.Json ? ExitCodes.Ok : ExitCodeOf(sites);
-        }));
+                    return context.Json ? ExitCodes.Ok : ExitCodeOf(sites);
+                }
+            )
+        );
         return command;
     }
 
@@ -51,28 +63,58 @@ internal static class SiteCommand
     {
         var name = Site();
         var command = new Command(
-            "name", "Gives this cluster the name by which others know it, or says that a restored one is that site.")
-        { name };
-        command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
+            "name",
+            "Gives this cluster the name by which others know it, or says that a restored one is that site."
+        )
         {
-            await client.Sites.NameAsync(context.Parsed.GetRequiredValue(name), context.Cancellation);
-            return ExitCodes.Ok;
-        }));
+            name,
+        };
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
+                {
+                    await client.Sites.NameAsync(context.Parsed.GetRequiredValue(name), context.Cancellation);
+                    return ExitCodes.Ok;
+                }
+            )
+        );
         return command;
     }
 
     private static Command Remove(Terminal terminal, GlobalOptions globals)
     {
         var name = Site();
-        var lost = new Option<bool>("--lost") { Description = "The site is lost for good: takes it out of all tables, and moves its homes here." };
-        var command = new Command("remove", "Ends the link to another cluster, on this side. Rows that came from there stay.") { name, lost };
-        command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
+        var lost = new Option<bool>("--lost")
         {
-            var called = context.Parsed.GetRequiredValue(name);
-            return await (context.Parsed.GetValue(lost) ? client.Sites.RemoveLostAsync(called, context.Cancellation) : client.Sites.RemoveAsync(called, context.Cancellation))
-                ? ExitCodes.Ok
-                : context.Fail(ExitCodes.NotFound, "not-found", $"there is no site '{called}'");
-        }));
+            Description = "The site is lost for good: takes it out of all tables, and moves its homes here.",
+        };
+        var command = new Command(
+            "remove",
+            "Ends the link to another cluster, on this side. Rows that came from there stay."
+        )
+        {
+            name,
+            lost,
+        };
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
+                {
+                    var called = context.Parsed.GetRequiredValue(name);
+                    return await (
+                        context.Parsed.GetValue(lost)
+                            ? client.Sites.RemoveLostAsync(called, context.Cancellation)
+                            : client.Sites.RemoveAsync(called, context.Cancellation)
+                    )
+                        ? ExitCodes.Ok
+                        : context.Fail(ExitCodes.NotFound, "not-found", $"there is no site '{called}'");
+                }
+            )
+        );
         return command;
     }
 
@@ -93,7 +135,10 @@ internal static class SiteCommand
         return
         [
             Summary(sites),
-            .. rows.Select(row => string.Join("  ", row.Select((cell, at) => cell.PadRight(rows.Max(other => other[at].Length)))).TrimEnd()),
+            .. rows.Select(row =>
+                string.Join("  ", row.Select((cell, at) => cell.PadRight(rows.Max(other => other[at].Length))))
+                    .TrimEnd()
+            ),
             .. Remarks(sites),
         ];
     }
@@ -104,41 +149,56 @@ internal static class SiteCommand
         $"this site: {sites.Name ?? "(no name)"}, open conflicts: {sites.Conflicts}, lost versions: {sites.Lost}";
 
     private static IEnumerable<string> Remarks(SiteList sites) =>
-    [
-        .. sites.Items.Where(static site => site.Waits is not null)
-            .Select(static site => $"{site.Name} waits: {site.Waits}"),
-        .. sites.Items.Where(static site => site.Comparison?.Differing > 0)
-            .Select(static site =>
-                $"{site.Name} differs in {site.Comparison!.Differing} rows: raftctl site compare {site.Name}"),
-        .. sites.Items.SelectMany(static site => site.Refused.Select(
-            table => $"{site.Name} does not share {table} with this site. {SiteChecks.RemedyForRejection(site)}")),
-        .. sites.Items.SelectMany(static site => SiteCompareCommand.Skipped(site.Comparison ?? new SiteComparison())
-            .Select(table => $"the last comparison with {site.Name} left out {table}")),
-        .. sites.Unlinked.Select(
-            static name => $"{name} shares tables, and is not linked: raftctl site add {name} URL"),
-        .. sites.Warnings.Select(static warning => $"warning: {warning}"),
-    ];
+        [
+            .. sites
+                .Items.Where(static site => site.Waits is not null)
+                .Select(static site => $"{site.Name} waits: {site.Waits}"),
+            .. sites
+                .Items.Where(static site => site.Comparison?.Differing > 0)
+                .Select(static site =>
+                    $"{site.Name} differs in {site.Comparison!.Differing} rows: raftctl site compare {site.Name}"
+                ),
+            .. sites.Items.SelectMany(static site =>
+                site.Refused.Select(table =>
+                    $"{site.Name} does not share {table} with this site. {SiteChecks.RemedyForRejection(site)}"
+                )
+            ),
+            .. sites.Items.SelectMany(static site =>
+                SiteCompareCommand
+                    .Skipped(site.Comparison ?? new SiteComparison())
+                    .Select(table => $"the last comparison with {site.Name} left out {table}")
+            ),
+            .. sites.Unlinked.Select(static name =>
+                $"{name} shares tables, and is not linked: raftctl site add {name} URL"
+            ),
+            .. sites.Warnings.Select(static warning => $"warning: {warning}"),
+        ];
 
     private static string[] Cells(SiteInfo site) =>
-    [
-        site.Name,
-        StateOf(site),
-        Time(site.LagMs),
-        site.Backlog == 0 ? "0" : string.Create(CultureInfo.InvariantCulture, $"{site.Backlog} ({Time(site.BacklogMs)})"),
-        site.ClockOffsetMs is { } offset ? (offset / 10 / 100m).ToString("+0.00s;-0.00s;0.00s", CultureInfo.InvariantCulture) : "?",
-        site.Tables.Count.ToString(CultureInfo.InvariantCulture),
-        string.Join(',', site.Urls.Select(static url => url.GetLeftPart(UriPartial.Authority))),
-    ];
+        [
+            site.Name,
+            StateOf(site),
+            Time(site.LagMs),
+            site.Backlog == 0
+                ? "0"
+                : string.Create(CultureInfo.InvariantCulture, $"{site.Backlog} ({Time(site.BacklogMs)})"),
+            site.ClockOffsetMs is { } offset
+                ? (offset / 10 / 100m).ToString("+0.00s;-0.00s;0.00s", CultureInfo.InvariantCulture)
+                : "?",
+            site.Tables.Count.ToString(CultureInfo.InvariantCulture),
+            string.Join(',', site.Urls.Select(static url => url.GetLeftPart(UriPartial.Authority))),
+        ];
 
-    private static string StateOf(SiteInfo site) => site switch
-    {
-        { Waits: not null } => "waits",
-        { Copying: { } table } => $"copies {table}",
-        _ when Differs(site) => "differs",
-        { Behind: > 0 } => "catches up",
-        { Comparison: { } now } when now.Round > (now.Here?.Round ?? 0) => "compares",
-        _ => "up to date",
-    };
+    private static string StateOf(SiteInfo site) =>
+        site switch
+        {
+            { Waits: not null } => "waits",
+            { Copying: { } table } => $"copies {table}",
+            _ when Differs(site) => "differs",
+            { Behind: > 0 } => "catches up",
+            { Comparison: { } now } when now.Round > (now.Here?.Round ?? 0) => "compares",
+            _ => "up to date",
+        };
 
     private static string Time(long milliseconds) => Durations.Short(TimeSpan.FromMilliseconds(milliseconds));
 

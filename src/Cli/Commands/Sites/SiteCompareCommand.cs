@@ -24,29 +24,53 @@ internal static class SiteCompareCommand
             Arity = ArgumentArity.ZeroOrOne,
         };
         var command = new Command(
-            "compare", "Compares the shared rows with those of other sites, and repairs them at both ends.") { name };
-        command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
+            "compare",
+            "Compares the shared rows with those of other sites, and repairs them at both ends."
+        )
         {
-            var wanted = context.Parsed.GetValue(name);
-var sites = await client.Sites.ListAsync(context.Cancellation);
-            var names = sites.Items.Select(static site => site.Name)
-                .Where(site => wanted is null || site == wanted).ToList();
-            if (names.Count == 0)
-            {
-                var absent = wanted is null ? "no other site is linked" : $"there is no site '{wanted}'";
-                return context.Fail(ExitCodes.NotFound, "not-found", absent, "'raftctl site list' shows the sites");
-            }
+            name,
+        };
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
+                {
+                    var wanted = context.Parsed.GetValue(name);
+                    var sites = await client.Sites.ListAsync(context.Cancellation);
+                    var names = sites
+                        .Items.Select(static site => site.Name)
+                        .Where(site => wanted is null || site == wanted)
+                        .ToList();
+                    if (names.Count == 0)
+                    {
+                        var absent = wanted is null ? "no other site is linked" : $"there is no site '{wanted}'";
+                        return context.Fail(
+                            ExitCodes.NotFound,
+                            "not-found",
+                            absent,
+                            "'raftctl site list' shows the sites"
+                        );
+                    }
 
-            var comparing = names.ConvertAll(site => CompareAsync(client, site, context.Cancellation));
-            var results = await new ProgressLine(terminal).WhileAsync(
-                Task.WhenAll(comparing),
-                () => $"comparing: {comparing.Count(static site => site.IsCompleted)} of {names.Count} sites done");
-            await terminal.Out.WriteLineAsync(context.Json
-                ? JsonSerializer.Serialize(
-                    await client.Sites.ListAsync(context.Cancellation), CliJson.Readable.SiteList)
-                : string.Join('\n', results.Select(static result => result.Line)));
-            return results.Max(static result => result.ExitCode);
-        }));
+                    var comparing = names.ConvertAll(site => CompareAsync(client, site, context.Cancellation));
+                    var results = await new ProgressLine(terminal).WhileAsync(
+                        Task.WhenAll(comparing),
+                        () =>
+                            $"comparing: {comparing.Count(static site => site.IsCompleted)} of {names.Count} sites done"
+                    );
+                    await terminal.Out.WriteLineAsync(
+                        context.Json
+                            ? JsonSerializer.Serialize(
+                                await client.Sites.ListAsync(context.Cancellation),
+                                CliJson.Readable.SiteList
+                            )
+                            : string.Join('\n', results.Select(static result => result.Line))
+                    );
+                    return results.Max(static result => result.ExitCode);
+                }
+            )
+        );
         return command;
     }
 
@@ -54,7 +78,7 @@ var sites = await client.Sites.ListAsync(context.Cancellation);
     internal static string LineOf(string name, SiteComparison found)
     {
         var here = found.Here ?? new ComparedRows();
-var there = found.There ?? new ComparedRows();
+        var there = found.There ?? new ComparedRows();
         var skipped = Skipped(found);
         var result = found switch
         {
@@ -66,11 +90,13 @@ var there = found.There ?? new ComparedRows();
             ? string.Create(
                 CultureInfo.InvariantCulture,
                 $"{name}: {result}; compared {Math.Max(here.Rows, there.Rows)}, repaired {here.Repaired} here and "
-                + $"{there.Repaired} there")
+                    + $"{there.Repaired} there"
+            )
             : string.Create(
                 CultureInfo.InvariantCulture,
                 $"{name}: compared {here.Rows}, repaired {here.Repaired} here, {here.Left} still differ; its version "
-                + $"does not check for rows that it lacks");
+                    + $"does not check for rows that it lacks"
+            );
         return string.Join('\n', [line, .. skipped.Select(table => $"{name}: not compared: {table}")]);
     }
 
@@ -78,20 +104,27 @@ var there = found.There ?? new ComparedRows();
     internal static List<string> Skipped(SiteComparison found)
     {
         var here = found.Here ?? new ComparedRows();
-var there = found.There ?? new ComparedRows();
-        var named = (here.SkippedTables ?? []).Concat(there.SkippedTables ?? []).DistinctBy(static one => one.Table)
-            .Select(static one => $"{one.Table}, since {one.Why}").ToList();
+        var there = found.There ?? new ComparedRows();
+        var named = (here.SkippedTables ?? [])
+            .Concat(there.SkippedTables ?? [])
+            .DistinctBy(static one => one.Table)
+            .Select(static one => $"{one.Table}, since {one.Why}")
+            .ToList();
         var more = Math.Max(here.Skipped, there.Skipped) - named.Count;
         return more > 0 ? [.. named, $"{more} more"] : named;
     }
 
     /// <summary>Guesses why the other site has not started. It does not report its reason to other sites.</summary>
-    internal static string WhyNotBegun(long backlog) => "it has not begun its part"
+    internal static string WhyNotBegun(long backlog) =>
+        "it has not begun its part"
         + (backlog > 0 ? $", and has yet to apply {backlog} of this site's revisions" : "")
         + ". Its disk may be low, or its link to this site may be down: 'raftctl site list' there says which";
 
     private static async Task<(string Line, int ExitCode)> CompareAsync(
-        RaftClusterClient client, string name, CancellationToken cancellation)
+        RaftClusterClient client,
+        string name,
+        CancellationToken cancellation
+    )
     {
         var round = await client.Sites.CompareAsync(name, cancellation);
         for (var moved = Stopwatch.GetTimestamp(); ; await Task.Delay(_pollInterval, cancellation))

@@ -17,7 +17,7 @@ internal static class DefinitionJson
     internal static List<string> Differences(JsonObject stored, JsonObject specified)
     {
         var before = Flatten(stored);
-var after = Flatten(specified);
+        var after = Flatten(specified);
         var names = before.Keys.Union(after.Keys);
         return [.. names.Where(name => before.GetValueOrDefault(name) != after.GetValueOrDefault(name))];
     }
@@ -53,20 +53,22 @@ var after = Flatten(specified);
             members[$"push.{name}"] = value ?? members.GetValueOrDefault($"push.{name}");
         }
 
-        return members.Where(static member => member.Key is not ("from" or "owner" or "push" or "push.secret"))
+        return members
+            .Where(static member => member.Key is not ("from" or "owner" or "push" or "push.secret"))
             .Select(static member => (member.Key, Text: TextOf(member.Key, member.Value)))
             .Where(static member => member.Text.Length > 0)
             .ToDictionary(static member => member.Key, static member => member.Text);
     }
 
-    private static string TextOf(string name, JsonNode? value) => value switch
-    {
-        null => "",
-        JsonObject headers => string.Join('\n', headers.Select(static one => one.Key.ToUpperInvariant()).Order()),
-        JsonArray list when name == "retries" => $"[{string.Join('\n', list.Select(item => TextOf(name, item)))}]",
-        JsonArray list => string.Join('\n', list.Select(item => TextOf(name, item)).Distinct().Order()),
-        _ when name is "hold" or "claimFor" or "retries" or "push.timeout"
-            && Measures.TryReadTime(value.ToString(), out var time) => time.ToString(),
-        _ => value.ToString(),
-    };
+    private static string TextOf(string name, JsonNode? value) =>
+        value switch
+        {
+            null => "",
+            JsonObject headers => string.Join('\n', headers.Select(static one => one.Key.ToUpperInvariant()).Order()),
+            JsonArray list when name == "retries" => $"[{string.Join('\n', list.Select(item => TextOf(name, item)))}]",
+            JsonArray list => string.Join('\n', list.Select(item => TextOf(name, item)).Distinct().Order()),
+            _ when name is "hold" or "claimFor" or "retries" or "push.timeout"
+                    && Measures.TryReadTime(value.ToString(), out var time) => time.ToString(),
+            _ => value.ToString(),
+        };
 }

@@ -23,12 +23,14 @@ internal static class SubscriptionCommand
                 terminal,
                 globals,
                 new("secret", "Gives a webhook a new signing secret and prints it. The old one signs too for 24 h."),
-                SecretAsync),
+                SecretAsync
+            ),
             Named(
                 terminal,
                 globals,
                 new("delete", "Deletes a subscription, with its progress and dead letters."),
-                DeleteAsync),
+                DeleteAsync
+            ),
         };
 
     /// <summary>Gives a command the subscription's name as its first argument, and its action.</summary>
@@ -36,46 +38,61 @@ internal static class SubscriptionCommand
         Terminal terminal,
         GlobalOptions globals,
         Command command,
-        Func<CommandContext, SubscriptionClient, Task<int>> action)
+        Func<CommandContext, SubscriptionClient, Task<int>> action
+    )
     {
         var name = new Argument<string>("name") { Description = "The subscription's name, as jobs." };
         command.Arguments.Insert(0, name);
-        command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
-        {
-            var subscription = client.Subscriptions[context.Parsed.GetRequiredValue(name)];
-            try
-            {
-                return await action(context, subscription);
-            }
-            catch (RaftClusterException missing) when (missing.Code == "absent")
-            {
-                return Missing(context, subscription);
-            }
-        }));
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
+                {
+                    var subscription = client.Subscriptions[context.Parsed.GetRequiredValue(name)];
+                    try
+                    {
+                        return await action(context, subscription);
+                    }
+                    catch (RaftClusterException missing) when (missing.Code == "absent")
+                    {
+                        return Missing(context, subscription);
+                    }
+                }
+            )
+        );
         return command;
     }
 
     private static Command List(Terminal terminal, GlobalOptions globals)
     {
         var command = new Command(
-            "list", "Lists the subscriptions with state, lag and dead letters; NDJSON with --json.");
-        command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
-        {
-            var list = new ListOutput(context, "subscriptions", SubscriptionText.Headings);
-            foreach (var status in await client.Subscriptions.ListAsync(context.Cancellation))
-            {
-                if (context.Json)
+            "list",
+            "Lists the subscriptions with state, lag and dead letters; NDJSON with --json."
+        );
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
                 {
-                    await terminal.Out.WriteLineAsync(status.Json);
-                    continue;
+                    var list = new ListOutput(context, "subscriptions", SubscriptionText.Headings);
+                    foreach (var status in await client.Subscriptions.ListAsync(context.Cancellation))
+                    {
+                        if (context.Json)
+                        {
+                            await terminal.Out.WriteLineAsync(status.Json);
+                            continue;
+                        }
+
+                        list.Add(SubscriptionText.Cells(status));
+                    }
+
+                    list.End();
+                    return ExitCodes.Ok;
                 }
-
-                list.Add(SubscriptionText.Cells(status));
-            }
-
-            list.End();
-            return ExitCodes.Ok;
-        }));
+            )
+        );
         return command;
     }
 
@@ -87,9 +104,13 @@ internal static class SubscriptionCommand
             HelpName = "revision",
         };
         var dead = new Option<bool>("--dead") { Description = "Delivers the dead letters again." };
-        var command = new Command("replay", "Delivers changes or dead letters again. This also resumes a lost subscription.")
+        var command = new Command(
+            "replay",
+            "Delivers changes or dead letters again. This also resumes a lost subscription."
+        )
         {
-            from, dead,
+            from,
+            dead,
         };
         command.Validators.Add(result =>
         {
@@ -102,24 +123,32 @@ internal static class SubscriptionCommand
                 result.AddError($"--from takes a revision, 0 or now, not '{text}'.");
             }
         });
-        return Named(terminal, globals, command, async (context, subscription) =>
-        {
-            if (context.Parsed.GetValue(from) is not { } text)
+        return Named(
+            terminal,
+            globals,
+            command,
+            async (context, subscription) =>
             {
-                return await PrintStatusAsync(context, await subscription.ReplayDeadLettersAsync(context.Cancellation));
-            }
+                if (context.Parsed.GetValue(from) is not { } text)
+                {
+                    return await PrintStatusAsync(
+                        context,
+                        await subscription.ReplayDeadLettersAsync(context.Cancellation)
+                    );
+                }
 
-            var revision = RevisionOf(text);
-            var moved = await subscription.ReplayAsync(revision, context.Cancellation);
-            var place = revision switch
-            {
-                null => "the next change",
-                0 => "all rows",
-                _ => $"revision {revision}",
-            };
-            await terminal.Out.WriteLineAsync(context.Json ? moved.Json : $"{moved.Name} continues with {place}");
-            return ExitCodes.Ok;
-        });
+                var revision = RevisionOf(text);
+                var moved = await subscription.ReplayAsync(revision, context.Cancellation);
+                var place = revision switch
+                {
+                    null => "the next change",
+                    0 => "all rows",
+                    _ => $"revision {revision}",
+                };
+                await terminal.Out.WriteLineAsync(context.Json ? moved.Json : $"{moved.Name} continues with {place}");
+                return ExitCodes.Ok;
+            }
+        );
     }
 
     private static Command Dead(Terminal terminal, GlobalOptions globals)
@@ -129,28 +158,36 @@ internal static class SubscriptionCommand
         {
             discard,
         };
-        return Named(terminal, globals, command, async (context, subscription) =>
-        {
-            if (context.Parsed.GetValue(discard))
+        return Named(
+            terminal,
+            globals,
+            command,
+            async (context, subscription) =>
             {
-                return await PrintStatusAsync(context, await subscription.DiscardDeadLettersAsync(context.Cancellation));
-            }
-
-            var list = new ListOutput(context, "dead letters", "id", "at", ">attempts", "change", "why");
-            await foreach (var letter in subscription.ListDeadLettersAsync(context.Cancellation))
-            {
-                if (context.Json)
+                if (context.Parsed.GetValue(discard))
                 {
-                    await terminal.Out.WriteLineAsync(letter.Json);
-                    continue;
+                    return await PrintStatusAsync(
+                        context,
+                        await subscription.DiscardDeadLettersAsync(context.Cancellation)
+                    );
                 }
 
-                list.Add(SubscriptionText.Cells(letter));
-            }
+                var list = new ListOutput(context, "dead letters", "id", "at", ">attempts", "change", "why");
+                await foreach (var letter in subscription.ListDeadLettersAsync(context.Cancellation))
+                {
+                    if (context.Json)
+                    {
+                        await terminal.Out.WriteLineAsync(letter.Json);
+                        continue;
+                    }
 
-            list.End();
-            return ExitCodes.Ok;
-        });
+                    list.Add(SubscriptionText.Cells(letter));
+                }
+
+                list.End();
+                return ExitCodes.Ok;
+            }
+        );
     }
 
     private static async Task<int> ShowAsync(CommandContext context, SubscriptionClient subscription)
@@ -187,11 +224,13 @@ internal static class SubscriptionCommand
         return ExitCodes.Ok;
     }
 
-    private static int Missing(CommandContext context, SubscriptionClient subscription) => context.Fail(
-        ExitCodes.NotFound,
-        "not-found",
-        $"there is no subscription '{subscription.Name}'",
-        "'raftctl subscription list' shows those that there are.");
+    private static int Missing(CommandContext context, SubscriptionClient subscription) =>
+        context.Fail(
+            ExitCodes.NotFound,
+            "not-found",
+            $"there is no subscription '{subscription.Name}'",
+            "'raftctl subscription list' shows those that there are."
+        );
 
     private static long? RevisionOf(string text) =>
         long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var revision) ? revision : null;

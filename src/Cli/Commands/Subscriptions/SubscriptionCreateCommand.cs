@@ -43,8 +43,13 @@ internal static class SubscriptionCreateCommand
         ("--on-failure", "what", "onFailure", Shape.Text, "After the last attempt: dead (default), or stop the key."),
         ("--owner", "token", "owner", Shape.Text, "The token that may use it although it only reads (default: yours)."),
         ("--url", "url", "push.url", Shape.Text, "Pushes the events to this webhook. Without it, workers pull them."),
-        ("--header", "header", "push.headers", Shape.Headers,
-            "A header of each push, as 'X-Shop: 7'. May be repeated."),
+        (
+            "--header",
+            "header",
+            "push.headers",
+            Shape.Headers,
+            "A header of each push, as 'X-Shop: 7'. May be repeated."
+        ),
         ("--format", "format", "format", Shape.Text, "The format of pushes: json (default), cloudevents or debezium."),
         ("--most", "number", "push.most", Shape.Number, "The most events in one push (default: 1)."),
         ("--concurrency", "number", "push.concurrency", Shape.Number, "The most pushes at once (default: 16)."),
@@ -64,63 +69,82 @@ internal static class SubscriptionCreateCommand
         };
         var command = new Command(
             "create",
-            "Makes a subscription. Prints a new webhook's signing secret, this once. It is safe to retry.")
+            "Makes a subscription. Prints a new webhook's signing secret, this once. It is safe to retry."
+        )
         {
-            file, change,
+            file,
+            change,
         };
-        var options = Array.ConvertAll(_options, line =>
-        {
-            Option option = line.Shape is Shape.Text or Shape.Number
-                ? new Option<string>(line.Option)
-                : new Option<string[]>(line.Option) { Arity = ArgumentArity.OneOrMore };
-            option.Description = line.Help;
-option.HelpName = line.Value;
-            return option;
-        });
+        var options = Array.ConvertAll(
+            _options,
+            line =>
+            {
+                Option option = line.Shape is Shape.Text or Shape.Number
+                    ? new Option<string>(line.Option)
+                    : new Option<string[]>(line.Option) { Arity = ArgumentArity.OneOrMore };
+                option.Description = line.Help;
+                option.HelpName = line.Value;
+                return option;
+            }
+        );
         Array.ForEach(options, command.Options.Add);
-        return SubscriptionCommand.Named(terminal, globals, command, async (context, subscription) =>
-        {
-            var definition = context.Parsed.GetValue(file) is { } stated
-                ? JsonNode.Parse(
-                    await InputValue.ReadObjectFileAsync(terminal, stated, "The definition", context.Cancellation),
-                    documentOptions: new()
+        return SubscriptionCommand.Named(
+            terminal,
+            globals,
+            command,
+            async (context, subscription) =>
+            {
+                var definition = context.Parsed.GetValue(file) is { } stated
+                    ? JsonNode
+                        .Parse(
+                            await InputValue.ReadObjectFileAsync(
+                                terminal,
+                                stated,
+                                "The definition",
+                                context.Cancellation
+                            ),
+                            documentOptions: new()
+                            {
+                                AllowTrailingCommas = true,
+                                CommentHandling = System.Text.Json.JsonCommentHandling.Skip,
+                            }
+                        )!
+                        .AsObject()
+                    : [];
+                foreach (var (line, option) in _options.Zip(options))
+                {
+                    if (context.Parsed.GetResult(option) is { Tokens.Count: > 0 } given)
                     {
-                        AllowTrailingCommas = true,
-                        CommentHandling = System.Text.Json.JsonCommentHandling.Skip,
-                    })!.AsObject()
-                : [];
-            foreach (var (line, option) in _options.Zip(options))
-            {
-                if (context.Parsed.GetResult(option) is { Tokens.Count: > 0 } given)
-                {
-                    string[] words = [.. given.Tokens.Select(static token => token.Value)];
-                    Set(definition, line.Member, ValueOf(line.Option, line.Shape, words));
+                        string[] words = [.. given.Tokens.Select(static token => token.Value)];
+                        Set(definition, line.Member, ValueOf(line.Option, line.Shape, words));
+                    }
                 }
+
+                if (await subscription.GetAsync(context.Cancellation) is { } status)
+                {
+                    var stored = JsonNode.Parse(status.Json)!["definition"]!.AsObject();
+                    var changed = DefinitionJson.Differences(stored, definition);
+                    if (changed.Count > 0 && !context.Parsed.GetValue(change))
+                    {
+                        return context.Fail(
+                            ExitCodes.PreconditionFailed,
+                            "precondition-failed",
+                            $"subscription '{status.Name}' is there already, and differs in {string.Join(", ", changed)}",
+                            "Add --or-change to change it. That keeps what the options do not specify."
+                        );
+                    }
+
+                    if (context.Parsed.GetValue(file) is null)
+                    {
+                        definition = DefinitionJson.Merge(stored, definition);
+                    }
+                }
+
+                var json = Encoding.UTF8.GetBytes(definition.ToJsonString());
+                await ReportAsync(context, await subscription.DefineAsync(json, context.Cancellation));
+                return ExitCodes.Ok;
             }
-
-            if (await subscription.GetAsync(context.Cancellation) is { } status)
-            {
-                var stored = JsonNode.Parse(status.Json)!["definition"]!.AsObject();
-                var changed = DefinitionJson.Differences(stored, definition);
-                if (changed.Count > 0 && !context.Parsed.GetValue(change))
-                {
-                    return context.Fail(
-                        ExitCodes.PreconditionFailed,
-                        "precondition-failed",
-                        $"subscription '{status.Name}' is there already, and differs in {string.Join(", ", changed)}",
-                        "Add --or-change to change it. That keeps what the options do not specify.");
-                }
-
-                if (context.Parsed.GetValue(file) is null)
-                {
-                    definition = DefinitionJson.Merge(stored, definition);
-                }
-            }
-
-            var json = Encoding.UTF8.GetBytes(definition.ToJsonString());
-            await ReportAsync(context, await subscription.DefineAsync(json, context.Cancellation));
-            return ExitCodes.Ok;
-        });
+        );
     }
 
     private static void Set(JsonObject definition, string member, JsonNode value)
@@ -139,17 +163,22 @@ option.HelpName = line.Value;
         definition[outer]![inner] = value;
     }
 
-    private static JsonNode ValueOf(string option, Shape shape, string[] words) => shape switch
-    {
-        Shape.Text => JsonValue.Create(words[0]),
-        Shape.Number when long.TryParse(words[0], NumberStyles.None, CultureInfo.InvariantCulture, out var number) =>
-            JsonValue.Create(number),
-        Shape.Number => throw new ArgumentException($"{option} takes an integer, not '{words[0]}'."),
-        Shape.Words => ListOf(words.SelectMany(static word =>
-            word.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries))),
-        Shape.Texts => ListOf(words),
-        _ => HeadersOf(words),
-    };
+    private static JsonNode ValueOf(string option, Shape shape, string[] words) =>
+        shape switch
+        {
+            Shape.Text => JsonValue.Create(words[0]),
+            Shape.Number
+                when long.TryParse(words[0], NumberStyles.None, CultureInfo.InvariantCulture, out var number) =>
+                JsonValue.Create(number),
+            Shape.Number => throw new ArgumentException($"{option} takes an integer, not '{words[0]}'."),
+            Shape.Words => ListOf(
+                words.SelectMany(static word =>
+                    word.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries)
+                )
+            ),
+            Shape.Texts => ListOf(words),
+            _ => HeadersOf(words),
+        };
 
     private static JsonArray ListOf(IEnumerable<string> words) =>
         new([.. words.Select(static word => (JsonNode)JsonValue.Create(word))]);
@@ -161,9 +190,10 @@ option.HelpName = line.Value;
         {
             // The message leaves the text out: it may be a secret.
             var parts = line.Split(':', 2, StringSplitOptions.TrimEntries);
-            headers[parts[0]] = parts.Length == 2
-                ? parts[1]
-                : throw new ArgumentException("--header takes a name, a colon and a value, as 'X-Shop: 7'.");
+            headers[parts[0]] =
+                parts.Length == 2
+                    ? parts[1]
+                    : throw new ArgumentException("--header takes a name, a colon and a value, as 'X-Shop: 7'.");
         }
 
         return headers;
@@ -173,7 +203,7 @@ option.HelpName = line.Value;
     private static async Task ReportAsync(CommandContext context, DefinedSubscription defined)
     {
         var terminal = context.Terminal;
-var done = $"{(defined.IsNew ? "made" : "stored")} subscription {defined.Name}";
+        var done = $"{(defined.IsNew ? "made" : "stored")} subscription {defined.Name}";
         if (context.Json || defined.Secret is null)
         {
             await terminal.Out.WriteLineAsync(context.Json ? defined.Json : done);

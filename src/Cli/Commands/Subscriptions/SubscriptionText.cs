@@ -13,15 +13,15 @@ internal static class SubscriptionText
     internal static readonly string[] Headings = ["subscription", "state", ">behind", ">lag", ">dead", "rows", "to"];
 
     internal static string[] Cells(SubscriptionStatus status) =>
-    [
-        status.Name,
-        StateOf(status),
-        Number(status.Lag.Revisions),
-        Time(status.Lag.Seconds),
-        Number(status.Dead),
-        RowText.Escaped(RowsOf(status.Definition)),
-        status.Definition.Push?.Url.GetLeftPart(UriPartial.Authority) ?? "workers",
-    ];
+        [
+            status.Name,
+            StateOf(status),
+            Number(status.Lag.Revisions),
+            Time(status.Lag.Seconds),
+            Number(status.Dead),
+            RowText.Escaped(RowsOf(status.Definition)),
+            status.Definition.Push?.Url.GetLeftPart(UriPartial.Authority) ?? "workers",
+        ];
 
     internal static string[] Cells(DeadLetter letter)
     {
@@ -59,19 +59,26 @@ internal static class SubscriptionText
             ("lag", $"{status.Lag.Revisions} revisions, {Time(status.Lag.Seconds)}"),
             ("events", $"{status.Open} open, {status.Claimed} claimed, {status.Retrying} retrying, {status.Dead} dead"),
             ("dead letters", status.DeadBytes > 0 ? $"{status.DeadBytes} bytes" : null),
-            ("attempts", status.Attempts is { } count
-                ? $"{count.Delivered} delivered, {count.Failed} failed under this leader"
-                : null),
+            (
+                "attempts",
+                status.Attempts is { } count
+                    ? $"{count.Delivered} delivered, {count.Failed} failed under this leader"
+                    : null
+            ),
             ("failing for", status.FailingSeconds is { } failing ? Time(failing) : null),
             ("last failure", status.LastFailure),
-            ("held history", status.Held is { } held
-                ? $"from revision {held.From}: {Time(held.Seconds)} of {Time(held.LimitSeconds)}"
-                : null),
+            (
+                "held history",
+                status.Held is { } held
+                    ? $"from revision {held.From}: {Time(held.Seconds)} of {Time(held.LimitSeconds)}"
+                    : null
+            ),
             ("missed", status.Missed is { } missed ? $"revisions {missed.From} to {missed.To}" : null),
             ("definition", json.RootElement.GetProperty("definition").GetRawText()),
         ];
-        return lines.Where(static line => line.Text is not null)
-            .Select(static line => $"{line.Name,-13} {RowText.Printable(line.Text!)}");
+        return lines
+            .Where(static line => line.Text is not null)
+            .Select(static line => $"{line.Name, -13} {RowText.Printable(line.Text!)}");
     }
 
     internal static string Time(double seconds) => Durations.Short(TimeSpan.FromSeconds(seconds));

@@ -14,10 +14,14 @@ internal static class ColumnText
     {
         var (head, value) = text.Split('=', 2) is [var left, var right] ? (left, right) : (text, null);
         var nullable = head.EndsWith('?');
-        if (head.TrimEnd('?').Split(':') is not [{ Length: > 0 } name, var typeName] || TypeOf(typeName) is not { } type)
+        if (
+            head.TrimEnd('?').Split(':') is not [{ Length: > 0 } name, var typeName]
+            || TypeOf(typeName) is not { } type
+        )
         {
             result.AddError(
-                $"'{text}' is no column; write name:type, name:type? or name:type=default, with type one of string, number, boolean, object, array, any.");
+                $"'{text}' is no column; write name:type, name:type? or name:type=default, with type one of string, number, boolean, object, array, any."
+            );
             return new Column("", ColumnType.Any);
         }
 
@@ -26,19 +30,25 @@ internal static class ColumnText
     }
 
     /// <summary>All columns of a table, as <see cref="Parse"/> reads them.</summary>
-    internal static string Of(TableDefinition table) => table.Columns is { IsDefault: false } columns
-        ? RowText.Printable(string.Join(
-            ' ',
-            columns.Select(
-                column => $"{column.Name}:{NameOf(column.Type)}{(column.Nullable ? "?" : "")}{DefaultOf(column)}")))
-        : "-";
+    internal static string Of(TableDefinition table) =>
+        table.Columns is { IsDefault: false } columns
+            ? RowText.Printable(
+                string.Join(
+                    ' ',
+                    columns.Select(column =>
+                        $"{column.Name}:{NameOf(column.Type)}{(column.Nullable ? "?" : "")}{DefaultOf(column)}"
+                    )
+                )
+            )
+            : "-";
 
-    private static string DefaultOf(Column column) => column.Default switch
-    {
-        null => "",
-        { ValueKind: JsonValueKind.String } text => $"={text.GetString()}",
-        { } json => $"={json.GetRawText()}",
-    };
+    private static string DefaultOf(Column column) =>
+        column.Default switch
+        {
+            null => "",
+            { ValueKind: JsonValueKind.String } text => $"={text.GetString()}",
+            { } json => $"={json.GetRawText()}",
+        };
 
     /// <summary>
     /// Converts a default to JSON. Valid JSON is used as it is, except in a string column, where <c>7</c> is a string
@@ -64,16 +74,18 @@ internal static class ColumnText
         }
     }
 
-    private static ColumnType? TypeOf(string name) => name switch
-    {
-        "string" => ColumnType.Text,
-        "number" => ColumnType.Number,
-        "boolean" => ColumnType.Boolean,
-        "object" => ColumnType.Object,
-        "array" => ColumnType.Array,
-        "any" => ColumnType.Any,
-        _ => null,
-    };
+    private static ColumnType? TypeOf(string name) =>
+        name switch
+        {
+            "string" => ColumnType.Text,
+            "number" => ColumnType.Number,
+            "boolean" => ColumnType.Boolean,
+            "object" => ColumnType.Object,
+            "array" => ColumnType.Array,
+            "any" => ColumnType.Any,
+            _ => null,
+        };
 
-    private static string NameOf(ColumnType type) => type is ColumnType.Text ? "string" : type.ToString().ToLowerInvariant();
+    private static string NameOf(ColumnType type) =>
+        type is ColumnType.Text ? "string" : type.ToString().ToLowerInvariant();
 }

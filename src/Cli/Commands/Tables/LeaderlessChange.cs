@@ -29,8 +29,9 @@ internal sealed class LeaderlessChange
             {
                 result.AddError(
                     $"--leaderless takes w=COUNT, r=COUNT, sloppy and ttl=TIME, separated by commas, not '{part}'. "
-                    + "COUNT may be all. n=COUNT and partitions=COUNT place the table on some of the members. "
-                    + "w=majority, r=majority, sloppy=false and ttl=never restore the defaults.");
+                        + "COUNT may be all. n=COUNT and partitions=COUNT place the table on some of the members. "
+                        + "w=majority, r=majority, sloppy=false and ttl=never restore the defaults."
+                );
                 return null;
             }
 
@@ -53,7 +54,10 @@ internal sealed class LeaderlessChange
     /// </summary>
     internal IEnumerable<string> KeptOf(LeaderlessOptions found)
     {
-        if (SpecifiesQuorums || !(_changes.ContainsKey("w") || _changes.ContainsKey("r") || _changes.ContainsKey("sloppy")))
+        if (
+            SpecifiesQuorums
+            || !(_changes.ContainsKey("w") || _changes.ContainsKey("r") || _changes.ContainsKey("sloppy"))
+        )
         {
             yield break;
         }

@@ -20,26 +20,35 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
         {
             return await new ProgressLine(context.Terminal).WhileAsync(RemoveAsync(), Describe);
         }
-        catch (RaftClusterException failed) when (failed is OutcomeUnknownException or ClusterUnavailableException
-            && _progress is { WaitsFor: [_, ..] } blocked)
+        catch (RaftClusterException failed)
+            when (failed is OutcomeUnknownException or ClusterUnavailableException
+                && _progress is { WaitsFor: [_, ..] } blocked
+            )
         {
             // The leader is reachable, and the last attempt timed out waiting for these members.
             throw new RaftClusterException(
                 $"the removal of {id} waits for {string.Join(", ", blocked.WaitsFor)}: "
-                + string.Join("; ", blocked.Warnings),
+                    + string.Join("; ", blocked.Warnings),
                 Outcome.NotApplied,
                 endpoint: null,
-                inner: failed);
+                inner: failed
+            );
         }
-        catch (RaftClusterException failed) when (failed is OutcomeUnknownException or ClusterUnavailableException
-            && _progress is { } share && !context.Json)
+        catch (RaftClusterException failed)
+            when (failed is OutcomeUnknownException or ClusterUnavailableException
+                && _progress is { } share
+                && !context.Json
+            )
         {
             // The timeout hit during an attempt, so the error does not show the earlier rejections.
-            await context.Terminal.Error.WriteLineAsync(share.Held == 0
-                ? $"raftctl: {id} still hands its last rows over; see 'raftctl table copies TABLE'."
-                : string.Create(
-                    CultureInfo.InvariantCulture,
-                    $"raftctl: {id} still holds {share.Held} partitions; see 'raftctl table placement TABLE'."));
+            await context.Terminal.Error.WriteLineAsync(
+                share.Held == 0
+                    ? $"raftctl: {id} still hands its last rows over; see 'raftctl table copies TABLE'."
+                    : string.Create(
+                        CultureInfo.InvariantCulture,
+                        $"raftctl: {id} still holds {share.Held} partitions; see 'raftctl table placement TABLE'."
+                    )
+            );
             throw;
         }
     }
@@ -47,13 +56,17 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
     private static MemberShare? Find(TablePlacement table, string node) =>
         table.Members.FirstOrDefault(member => member.Node == node);
 
-    private string Describe() => _progress switch
-    {
-        null => $"removing {id}",
-        { WaitsFor: [_, ..] nodes } => $"removing {id}: it waits for {string.Join(", ", nodes)}",
-        { Held: 0 } => $"removing {id}: it hands its last rows over",
-        var share => string.Create(CultureInfo.InvariantCulture, $"removing {id}: it holds {share.Held} partitions"),
-    };
+    private string Describe() =>
+        _progress switch
+        {
+            null => $"removing {id}",
+            { WaitsFor: [_, ..] nodes } => $"removing {id}: it waits for {string.Join(", ", nodes)}",
+            { Held: 0 } => $"removing {id}: it hands its last rows over",
+            var share => string.Create(
+                CultureInfo.InvariantCulture,
+                $"removing {id}: it holds {share.Held} partitions"
+            ),
+        };
 
     private async Task<MembershipInfo> RemoveAsync()
     {
@@ -72,8 +85,13 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
             {
                 return await removing;
             }
-            catch (RaftClusterException failed) when (!context.IsTimeoutSpecified
-                && failed is OutcomeUnknownException or ClusterUnavailableException or { Code: "change-in-progress" })
+            catch (RaftClusterException failed)
+                when (!context.IsTimeoutSpecified
+                    && failed
+                        is OutcomeUnknownException
+                            or ClusterUnavailableException
+                            or { Code: "change-in-progress" }
+                )
             {
                 // The client retries a rejected removal, so its last attempt may end in any of these ways.
                 await PollAsync();
@@ -90,14 +108,21 @@ internal sealed class MemberRemoval(CommandContext context, RaftClusterClient cl
         try
         {
             var tables = await client.Tables.ListAsync(cancellation: context.Cancellation);
-            var placed = await Task.WhenAll(tables.Where(table => table.Leaderless?.Partitions is not null)
-                .Select(table => client.Tables.GetPlacementAsync(table.Name!, context.Cancellation)));
+            var placed = await Task.WhenAll(
+                tables
+                    .Where(table => table.Leaderless?.Partitions is not null)
+                    .Select(table => client.Tables.GetPlacementAsync(table.Name!, context.Cancellation))
+            );
             var drained = Array.FindAll(placed, table => Find(table, id) is { Weight: 0 });
-            _progress = drained.Length == 0 ? null : new Share(
-                drained.Sum(table => Find(table, id)!.Partitions),
-                Array.Exists(drained, table => table.Moving > 0 && Find(table, id)!.Partitions > 0),
-                [.. drained.SelectMany(table => table.WaitsFor ?? []).Distinct()],
-                [.. drained.SelectMany(table => table.Warnings).Distinct()]);
+            _progress =
+                drained.Length == 0
+                    ? null
+                    : new Share(
+                        drained.Sum(table => Find(table, id)!.Partitions),
+                        Array.Exists(drained, table => table.Moving > 0 && Find(table, id)!.Partitions > 0),
+                        [.. drained.SelectMany(table => table.WaitsFor ?? []).Distinct()],
+                        [.. drained.SelectMany(table => table.Warnings).Distinct()]
+                    );
         }
         catch (RaftClusterException)
         {

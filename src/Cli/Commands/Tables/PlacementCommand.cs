@@ -16,8 +16,7 @@ internal static class PlacementCommand
     internal static Command Create(Terminal terminal, GlobalOptions globals) =>
         new("placement", "Pauses and resumes the moves of partitions, in all placed tables.")
         {
-            Switch(terminal, globals, "pause", "Starts no new moves. Running moves still finish.",
-                isPaused: true),
+            Switch(terminal, globals, "pause", "Starts no new moves. Running moves still finish.", isPaused: true),
             Switch(terminal, globals, "resume", "Lets partitions move again, also after a recovery.", isPaused: false),
         };
 
@@ -30,77 +29,115 @@ internal static class PlacementCommand
                 "Waits until nothing is left to move. It fails when moves are paused, or after a specified --timeout.",
         };
         var command = new Command("placement", "Shows where the partitions of a placed table are.") { name, wait };
-        command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
-        {
-            var table = context.Parsed.GetRequiredValue(name);
-var waits = context.Parsed.GetValue(wait);
-            var placement = await client.Tables.GetPlacementAsync(table, context.Cancellation);
-            placement = waits ? await WaitUntilSettledAsync(context, client, placement) : placement;
-            await ShowAsync(context, placement);
-            return waits && !placement.Settled ? ExitCodes.Unavailable : ExitCodes.Ok;
-        }));
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
+                {
+                    var table = context.Parsed.GetRequiredValue(name);
+                    var waits = context.Parsed.GetValue(wait);
+                    var placement = await client.Tables.GetPlacementAsync(table, context.Cancellation);
+                    placement = waits ? await WaitUntilSettledAsync(context, client, placement) : placement;
+                    await ShowAsync(context, placement);
+                    return waits && !placement.Settled ? ExitCodes.Unavailable : ExitCodes.Ok;
+                }
+            )
+        );
         return command;
     }
 
     internal static Command Holders(Terminal terminal, GlobalOptions globals)
     {
         var name = Name();
-var key = new Argument<string>("key") { Description = "The row's key." };
+        var key = new Argument<string>("key") { Description = "The row's key." };
         var command = new Command("holders", "Shows which members hold a key of a placed table.") { name, key };
-        command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
-        {
-            var found = await client.Tables.GetHoldersAsync(
-                context.Parsed.GetRequiredValue(name), context.Parsed.GetRequiredValue(key), context.Cancellation);
-            await terminal.Out.WriteLineAsync(context.Json
-                ? JsonSerializer.Serialize(found, CliJson.Readable.RowHolders)
-                : string.Create(
-                    CultureInfo.InvariantCulture, $"partition {found.Partition}: {string.Join(", ", found.Holders)}")
-                    + (found.Next.Count > 0 ? $"; moves to {string.Join(", ", found.Next)}" : "")
-                    + (found.StandIns.Count > 0 ? $"; stand-ins {string.Join(", ", found.StandIns)}" : ""));
-            return ExitCodes.Ok;
-        }));
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
+                {
+                    var found = await client.Tables.GetHoldersAsync(
+                        context.Parsed.GetRequiredValue(name),
+                        context.Parsed.GetRequiredValue(key),
+                        context.Cancellation
+                    );
+                    await terminal.Out.WriteLineAsync(
+                        context.Json
+                            ? JsonSerializer.Serialize(found, CliJson.Readable.RowHolders)
+                            : string.Create(
+                                CultureInfo.InvariantCulture,
+                                $"partition {found.Partition}: {string.Join(", ", found.Holders)}"
+                            )
+                                + (found.Next.Count > 0 ? $"; moves to {string.Join(", ", found.Next)}" : "")
+                                + (found.StandIns.Count > 0 ? $"; stand-ins {string.Join(", ", found.StandIns)}" : "")
+                    );
+                    return ExitCodes.Ok;
+                }
+            )
+        );
         return command;
     }
 
     private static Command Switch(
-        Terminal terminal, GlobalOptions globals, string name, string description, bool isPaused)
+        Terminal terminal,
+        GlobalOptions globals,
+        string name,
+        string description,
+        bool isPaused
+    )
     {
         var command = new Command(name, description);
-        command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
-        {
-            await (isPaused
-                ? client.Tables.PauseMovesAsync(context.Cancellation)
-                : client.Tables.ResumeMovesAsync(context.Cancellation));
-            var (json, text) = isPaused
-                ? ("""{"paused":true}""", "moves are paused")
-                : ("""{"paused":false}""", "moves go on");
-            await terminal.Out.WriteLineAsync(context.Json ? json : text);
-            return ExitCodes.Ok;
-        }));
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
+                {
+                    await (
+                        isPaused
+                            ? client.Tables.PauseMovesAsync(context.Cancellation)
+                            : client.Tables.ResumeMovesAsync(context.Cancellation)
+                    );
+                    var (json, text) = isPaused
+                        ? ("""{"paused":true}""", "moves are paused")
+                        : ("""{"paused":false}""", "moves go on");
+                    await terminal.Out.WriteLineAsync(context.Json ? json : text);
+                    return ExitCodes.Ok;
+                }
+            )
+        );
         return command;
     }
 
     private static async Task<TablePlacement> WaitUntilSettledAsync(
-        CommandContext context, RaftClusterClient client, TablePlacement placement)
+        CommandContext context,
+        RaftClusterClient client,
+        TablePlacement placement
+    )
     {
         var terminal = context.Terminal;
-var time = context.Terminal.Time;
+        var time = context.Terminal.Time;
         var begun = time.GetTimestamp();
-var reportedAt = time.GetTimestamp();
+        var reportedAt = time.GetTimestamp();
         var progress = new ProgressLine(terminal);
-var warned = new HashSet<string>();
-var max = 1;
+        var warned = new HashSet<string>();
+        var max = 1;
         try
         {
-            while (placement is not ({ Settled: true } or { Paused: true, Moving: 0 })
-                && !(context.IsTimeoutSpecified && time.GetElapsedTime(begun) > context.Timeout))
+            while (
+                placement is not ({ Settled: true } or { Paused: true, Moving: 0 })
+                && !(context.IsTimeoutSpecified && time.GetElapsedTime(begun) > context.Timeout)
+            )
             {
                 var moving = placement.Moving;
-var waiting = placement.Waiting;
+                var waiting = placement.Waiting;
                 max = Math.Max(max, moving + waiting);
                 var percent = 100 * (max - moving - waiting) / max;
-                progress.Show(
-                    seconds => $"{percent,3} %, {moving,4} partitions move, {waiting,4} wait, {(long)seconds} s");
+                progress.Show(seconds =>
+                    $"{percent, 3} %, {moving, 4} partitions move, {waiting, 4} wait, {(long)seconds} s"
+                );
                 if (time.GetElapsedTime(reportedAt) > _betweenLines && !context.Json)
                 {
                     reportedAt = time.GetTimestamp();
@@ -124,7 +161,11 @@ var waiting = placement.Waiting;
     /// once.
     /// </summary>
     private static async Task ReportProgressAsync(
-        Terminal terminal, ProgressLine progress, TablePlacement placement, HashSet<string> warned)
+        Terminal terminal,
+        ProgressLine progress,
+        TablePlacement placement,
+        HashSet<string> warned
+    )
     {
         if (!terminal.IsInteractive)
         {
@@ -142,7 +183,8 @@ var waiting = placement.Waiting;
         if (context.Json)
         {
             await context.Terminal.Out.WriteLineAsync(
-                JsonSerializer.Serialize(placement, CliJson.Readable.TablePlacement));
+                JsonSerializer.Serialize(placement, CliJson.Readable.TablePlacement)
+            );
             return;
         }
 
@@ -150,8 +192,12 @@ var waiting = placement.Waiting;
         foreach (var member in placement.Members)
         {
             list.Add([
-                member.Node, member.Zone, Numbers.Format(member.Weight), Numbers.Format(member.Partitions),
-                Numbers.Format(member.Incoming)]);
+                member.Node,
+                member.Zone,
+                Numbers.Format(member.Weight),
+                Numbers.Format(member.Partitions),
+                Numbers.Format(member.Incoming),
+            ]);
         }
 
         list.End();
@@ -164,10 +210,14 @@ var waiting = placement.Waiting;
 
     private static string Summary(TablePlacement placement) =>
         string.Create(
-            CultureInfo.InvariantCulture, $"{placement.Table}: n = {placement.N}, {placement.Partitions} partitions, ")
-        + (placement.Settled
-            ? "settled"
-            : string.Create(CultureInfo.InvariantCulture, $"{placement.Moving} move, {placement.Waiting} wait"))
+            CultureInfo.InvariantCulture,
+            $"{placement.Table}: n = {placement.N}, {placement.Partitions} partitions, "
+        )
+        + (
+            placement.Settled
+                ? "settled"
+                : string.Create(CultureInfo.InvariantCulture, $"{placement.Moving} move, {placement.Waiting} wait")
+        )
         + (placement.Paused ? "; moves are paused" : "");
 
     private static Argument<string> Name() => new("name") { Description = "The table's name." };

@@ -27,7 +27,8 @@ internal sealed class QuorumOptionsOf
     {
         _copies = new Option<Quorum?>(writes ? "--w" : "--r")
         {
-            Description = $"In a table without a leader: how many {(writes ? "disks must have the write" : "replicas must respond")}: a number, majority or all. Default: as the table says.",
+            Description =
+                $"In a table without a leader: how many {(writes ? "disks must have the write" : "replicas must respond")}: a number, majority or all. Default: as the table says.",
             HelpName = "copies",
             CustomParser = Parse,
         };
@@ -39,19 +40,32 @@ internal sealed class QuorumOptionsOf
         }
     }
 
-    internal ReadOptions Onto(ReadOptions read, ParseResult parsed) => read with { R = parsed.GetValue(_copies), Sloppy = Sloppy(parsed) };
+    internal ReadOptions Onto(ReadOptions read, ParseResult parsed) =>
+        read with
+        {
+            R = parsed.GetValue(_copies),
+            Sloppy = Sloppy(parsed),
+        };
 
     internal WriteOptions Onto(WriteOptions write, ParseResult parsed) =>
-        write with { W = parsed.GetValue(_copies), Sloppy = Sloppy(parsed), Resolve = parsed.GetValue(_resolve) };
+        write with
+        {
+            W = parsed.GetValue(_copies),
+            Sloppy = Sloppy(parsed),
+            Resolve = parsed.GetValue(_resolve),
+        };
 
-    private bool? Sloppy(ParseResult parsed) => parsed.GetResult(_sloppy) is { Implicit: false } ? parsed.GetValue(_sloppy) : null;
+    private bool? Sloppy(ParseResult parsed) =>
+        parsed.GetResult(_sloppy) is { Implicit: false } ? parsed.GetValue(_sloppy) : null;
 
     private static Quorum? Parse(ArgumentResult result)
     {
         var text = result.Tokens[0].Value;
-        Quorum? quorum = text == "all" ? Quorum.All
+        Quorum? quorum =
+            text == "all" ? Quorum.All
             : text is "majority" or "quorum" ? Quorum.Majority
-            : int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var count) && count > 0 ? Quorum.FromInt32(count)
+            : int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var count) && count > 0
+                ? Quorum.FromInt32(count)
             : null;
         if (quorum is null)
         {

@@ -17,34 +17,45 @@ internal static class ReplicasCommand
     {
         var name = Name();
         var command = new Command("copies", "Shows what each node has of a table without a leader.") { name };
-        command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
-        {
-            var table = context.Parsed.GetRequiredValue(name);
-            var first = await client.Tables.GetCopiesAsync(table, context.Cancellation);
-            var replicas = first;
-            if (Differ(first.Copies, static replica => replica.Hash))
-            {
-                await Task.Delay(_settling, terminal.Time, context.Cancellation);
-                replicas = await client.Tables.GetCopiesAsync(table, context.Cancellation);
-            }
-
-            var list = new ListOutput(context, "replicas", "node", "replica");
-            foreach (var replica in replicas.Copies)
-            {
-                if (context.Json)
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
                 {
-                    await terminal.Out.WriteLineAsync(JsonSerializer.Serialize(replica, CliJson.Readable.TableCopy));
-                }
-                else
-                {
-                    list.Add([replica.Node, Describe(replica) + (replica.Strays > 0 ? $", {replica.Strays} strays" : "")]);
-                }
-            }
+                    var table = context.Parsed.GetRequiredValue(name);
+                    var first = await client.Tables.GetCopiesAsync(table, context.Cancellation);
+                    var replicas = first;
+                    if (Differ(first.Copies, static replica => replica.Hash))
+                    {
+                        await Task.Delay(_settling, terminal.Time, context.Cancellation);
+                        replicas = await client.Tables.GetCopiesAsync(table, context.Cancellation);
+                    }
 
-            list.End();
-            var code = await ReportDifferencesAsync(terminal, table, first.Copies, replicas.Copies);
-            return replicas.Copies.All(replica => replica.Answers) ? code : ExitCodes.Unavailable;
-        }));
+                    var list = new ListOutput(context, "replicas", "node", "replica");
+                    foreach (var replica in replicas.Copies)
+                    {
+                        if (context.Json)
+                        {
+                            await terminal.Out.WriteLineAsync(
+                                JsonSerializer.Serialize(replica, CliJson.Readable.TableCopy)
+                            );
+                        }
+                        else
+                        {
+                            list.Add([
+                                replica.Node,
+                                Describe(replica) + (replica.Strays > 0 ? $", {replica.Strays} strays" : ""),
+                            ]);
+                        }
+                    }
+
+                    list.End();
+                    var code = await ReportDifferencesAsync(terminal, table, first.Copies, replicas.Copies);
+                    return replicas.Copies.All(replica => replica.Answers) ? code : ExitCodes.Unavailable;
+                }
+            )
+        );
         return command;
     }
 
@@ -53,43 +64,62 @@ internal static class ReplicasCommand
         var name = Name();
         var acceptsLoss = new Option<bool>("--accept-loss")
         {
-            Description = "Declares the replicas complete afterwards. Use it when a majority of the disks were lost: writes that only those had are gone.",
+            Description =
+                "Declares the replicas complete afterwards. Use it when a majority of the disks were lost: writes that only those had are gone.",
         };
         var command = new Command(
-            "compare", "Compares a node's replica of a table without a leader with the others, and repairs the differences. Nodes do this automatically once an hour.")
+            "compare",
+            "Compares a node's replica of a table without a leader with the others, and repairs the differences. Nodes do this automatically once an hour."
+        )
         {
-            name, acceptsLoss,
+            name,
+            acceptsLoss,
         };
-        command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
-        {
-            var table = context.Parsed.GetRequiredValue(name);
-            var comparing = context.Parsed.GetValue(acceptsLoss)
-                ? client.Tables.AcceptLossAsync(table, context.Cancellation)
-                : client.Tables.CompareAsync(table, context.Cancellation);
-            var compared = await new ProgressLine(terminal).WhileAsync(comparing, static () => "comparing replicas");
-            var list = new ListOutput(context, "other replicas", "nodes", "result");
-            foreach (var replica in compared.Compared)
-            {
-                if (context.Json)
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
                 {
-                    await terminal.Out.WriteLineAsync(JsonSerializer.Serialize(replica, CliJson.Readable.ComparedCopy));
-                    continue;
+                    var table = context.Parsed.GetRequiredValue(name);
+                    var comparing = context.Parsed.GetValue(acceptsLoss)
+                        ? client.Tables.AcceptLossAsync(table, context.Cancellation)
+                        : client.Tables.CompareAsync(table, context.Cancellation);
+                    var compared = await new ProgressLine(terminal).WhileAsync(
+                        comparing,
+                        static () => "comparing replicas"
+                    );
+                    var list = new ListOutput(context, "other replicas", "nodes", "result");
+                    foreach (var replica in compared.Compared)
+                    {
+                        if (context.Json)
+                        {
+                            await terminal.Out.WriteLineAsync(
+                                JsonSerializer.Serialize(replica, CliJson.Readable.ComparedCopy)
+                            );
+                            continue;
+                        }
+
+                        var counts = $"{replica.Rows} rows, {replica.Fetched} fetched, {replica.Sent} sent";
+                        list.Add([
+                            $"{compared.Node} and {replica.Node}",
+                            replica.Whole ? counts : $"not finished, {counts}",
+                        ]);
+                    }
+
+                    list.End();
+                    if (context.Parsed.GetValue(acceptsLoss))
+                    {
+                        await terminal.Error.WriteLineAsync(
+                            "Writes that only the lost disks had are gone, so rows whose deletes only they had are back. "
+                                + "A disk that returns sets its rows aside, and 'raftctl doctor' names the file."
+                        );
+                    }
+
+                    return compared.Compared.All(replica => replica.Whole) ? ExitCodes.Ok : ExitCodes.Unavailable;
                 }
-
-                var counts = $"{replica.Rows} rows, {replica.Fetched} fetched, {replica.Sent} sent";
-                list.Add([$"{compared.Node} and {replica.Node}", replica.Whole ? counts : $"not finished, {counts}"]);
-            }
-
-            list.End();
-            if (context.Parsed.GetValue(acceptsLoss))
-            {
-                await terminal.Error.WriteLineAsync(
-                    "Writes that only the lost disks had are gone, so rows whose deletes only they had are back. "
-                    + "A disk that returns sets its rows aside, and 'raftctl doctor' names the file.");
-            }
-
-            return compared.Compared.All(replica => replica.Whole) ? ExitCodes.Ok : ExitCodes.Unavailable;
-        }));
+            )
+        );
         return command;
     }
 
@@ -98,7 +128,11 @@ internal static class ReplicasCommand
     /// it.
     /// </summary>
     private static async Task<int> ReportDifferencesAsync(
-        Terminal terminal, string table, IReadOnlyList<TableCopy> before, IReadOnlyList<TableCopy> now)
+        Terminal terminal,
+        string table,
+        IReadOnlyList<TableCopy> before,
+        IReadOnlyList<TableCopy> now
+    )
     {
         if (!Differ(now, static replica => replica.Hash))
         {
@@ -106,20 +140,21 @@ internal static class ReplicasCommand
         }
 
         var code = ExitCodes.ReplicasDiffer;
-var why = "and none of them is changing";
+        var why = "and none of them is changing";
         if (!before.Select(static replica => replica.Hash).SequenceEqual(now.Select(static replica => replica.Hash)))
         {
             code = ExitCodes.Ok;
-why = "but they are changing, so writes on their way may be the cause";
+            why = "but they are changing, so writes on their way may be the cause";
         }
         else if (!Differ(now, static replica => replica.Rows) && Differ(now, static replica => replica.Deleted))
         {
             code = ExitCodes.Ok;
-why = "but removed rows that only some remember may be the cause";
+            why = "but removed rows that only some remember may be the cause";
         }
 
         await terminal.Error.WriteLineAsync(
-            $"The replicas differ, {why}. 'raftctl table compare {table}' finds and repairs what a replica lacks.");
+            $"The replicas differ, {why}. 'raftctl table compare {table}' finds and repairs what a replica lacks."
+        );
         return code;
     }
 
@@ -129,13 +164,18 @@ why = "but removed rows that only some remember may be the cause";
     private static bool Differ<T>(IReadOnlyList<TableCopy> replicas, Func<TableCopy, T> part) =>
         replicas.Where(static replica => replica is { Answers: true, Strays: null }).DistinctBy(part).Count() > 1;
 
-    private static string Describe(TableCopy replica) => replica.Answers
-        ? string.Create(
-            CultureInfo.InvariantCulture,
-            $"{replica.Rows} rows, {replica.Deleted} removed{HashOf(replica)}"
-            + $"{(replica.Complete == false ? ", is being filled by the other nodes" : "")}"
-            + $"{(replica.Waiting > 0 ? $", {replica.Waiting} on their way" : "")}")
-        : string.Create(CultureInfo.InvariantCulture, $"does not respond{(replica.Waiting > 0 ? $", {replica.Waiting} rows wait for it" : "")}");
+    private static string Describe(TableCopy replica) =>
+        replica.Answers
+            ? string.Create(
+                CultureInfo.InvariantCulture,
+                $"{replica.Rows} rows, {replica.Deleted} removed{HashOf(replica)}"
+                    + $"{(replica.Complete == false ? ", is being filled by the other nodes" : "")}"
+                    + $"{(replica.Waiting > 0 ? $", {replica.Waiting} on their way" : "")}"
+            )
+            : string.Create(
+                CultureInfo.InvariantCulture,
+                $"does not respond{(replica.Waiting > 0 ? $", {replica.Waiting} rows wait for it" : "")}"
+            );
 
     /// <summary>The members of a placed table have different rows, so their hashes say nothing.</summary>
     private static string HashOf(TableCopy replica) => replica.Strays is null ? $", hash {replica.Hash}" : "";

@@ -14,36 +14,59 @@ internal static class RowChangeCommands
     internal static Command Add(Terminal terminal, GlobalOptions globals)
     {
         var column = new Argument<string>("column") { Description = "A column that is merged as a sum." };
-        var by = new Argument<decimal>(
-            "by")
-        { Description = "The amount, as 1 or -0.5.", CustomParser = AddCommand.Number };
+        var by = new Argument<decimal>("by")
+        {
+            Description = "The amount, as 1 or -0.5.",
+            CustomParser = AddCommand.Number,
+        };
         var command = new Command(
-            "add", "Adds to a sum of a row without a leader, and prints the sum. It never sends the request twice.");
-        return Complete(terminal, globals, command, [column, by],
-            parsed => RowChange.Add(parsed.GetRequiredValue(column), parsed.GetValue(by)));
+            "add",
+            "Adds to a sum of a row without a leader, and prints the sum. It never sends the request twice."
+        );
+        return Complete(
+            terminal,
+            globals,
+            command,
+            [column, by],
+            parsed => RowChange.Add(parsed.GetRequiredValue(column), parsed.GetValue(by))
+        );
     }
 
     internal static Command AddElement(Terminal terminal, GlobalOptions globals) =>
-        OfElement(terminal, globals, new("add-element", "Adds an element to a set of a row without a leader."),
-            RowChange.AddElement);
+        OfElement(
+            terminal,
+            globals,
+            new("add-element", "Adds an element to a set of a row without a leader."),
+            RowChange.AddElement
+        );
 
     internal static Command RemoveElement(Terminal terminal, GlobalOptions globals) =>
-        OfElement(terminal, globals, new("remove-element", "Removes an element from a set of a row without a leader."),
-            RowChange.RemoveElement);
+        OfElement(
+            terminal,
+            globals,
+            new("remove-element", "Removes an element from a set of a row without a leader."),
+            RowChange.RemoveElement
+        );
 
     internal static Command Touch(Terminal terminal, GlobalOptions globals) =>
-        Complete(terminal, globals, new("touch", "Moves the expiry of a row without a leader, and writes no value."),
-            [], change: null);
+        Complete(
+            terminal,
+            globals,
+            new("touch", "Moves the expiry of a row without a leader, and writes no value."),
+            [],
+            change: null
+        );
 
     /// <summary>The option for a row's time to live, which may be <c>never</c>.</summary>
-    internal static Option<TimeSpan?> Ttl() => new("--ttl")
-    {
-        Description =
-            "The row expires after this time, as 30s. In a table without a leader, never overrides the table's "
-            + "default.",
-        HelpName = "time",
-        CustomParser = ParseTtl,
-    };
+    internal static Option<TimeSpan?> Ttl() =>
+        new("--ttl")
+        {
+            Description =
+                "The row expires after this time, as 30s. In a table without a leader, never overrides the table's "
+                + "default.",
+            HelpName = "time",
+            CustomParser = ParseTtl,
+        };
 
     private static TimeSpan? ParseTtl(ArgumentResult result) =>
         result.Tokens is [var only] && only.Value.Equals("never", StringComparison.OrdinalIgnoreCase)
@@ -51,13 +74,21 @@ internal static class RowChangeCommands
             : Durations.ParseAge(result);
 
     private static Command OfElement(
-        Terminal terminal, GlobalOptions globals, Command command, Func<string, JsonElement, RowChange> change)
+        Terminal terminal,
+        GlobalOptions globals,
+        Command command,
+        Func<string, JsonElement, RowChange> change
+    )
     {
         var column = new Argument<string>("column") { Description = "A column that is merged as a set." };
         var element = new Argument<string>("element") { Description = "The element: JSON, or else a string." };
         return Complete(
-            terminal, globals, command, [column, element],
-            parsed => change(parsed.GetRequiredValue(column), Read(parsed.GetRequiredValue(element))));
+            terminal,
+            globals,
+            command,
+            [column, element],
+            parsed => change(parsed.GetRequiredValue(column), Read(parsed.GetRequiredValue(element)))
+        );
     }
 
     private static JsonElement Read(string element)
@@ -74,12 +105,16 @@ internal static class RowChangeCommands
 
     /// <summary>Gives a command its row, its options and its action. Without a change it moves the expiry.</summary>
     private static Command Complete(
-        Terminal terminal, GlobalOptions globals, Command command, Argument[] arguments,
-        Func<ParseResult, RowChange>? change)
+        Terminal terminal,
+        GlobalOptions globals,
+        Command command,
+        Argument[] arguments,
+        Func<ParseResult, RowChange>? change
+    )
     {
         var table = RowCommand.TableName();
-var key = RowCommand.Key();
-var ttl = Ttl();
+        var key = RowCommand.Key();
+        var ttl = Ttl();
         foreach (var argument in (Argument[])[table, key, .. arguments])
         {
             command.Add(argument);
@@ -87,27 +122,47 @@ var ttl = Ttl();
 
         command.Add(ttl);
         var quorum = new QuorumOptionsOf(command, writes: true);
-        command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
-        {
-            var rows = client.Table(context.Parsed.GetRequiredValue(table));
-var name = context.Parsed.GetRequiredValue(key);
-            var options = quorum.Onto(new WriteOptions { TimeToLive = context.Parsed.GetValue(ttl) }, context.Parsed);
-            var result = await (change is null
-                ? rows.TouchAsync(name, options: options, cancellation: context.Cancellation)
-                : rows.ChangeAsync(name, [change(context.Parsed)], options, context.Cancellation));
-            if (result is not PutResult.Written { Sums: [var sum] } written)
-            {
-                return await WriteReport.PutAsync(
-                    context, name, options, result, change is null ? "touched" : "changed");
-            }
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
+                {
+                    var rows = client.Table(context.Parsed.GetRequiredValue(table));
+                    var name = context.Parsed.GetRequiredValue(key);
+                    var options = quorum.Onto(
+                        new WriteOptions { TimeToLive = context.Parsed.GetValue(ttl) },
+                        context.Parsed
+                    );
+                    var result = await (
+                        change is null
+                            ? rows.TouchAsync(name, options: options, cancellation: context.Cancellation)
+                            : rows.ChangeAsync(name, [change(context.Parsed)], options, context.Cancellation)
+                    );
+                    if (result is not PutResult.Written { Sums: [var sum] } written)
+                    {
+                        return await WriteReport.PutAsync(
+                            context,
+                            name,
+                            options,
+                            result,
+                            change is null ? "touched" : "changed"
+                        );
+                    }
 
-            context.Outcome = Outcome.Applied;
-            await terminal.Out.WriteLineAsync(context.Json
-                ? JsonSerializer.Serialize(
-                    new AddLine(name, sum, written.Revision, written.Version), CliJson.Readable.AddLine)
-                : sum.GetRawText());
-            return ExitCodes.Ok;
-        }));
+                    context.Outcome = Outcome.Applied;
+                    await terminal.Out.WriteLineAsync(
+                        context.Json
+                            ? JsonSerializer.Serialize(
+                                new AddLine(name, sum, written.Revision, written.Version),
+                                CliJson.Readable.AddLine
+                            )
+                            : sum.GetRawText()
+                    );
+                    return ExitCodes.Ok;
+                }
+            )
+        );
         return command;
     }
 }

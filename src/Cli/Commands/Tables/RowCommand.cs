@@ -7,78 +7,109 @@ namespace RaftCluster.Cli;
 /// <summary><c>raftctl row</c>: the JSON rows of a table.</summary>
 internal static class RowCommand
 {
-    internal static Command Create(Terminal terminal, GlobalOptions globals) => new(
-        "row",
-        "Reads and writes the JSON rows of a table.\n\n"
-        + "  raftctl row put users 1 '{\"name\":\"Ada\"}'\n"
-        + "  raftctl row patch users 1 '{\"email\":\"ada@example.com\"}'\n"
-        + "  raftctl row list users --where name:eq:Ada --where logins:ge:1")
-    {
-        Get(terminal, globals),
-        Put(terminal, globals),
-        Patch(terminal, globals),
-        RowChangeCommands.Add(terminal, globals),
-        RowChangeCommands.AddElement(terminal, globals),
-        RowChangeCommands.RemoveElement(terminal, globals),
-        RowChangeCommands.Touch(terminal, globals),
-        Insert(terminal, globals),
-        Delete(terminal, globals),
-        List(terminal, globals),
-    };
+    internal static Command Create(Terminal terminal, GlobalOptions globals) =>
+        new(
+            "row",
+            "Reads and writes the JSON rows of a table.\n\n"
+                + "  raftctl row put users 1 '{\"name\":\"Ada\"}'\n"
+                + "  raftctl row patch users 1 '{\"email\":\"ada@example.com\"}'\n"
+                + "  raftctl row list users --where name:eq:Ada --where logins:ge:1"
+        )
+        {
+            Get(terminal, globals),
+            Put(terminal, globals),
+            Patch(terminal, globals),
+            RowChangeCommands.Add(terminal, globals),
+            RowChangeCommands.AddElement(terminal, globals),
+            RowChangeCommands.RemoveElement(terminal, globals),
+            RowChangeCommands.Touch(terminal, globals),
+            Insert(terminal, globals),
+            Delete(terminal, globals),
+            List(terminal, globals),
+        };
 
     private static Command Get(Terminal terminal, GlobalOptions globals)
     {
         var table = TableName();
-var key = Key();
+        var key = Key();
         var command = new Command(
-            "get", "Prints a row's JSON; with --json also its revision, version, lease and time left.") { table, key };
-        var read = new ReadOptionsOf(command);
-var quorum = new QuorumOptionsOf(command, writes: false);
-        command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
+            "get",
+            "Prints a row's JSON; with --json also its revision, version, lease and time left."
+        )
         {
-            var name = context.Parsed.GetRequiredValue(key);
-            var found = await Rows(context, client, table).GetAsync(
-                name, quorum.Onto(read.From(context.Parsed), context.Parsed), context.Cancellation);
-            var (row, source) = found;
-            if (context.Json)
-            {
-                var line = row is null
-                    ? new JsonRowLine(name, Found: false, Context: found.Context)
-                    : RowText.JsonLine(row, withValue: true, source);
-                await terminal.Out.WriteLineAsync(JsonSerializer.Serialize(line, CliJson.Readable.JsonRowLine));
-                return row is null ? ExitCodes.NotFound : ExitCodes.Ok;
-            }
+            table,
+            key,
+        };
+        var read = new ReadOptionsOf(command);
+        var quorum = new QuorumOptionsOf(command, writes: false);
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
+                {
+                    var name = context.Parsed.GetRequiredValue(key);
+                    var found = await Rows(context, client, table)
+                        .GetAsync(name, quorum.Onto(read.From(context.Parsed), context.Parsed), context.Cancellation);
+                    var (row, source) = found;
+                    if (context.Json)
+                    {
+                        var line = row is null
+                            ? new JsonRowLine(name, Found: false, Context: found.Context)
+                            : RowText.JsonLine(row, withValue: true, source);
+                        await terminal.Out.WriteLineAsync(JsonSerializer.Serialize(line, CliJson.Readable.JsonRowLine));
+                        return row is null ? ExitCodes.NotFound : ExitCodes.Ok;
+                    }
 
-            if (row is null)
-            {
-                var other = await OtherForm.FindAsync(name, async form => (await Rows(context, client, table).GetAsync(form, quorum.Onto(read.From(context.Parsed), context.Parsed), context.Cancellation)).Row is not null);
-                return context.Fail(ExitCodes.NotFound, "not-found", $"there is no row '{name}'", other);
-            }
+                    if (row is null)
+                    {
+                        var other = await OtherForm.FindAsync(
+                            name,
+                            async form =>
+                                (
+                                    await Rows(context, client, table)
+                                        .GetAsync(
+                                            form,
+                                            quorum.Onto(read.From(context.Parsed), context.Parsed),
+                                            context.Cancellation
+                                        )
+                                ).Row
+                                    is not null
+                        );
+                        return context.Fail(ExitCodes.NotFound, "not-found", $"there is no row '{name}'", other);
+                    }
 
-            await terminal.Out.WriteLineAsync(RowText.Shown(terminal, row.Text));
-            await RowText.PrintExpiryAsync(terminal, row);
-            if (row.Conflicts > 0)
-            {
-                await terminal.Error.WriteLineAsync(
-                    $"note: the row has {row.Conflicts + 1} versions, and this is the newest; 'raftctl conflict list' "
-                    + $"shows all");
-            }
+                    await terminal.Out.WriteLineAsync(RowText.Shown(terminal, row.Text));
+                    await RowText.PrintExpiryAsync(terminal, row);
+                    if (row.Conflicts > 0)
+                    {
+                        await terminal.Error.WriteLineAsync(
+                            $"note: the row has {row.Conflicts + 1} versions, and this is the newest; 'raftctl conflict list' "
+                                + $"shows all"
+                        );
+                    }
 
-            return ExitCodes.Ok;
-        }));
+                    return ExitCodes.Ok;
+                }
+            )
+        );
         return command;
     }
 
     private static Command Put(Terminal terminal, GlobalOptions globals)
     {
         var table = TableName();
-var key = Key();
-var value = InputValue.Argument("json", "The row, a JSON object");
+        var key = Key();
+        var value = InputValue.Argument("json", "The row, a JSON object");
         var ttl = RowChangeCommands.Ttl();
-        var lease = new Option<long?>("--lease") { Description = "The row disappears with this lease.", HelpName = "id" };
+        var lease = new Option<long?>("--lease")
+        {
+            Description = "The row disappears with this lease.",
+            HelpName = "id",
+        };
         var command = new Command("put", "Writes a complete row.") { table, key, value, ttl, lease };
         var write = new WriteOptionsOf(command);
-var quorum = new QuorumOptionsOf(command, writes: true, replaces: true);
+        var quorum = new QuorumOptionsOf(command, writes: true, replaces: true);
         command.Validators.Add(result =>
         {
             if (result.GetResult(ttl) is not null && result.GetResult(lease) is not null)
@@ -86,76 +117,120 @@ var quorum = new QuorumOptionsOf(command, writes: true, replaces: true);
                 result.AddError("--ttl and --lease exclude each other.");
             }
         });
-        command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
-        {
-            var name = context.Parsed.GetRequiredValue(key);
-            var json = await JsonAsync(context, value, "the row");
-            var options = quorum.Onto(write.From(context), context.Parsed) with
-            {
-                TimeToLive = context.Parsed.GetValue(ttl),
-                Lease = context.Parsed.GetValue(lease),
-            };
-            var result = await Rows(context, client, table).PutAsync(name, json, options, context.Cancellation);
-            return await WriteReport.PutAsync(context, name, options, result);
-        }));
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
+                {
+                    var name = context.Parsed.GetRequiredValue(key);
+                    var json = await JsonAsync(context, value, "the row");
+                    var options = quorum.Onto(write.From(context), context.Parsed) with
+                    {
+                        TimeToLive = context.Parsed.GetValue(ttl),
+                        Lease = context.Parsed.GetValue(lease),
+                    };
+                    var result = await Rows(context, client, table).PutAsync(name, json, options, context.Cancellation);
+                    return await WriteReport.PutAsync(context, name, options, result);
+                }
+            )
+        );
         return command;
     }
 
     private static Command Patch(Terminal terminal, GlobalOptions globals)
     {
         var table = TableName();
-var key = Key();
-var value = InputValue.Argument("json", "The changes, a JSON object");
-        var command = new Command("patch", "Changes some columns of a row (RFC 7396): null removes a member.") { table, key, value };
-        var write = new WriteOptionsOf(command);
-var quorum = new QuorumOptionsOf(command, writes: true);
-        command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
+        var key = Key();
+        var value = InputValue.Argument("json", "The changes, a JSON object");
+        var command = new Command("patch", "Changes some columns of a row (RFC 7396): null removes a member.")
         {
-            var name = context.Parsed.GetRequiredValue(key);
-            var json = await JsonAsync(context, value, "the patch");
-            var options = quorum.Onto(write.From(context), context.Parsed);
-            var result = await Rows(context, client, table).PatchAsync(name, json, options, context.Cancellation);
-            return await WriteReport.PutAsync(context, name, options, result);
-        }));
+            table,
+            key,
+            value,
+        };
+        var write = new WriteOptionsOf(command);
+        var quorum = new QuorumOptionsOf(command, writes: true);
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
+                {
+                    var name = context.Parsed.GetRequiredValue(key);
+                    var json = await JsonAsync(context, value, "the patch");
+                    var options = quorum.Onto(write.From(context), context.Parsed);
+                    var result = await Rows(context, client, table)
+                        .PatchAsync(name, json, options, context.Cancellation);
+                    return await WriteReport.PutAsync(context, name, options, result);
+                }
+            )
+        );
         return command;
     }
 
     private static Command Insert(Terminal terminal, GlobalOptions globals)
     {
         var table = TableName();
-var value = InputValue.Argument("json", "The row, a JSON object");
-        var command = new Command("insert", "Writes a new row and prints the key that was made for it.") { table, value };
-        var write = new WriteOptionsOf(command, conditions: false);
-var quorum = new QuorumOptionsOf(command, writes: true);
-        command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
+        var value = InputValue.Argument("json", "The row, a JSON object");
+        var command = new Command("insert", "Writes a new row and prints the key that was made for it.")
         {
-            var json = await JsonAsync(context, value, "the row");
-            var result = await Rows(context, client, table).InsertAsync(json, quorum.Onto(write.From(context), context.Parsed), context.Cancellation);
-            context.Outcome = Outcome.Applied;
-            await terminal.Out.WriteLineAsync(context.Json
-                ? JsonSerializer.Serialize(
-                    new PutLine(result.Key, "created", result.Revision, result.Version, Replayed: result.Replayed ? true : null),
-                    CliJson.Readable.PutLine)
-                : result.Key);
-            return ExitCodes.Ok;
-        }));
+            table,
+            value,
+        };
+        var write = new WriteOptionsOf(command, conditions: false);
+        var quorum = new QuorumOptionsOf(command, writes: true);
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
+                {
+                    var json = await JsonAsync(context, value, "the row");
+                    var result = await Rows(context, client, table)
+                        .InsertAsync(json, quorum.Onto(write.From(context), context.Parsed), context.Cancellation);
+                    context.Outcome = Outcome.Applied;
+                    await terminal.Out.WriteLineAsync(
+                        context.Json
+                            ? JsonSerializer.Serialize(
+                                new PutLine(
+                                    result.Key,
+                                    "created",
+                                    result.Revision,
+                                    result.Version,
+                                    Replayed: result.Replayed ? true : null
+                                ),
+                                CliJson.Readable.PutLine
+                            )
+                            : result.Key
+                    );
+                    return ExitCodes.Ok;
+                }
+            )
+        );
         return command;
     }
 
     private static Command Delete(Terminal terminal, GlobalOptions globals)
     {
         var table = TableName();
-var key = Key();
+        var key = Key();
         var command = new Command("delete", "Removes a row.") { table, key };
         var write = new WriteOptionsOf(command);
-var quorum = new QuorumOptionsOf(command, writes: true, replaces: true);
-        command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
-        {
-            var name = context.Parsed.GetRequiredValue(key);
-            var options = quorum.Onto(write.From(context), context.Parsed);
-            var result = await Rows(context, client, table).DeleteAsync(name, options, context.Cancellation);
-            return await WriteReport.DeleteAsync(context, name, prefix: null, options, result);
-        }));
+        var quorum = new QuorumOptionsOf(command, writes: true, replaces: true);
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
+                {
+                    var name = context.Parsed.GetRequiredValue(key);
+                    var options = quorum.Onto(write.From(context), context.Parsed);
+                    var result = await Rows(context, client, table).DeleteAsync(name, options, context.Cancellation);
+                    return await WriteReport.DeleteAsync(context, name, prefix: null, options, result);
+                }
+            )
+        );
         return command;
     }
 
@@ -164,24 +239,43 @@ var quorum = new QuorumOptionsOf(command, writes: true, replaces: true);
         var table = TableName();
         var where = new Option<Filter[]>("--where", "-w")
         {
-            Description = "Lists only rows that match column:op:value, with op one of eq, ne, lt, le, gt, ge. With several filters, all must match.",
+            Description =
+                "Lists only rows that match column:op:value, with op one of eq, ne, lt, le, gt, ge. With several filters, all must match.",
             HelpName = "filter",
             CustomParser = result => [.. result.Tokens.Select(token => FilterOf(result, token.Value))],
             Arity = ArgumentArity.OneOrMore,
         };
-        var command = new Command("list", "Lists rows: a table on a terminal, tab separated lines in a pipe, NDJSON with --json.") { table, where };
+        var command = new Command(
+            "list",
+            "Lists rows: a table on a terminal, tab separated lines in a pipe, NDJSON with --json."
+        )
+        {
+            table,
+            where,
+        };
         var range = new RangeOptionsOf(command);
         var read = new ReadOptionsOf(command);
-var quorum = new QuorumOptionsOf(command, writes: false);
-        command.SetAction(CommandContext.ClientAction(terminal, globals, (context, client) =>
-        {
-            var query = range.From(context.Parsed) with { Where = [.. context.Parsed.GetValue(where) ?? []] };
-            var options = quorum.Onto(read.From(context.Parsed), context.Parsed);
-            var rows = Rows(context, client, table);
-            return range.Counts(context.Parsed)
-                ? Listing.CountAsync(context, rows.CountAsync(query, options, context.Cancellation))
-                : Listing.ShowAsync(context, query, asked => rows.ListAsync(asked, options, context.Cancellation), asJson: true);
-        }));
+        var quorum = new QuorumOptionsOf(command, writes: false);
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                (context, client) =>
+                {
+                    var query = range.From(context.Parsed) with { Where = [.. context.Parsed.GetValue(where) ?? []] };
+                    var options = quorum.Onto(read.From(context.Parsed), context.Parsed);
+                    var rows = Rows(context, client, table);
+                    return range.Counts(context.Parsed)
+                        ? Listing.CountAsync(context, rows.CountAsync(query, options, context.Cancellation))
+                        : Listing.ShowAsync(
+                            context,
+                            query,
+                            asked => rows.ListAsync(asked, options, context.Cancellation),
+                            asJson: true
+                        );
+                }
+            )
+        );
         return command;
     }
 

@@ -18,11 +18,20 @@ internal static class TableChange
     /// </param>
     /// <param name="cancellation">Cancels the call.</param>
     internal static async Task<DefineResult> ApplyAsync(
-        RaftClusterClient client, string table, Func<TableDefinition, TableDefinition> change, WriteOptions options, CancellationToken cancellation)
+        RaftClusterClient client,
+        string table,
+        Func<TableDefinition, TableDefinition> change,
+        WriteOptions options,
+        CancellationToken cancellation
+    )
     {
         for (var tries = 1; ; tries++)
         {
-            var found = await client.Tables.GetAsync(table, new ReadOptions { Consistency = Consistency.Linearizable }, cancellation);
+            var found = await client.Tables.GetAsync(
+                table,
+                new ReadOptions { Consistency = Consistency.Linearizable },
+                cancellation
+            );
             // Null for a missing table, and for kv until it has a quota.
             var revision = found?.Revision;
             if (!Holds(options.When, revision))
@@ -35,7 +44,12 @@ internal static class TableChange
                 When = revision is { } at ? Precondition.AtRevision(at) : Precondition.Absent,
                 Idempotency = Idempotency.Automatic,
             };
-            var result = await client.Tables.DefineAsync(table, change(found ?? new TableDefinition()), unchanged, cancellation);
+            var result = await client.Tables.DefineAsync(
+                table,
+                change(found ?? new TableDefinition()),
+                unchanged,
+                cancellation
+            );
             if (result is not DefineResult.Refused || tries == MaxTries)
             {
                 return result;

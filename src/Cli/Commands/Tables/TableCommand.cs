@@ -13,39 +13,51 @@ internal static class TableCommand
 {
     private const string IsThere = "it is there already: add --or-change to change it";
 
-    internal static Command Create(Terminal terminal, GlobalOptions globals) => new("table", "Makes, shows and drops tables.")
-    {
-        Make(terminal, globals),
-        Get(terminal, globals),
-        TableListCommand.Create(terminal, globals),
-        Drop(terminal, globals),
-        ReplicasCommand.Show(terminal, globals),
-        ReplicasCommand.Compare(terminal, globals),
-        PlacementCommand.Show(terminal, globals),
-        PlacementCommand.Holders(terminal, globals),
-        ShareCommand.Share(terminal, globals),
-        ShareCommand.Unshare(terminal, globals),
-        ShareCommand.Join(terminal, globals),
-        ShareCommand.Home(terminal, globals),
-    };
+    internal static Command Create(Terminal terminal, GlobalOptions globals) =>
+        new("table", "Makes, shows and drops tables.")
+        {
+            Make(terminal, globals),
+            Get(terminal, globals),
+            TableListCommand.Create(terminal, globals),
+            Drop(terminal, globals),
+            ReplicasCommand.Show(terminal, globals),
+            ReplicasCommand.Compare(terminal, globals),
+            PlacementCommand.Show(terminal, globals),
+            PlacementCommand.Holders(terminal, globals),
+            ShareCommand.Share(terminal, globals),
+            ShareCommand.Unshare(terminal, globals),
+            ShareCommand.Join(terminal, globals),
+            ShareCommand.Home(terminal, globals),
+        };
 
     private static Command Make(Terminal terminal, GlobalOptions globals)
     {
         var name = Name();
         var columns = new Option<Column[]>("--column", "-c")
         {
-            Description = "A column, as name:type, 'name:type?' if it may be null, or name:type=default; may be repeated. Without columns, rows are any JSON objects.",
+            Description =
+                "A column, as name:type, 'name:type?' if it may be null, or name:type=default; may be repeated. Without columns, rows are any JSON objects.",
             HelpName = "column",
             CustomParser = result => [.. result.Tokens.Select(token => ColumnText.Parse(result, token.Value))],
             Arity = ArgumentArity.OneOrMore,
         };
         var key = new Option<KeySource?>("--key")
         {
-            Description = "How rows get their keys: given, or revision (the insert's revision, so that rows sort in that order).",
+            Description =
+                "How rows get their keys: given, or revision (the insert's revision, so that rows sort in that order).",
             HelpName = "source",
         };
-        var maxRows = LimitOption("--max-rows", "The maximum number of rows that the table may hold; further ones are rejected. 'none' removes the limit.", "count");
-        var maxBytes = LimitOption("--max-bytes", "The maximum number of bytes of all keys and values together, as 64MiB. 'none' removes the limit.", "size", isSize: true);
+        var maxRows = LimitOption(
+            "--max-rows",
+            "The maximum number of rows that the table may hold; further ones are rejected. 'none' removes the limit.",
+            "count"
+        );
+        var maxBytes = LimitOption(
+            "--max-bytes",
+            "The maximum number of bytes of all keys and values together, as 64MiB. 'none' removes the limit.",
+            "size",
+            isSize: true
+        );
         var leaderless = new Option<LeaderlessChange?>("--leaderless")
         {
             Description =
@@ -69,84 +81,130 @@ internal static class TableCommand
         };
         var change = new Option<bool>("--or-change")
         {
-            Description = "Changes an existing table: only the specified parts change. Nothing changes if existing rows do not fit.",
+            Description =
+                "Changes an existing table: only the specified parts change. Nothing changes if existing rows do not fit.",
         };
         var command = new Command(
             "create",
             "Makes a table.\n\n"
-            + "Types: string, number, boolean, object, array, any. A default is JSON or plain text. The leader replaces 'now' by the time of\n"
-            + "the write, and 'uuid' by a new UUID.\n\n"
-            + "  raftctl table create users -c name:string -c 'email:string?' -c logins:number=0 -c since:string=now\n\n"
-            + "With --or-change only the specified parts change: '--max-rows none --or-change' removes the quota and keeps the\n"
-            + "columns. --column must list all columns, and --definition the whole definition. You can safely repeat\n"
-            + "the command. kv always exists, and can only have a quota.")
+                + "Types: string, number, boolean, object, array, any. A default is JSON or plain text. The leader replaces 'now' by the time of\n"
+                + "the write, and 'uuid' by a new UUID.\n\n"
+                + "  raftctl table create users -c name:string -c 'email:string?' -c logins:number=0 -c since:string=now\n\n"
+                + "With --or-change only the specified parts change: '--max-rows none --or-change' removes the quota and keeps the\n"
+                + "columns. --column must list all columns, and --definition the whole definition. You can safely repeat\n"
+                + "the command. kv always exists, and can only have a quota."
+        )
         {
-            name, columns, key, maxRows, maxBytes, leaderless, conflicts, definition, change,
+            name,
+            columns,
+            key,
+            maxRows,
+            maxBytes,
+            leaderless,
+            conflicts,
+            definition,
+            change,
         };
         var write = new WriteOptionsOf(command);
         command.Validators.Add(result =>
         {
-            if (result.GetResult(definition) is not null && (result.GetResult(columns) ?? result.GetResult(key) ?? result.GetResult(maxRows) ?? result.GetResult(maxBytes)
-                ?? result.GetResult(leaderless) ?? result.GetResult(conflicts)) is not null)
+            if (
+                result.GetResult(definition) is not null
+                && (
+                    result.GetResult(columns)
+                    ?? result.GetResult(key)
+                    ?? result.GetResult(maxRows)
+                    ?? result.GetResult(maxBytes)
+                    ?? result.GetResult(leaderless)
+                    ?? result.GetResult(conflicts)
+                )
+                    is not null
+            )
             {
-                result.AddError("--definition is the complete definition: --column, --key, --max-rows, --max-bytes, --leaderless and --conflicts can't be combined with it.");
+                result.AddError(
+                    "--definition is the complete definition: --column, --key, --max-rows, --max-bytes, --leaderless and --conflicts can't be combined with it."
+                );
             }
         });
-        command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
-        {
-            var table = context.Parsed.GetRequiredValue(name);
-            var options = write.From(context);
-            if (options.When == Precondition.None && !context.Parsed.GetValue(change))
-            {
-                options = options with { When = Precondition.Absent };
-            }
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
+                {
+                    var table = context.Parsed.GetRequiredValue(name);
+                    var options = write.From(context);
+                    if (options.When == Precondition.None && !context.Parsed.GetValue(change))
+                    {
+                        options = options with { When = Precondition.Absent };
+                    }
 
-            if (context.Parsed.GetValue(definition) is { } json)
-            {
-                var source = File.Exists(json) && json is not ("-" or ['@' or '{', ..]) ? $"@{json}" : json;
-                var whole = WithoutReport(await InputValue.ReadObjectAsync(terminal, source, "the definition", context.Cancellation));
-                return await ReportAsync(context, table, await client.Tables.ReplaceAsync(table, whole, options, context.Cancellation));
-            }
+                    if (context.Parsed.GetValue(definition) is { } json)
+                    {
+                        var source = File.Exists(json) && json is not ("-" or ['@' or '{', ..]) ? $"@{json}" : json;
+                        var whole = WithoutReport(
+                            await InputValue.ReadObjectAsync(terminal, source, "the definition", context.Cancellation)
+                        );
+                        return await ReportAsync(
+                            context,
+                            table,
+                            await client.Tables.ReplaceAsync(table, whole, options, context.Cancellation)
+                        );
+                    }
 
-            var terms = context.Parsed.GetResult(leaderless) is { Implicit: false }
-                ? context.Parsed.GetValue(leaderless) ?? new LeaderlessChange()
-                : null;
-            TableDefinition ApplyOptions(TableDefinition found) => found with
-            {
-                Columns = context.Parsed.GetValue(columns) is { Length: > 0 } stated
-                    ? [.. stated.Select(column => WithExistingSettings(column, found))]
-                    : found.Columns,
-                Key = context.Parsed.GetValue(key) ?? found.Key,
-                MaxRows = context.Parsed.GetValue(maxRows) is { } rows ? rows.LimitOption : found.MaxRows,
-                MaxBytes = context.Parsed.GetValue(maxBytes) is { } bytes ? bytes.LimitOption : found.MaxBytes,
-                Leaderless = terms?.ApplyTo(found.Leaderless ?? new()) ?? found.Leaderless,
-                Conflicts = context.Parsed.GetValue(conflicts) ?? found.Conflicts,
-            };
+                    var terms = context.Parsed.GetResult(leaderless) is { Implicit: false }
+                        ? context.Parsed.GetValue(leaderless) ?? new LeaderlessChange()
+                        : null;
+                    TableDefinition ApplyOptions(TableDefinition found) =>
+                        found with
+                        {
+                            Columns = context.Parsed.GetValue(columns) is { Length: > 0 } stated
+                                ? [.. stated.Select(column => WithExistingSettings(column, found))]
+                                : found.Columns,
+                            Key = context.Parsed.GetValue(key) ?? found.Key,
+                            MaxRows = context.Parsed.GetValue(maxRows) is { } rows ? rows.LimitOption : found.MaxRows,
+                            MaxBytes = context.Parsed.GetValue(maxBytes) is { } bytes
+                                ? bytes.LimitOption
+                                : found.MaxBytes,
+                            Leaderless = terms?.ApplyTo(found.Leaderless ?? new()) ?? found.Leaderless,
+                            Conflicts = context.Parsed.GetValue(conflicts) ?? found.Conflicts,
+                        };
 
-            if (write.IsForNew(context.Parsed) || options.When == Precondition.Absent)
-            {
-                return await ReportAsync(
-                    context, table, await client.Tables.DefineAsync(table, ApplyOptions(new TableDefinition()), options, context.Cancellation));
-            }
+                    if (write.IsForNew(context.Parsed) || options.When == Precondition.Absent)
+                    {
+                        return await ReportAsync(
+                            context,
+                            table,
+                            await client.Tables.DefineAsync(
+                                table,
+                                ApplyOptions(new TableDefinition()),
+                                options,
+                                context.Cancellation
+                            )
+                        );
+                    }
 
-            // The request depends on the current definition, so no single idempotency key identifies it.
-            context.IdempotencyKey = null;
-            string[] kept = [];
-            var changed = await TableChange.ApplyAsync(client, table, Change, options, context.Cancellation);
-            if (changed is DefineResult.Defined && kept.Length > 0)
-            {
-                await terminal.Error.WriteLineAsync(
-                    $"raftctl: the table keeps {string.Join(", ", kept)}. Specify both w and r to replace all quorums.");
-            }
+                    // The request depends on the current definition, so no single idempotency key identifies it.
+                    context.IdempotencyKey = null;
+                    string[] kept = [];
+                    var changed = await TableChange.ApplyAsync(client, table, Change, options, context.Cancellation);
+                    if (changed is DefineResult.Defined && kept.Length > 0)
+                    {
+                        await terminal.Error.WriteLineAsync(
+                            $"raftctl: the table keeps {string.Join(", ", kept)}. Specify both w and r to replace all quorums."
+                        );
+                    }
 
-            return await ReportAsync(context, table, changed, "its definition is another");
+                    return await ReportAsync(context, table, changed, "its definition is another");
 
-            TableDefinition Change(TableDefinition found)
-            {
-                kept = [.. terms?.KeptOf(found.Leaderless ?? new()) ?? []];
-                return ApplyOptions(found);
-            }
-        }));
+                    TableDefinition Change(TableDefinition found)
+                    {
+                        kept = [.. terms?.KeptOf(found.Leaderless ?? new()) ?? []];
+                        return ApplyOptions(found);
+                    }
+                }
+            )
+        );
         return command;
     }
 
@@ -155,7 +213,11 @@ internal static class TableCommand
     /// </summary>
     private static Column WithExistingSettings(Column stated, TableDefinition found) =>
         found.Columns?.FirstOrDefault(column => column.Name == stated.Name) is { } there
-            ? stated with { Merge = there.Merge, OtherMembers = there.OtherMembers }
+            ? stated with
+            {
+                Merge = there.Merge,
+                OtherMembers = there.OtherMembers,
+            }
             : stated;
 
     /// <summary>
@@ -165,8 +227,9 @@ internal static class TableCommand
     {
         var definition = JsonNode.Parse(json)!.AsObject();
         var isReport = false;
-        foreach (var name in (ReadOnlySpan<string>)["name", "builtIn", "revision", "created", "version", "rows",
-            "bytes"])
+        foreach (
+            var name in (ReadOnlySpan<string>)["name", "builtIn", "revision", "created", "version", "rows", "bytes"]
+        )
         {
             isReport |= definition.Remove(name);
         }
@@ -174,42 +237,55 @@ internal static class TableCommand
         return isReport ? Encoding.UTF8.GetBytes(definition.ToJsonString()) : json;
     }
 
-    private static Option<Limit?> LimitOption(string name, string what, string unit, bool isSize = false) => new(name)
-    {
-        Description = what,
-        HelpName = unit,
-        CustomParser = result =>
+    private static Option<Limit?> LimitOption(string name, string what, string unit, bool isSize = false) =>
+        new(name)
         {
-            var text = result.Tokens[0].Value;
-            if (isSize ? Measures.TryReadSize(text, out var max) : long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out max))
+            Description = what,
+            HelpName = unit,
+            CustomParser = result =>
             {
-                return new Limit(max);
-            }
+                var text = result.Tokens[0].Value;
+                if (
+                    isSize
+                        ? Measures.TryReadSize(text, out var max)
+                        : long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out max)
+                )
+                {
+                    return new Limit(max);
+                }
 
-            if (text != "none")
-            {
-                result.AddError($"{name} is {(isSize ? Measures.SizeForm : "an integer from 0")}, or none.");
-            }
+                if (text != "none")
+                {
+                    result.AddError($"{name} is {(isSize ? Measures.SizeForm : "an integer from 0")}, or none.");
+                }
 
-            return new Limit(null);
-        },
-    };
+                return new Limit(null);
+            },
+        };
 
     private static Command Get(Terminal terminal, GlobalOptions globals)
     {
         var name = Name();
         var command = new Command("get", "Shows a table's definition, as JSON.") { name };
-        command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
-        {
-            var table = context.Parsed.GetRequiredValue(name);
-            if (await client.Tables.GetAsync(table, cancellation: context.Cancellation) is not { } definition)
-            {
-                return context.Fail(ExitCodes.NotFound, "not-found", $"there is no table '{table}'");
-            }
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
+                {
+                    var table = context.Parsed.GetRequiredValue(name);
+                    if (await client.Tables.GetAsync(table, cancellation: context.Cancellation) is not { } definition)
+                    {
+                        return context.Fail(ExitCodes.NotFound, "not-found", $"there is no table '{table}'");
+                    }
 
-            await terminal.Out.WriteLineAsync(JsonSerializer.Serialize(definition, CliJson.Readable.TableDefinition));
-            return ExitCodes.Ok;
-        }));
+                    await terminal.Out.WriteLineAsync(
+                        JsonSerializer.Serialize(definition, CliJson.Readable.TableDefinition)
+                    );
+                    return ExitCodes.Ok;
+                }
+            )
+        );
         return command;
     }
 
@@ -218,33 +294,75 @@ internal static class TableCommand
         var name = Name();
         var command = new Command("drop", "Drops a table with all its rows, in one transaction.") { name };
         var write = new WriteOptionsOf(command);
-        command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
-        {
-            var table = context.Parsed.GetRequiredValue(name);
-            return await ReportAsync(context, table, await client.Tables.DropAsync(table, write.From(context), context.Cancellation));
-        }));
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
+                {
+                    var table = context.Parsed.GetRequiredValue(name);
+                    return await ReportAsync(
+                        context,
+                        table,
+                        await client.Tables.DropAsync(table, write.From(context), context.Cancellation)
+                    );
+                }
+            )
+        );
         return command;
     }
 
     private static Argument<string> Name() => new("name") { Description = "The table's name." };
 
-    private static Task<int> ReportAsync(CommandContext context, string table, DefineResult result, string why = IsThere) => result switch
-    {
-        DefineResult.Defined done => DefinedAsync(context, table, done),
-        DefineResult.Refused rejected => RejectedAsync(
-            context, table, rejected.CurrentRevision, why, result.Replayed),
-        _ => throw new InvalidOperationException($"no such result: {result}"),
-    };
+    private static Task<int> ReportAsync(
+        CommandContext context,
+        string table,
+        DefineResult result,
+        string why = IsThere
+    ) =>
+        result switch
+        {
+            DefineResult.Defined done => DefinedAsync(context, table, done),
+            DefineResult.Refused rejected => RejectedAsync(
+                context,
+                table,
+                rejected.CurrentRevision,
+                why,
+                result.Replayed
+            ),
+            _ => throw new InvalidOperationException($"no such result: {result}"),
+        };
 
-    private static Task<int> ReportAsync(CommandContext context, string table, DeleteResult result) => result switch
-    {
-        DeleteResult.Deleted done => DoneAsync(context, new TableLine(table, "dropped", done.Revision), ExitCodes.Ok, result.Replayed),
-        DeleteResult.Accepted => DoneAsync(context, new TableLine(table, "accepted"), ExitCodes.Ok, result.Replayed),
-        DeleteResult.Refused rejected => RejectedAsync(
-            context, table, rejected.CurrentRevision, "its definition is another", result.Replayed),
-        _ when context.Json => DoneAsync(context, new TableLine(table, "not-found"), ExitCodes.NotFound, result.Replayed),
-        _ => Task.FromResult(context.Fail(ExitCodes.NotFound, "not-found", $"there is no table '{table}'")),
-    };
+    private static Task<int> ReportAsync(CommandContext context, string table, DeleteResult result) =>
+        result switch
+        {
+            DeleteResult.Deleted done => DoneAsync(
+                context,
+                new TableLine(table, "dropped", done.Revision),
+                ExitCodes.Ok,
+                result.Replayed
+            ),
+            DeleteResult.Accepted => DoneAsync(
+                context,
+                new TableLine(table, "accepted"),
+                ExitCodes.Ok,
+                result.Replayed
+            ),
+            DeleteResult.Refused rejected => RejectedAsync(
+                context,
+                table,
+                rejected.CurrentRevision,
+                "its definition is another",
+                result.Replayed
+            ),
+            _ when context.Json => DoneAsync(
+                context,
+                new TableLine(table, "not-found"),
+                ExitCodes.NotFound,
+                result.Replayed
+            ),
+            _ => Task.FromResult(context.Fail(ExitCodes.NotFound, "not-found", $"there is no table '{table}'")),
+        };
 
     private static async Task<int> DefinedAsync(CommandContext context, string table, DefineResult.Defined done)
     {
@@ -267,21 +385,41 @@ internal static class TableCommand
         }
         else
         {
-            var revision = line.Revision is { } at ? string.Create(CultureInfo.InvariantCulture, $", revision {at}") : " by the leader, not replicated yet";
+            var revision = line.Revision is { } at
+                ? string.Create(CultureInfo.InvariantCulture, $", revision {at}")
+                : " by the leader, not replicated yet";
             await WriteReport.PrintAsync(context, line.Result + revision, replayed);
         }
 
         return exitCode;
     }
 
-    private static Task<int> RejectedAsync(CommandContext context, string table, long? current, string why, bool replayed) => context.Json
-        ? DoneAsync(context, new TableLine(table, "refused", CurrentRevision: current), ExitCodes.PreconditionFailed, replayed)
-        : Task.FromResult(context.Fail(
-            ExitCodes.PreconditionFailed,
-            "precondition-failed",
-            current is { } revision
-                ? string.Create(CultureInfo.InvariantCulture, $"the table '{table}' was last defined at revision {revision}: {why}")
-                : $"the table '{table}' is not defined: nothing changed"));
+    private static Task<int> RejectedAsync(
+        CommandContext context,
+        string table,
+        long? current,
+        string why,
+        bool replayed
+    ) =>
+        context.Json
+            ? DoneAsync(
+                context,
+                new TableLine(table, "refused", CurrentRevision: current),
+                ExitCodes.PreconditionFailed,
+                replayed
+            )
+            : Task.FromResult(
+                context.Fail(
+                    ExitCodes.PreconditionFailed,
+                    "precondition-failed",
+                    current is { } revision
+                        ? string.Create(
+                            CultureInfo.InvariantCulture,
+                            $"the table '{table}' was last defined at revision {revision}: {why}"
+                        )
+                        : $"the table '{table}' is not defined: nothing changed"
+                )
+            );
 
     /// <summary>A limit from the command line; its value is null for "none".</summary>
     private readonly record struct Limit(long? LimitOption);

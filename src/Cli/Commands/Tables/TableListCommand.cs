@@ -13,45 +13,60 @@ internal static class TableListCommand
         var command = new Command(
             "list",
             "Lists the tables with kind, rows, size and columns. A pipe gets name, revision and columns, tab "
-            + "separated; --json prints all of it as NDJSON.");
-        command.SetAction(CommandContext.ClientAction(terminal, globals, async (context, client) =>
-        {
-            var list = new ListOutput(context, "tables", "table", "kind", ">rows", ">size", "columns");
-            var tables = await client.Tables.ListAsync(cancellation: context.Cancellation);
-            foreach (var table in tables)
-            {
-                if (context.Json)
+                + "separated; --json prints all of it as NDJSON."
+        );
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
                 {
-                    await terminal.Out.WriteLineAsync(
-                        JsonSerializer.Serialize(table, CliJson.Readable.TableDefinition));
-                    continue;
+                    var list = new ListOutput(context, "tables", "table", "kind", ">rows", ">size", "columns");
+                    var tables = await client.Tables.ListAsync(cancellation: context.Cancellation);
+                    foreach (var table in tables)
+                    {
+                        if (context.Json)
+                        {
+                            await terminal.Out.WriteLineAsync(
+                                JsonSerializer.Serialize(table, CliJson.Readable.TableDefinition)
+                            );
+                            continue;
+                        }
+
+                        var rows = table.Rows?.ToString("N0", CultureInfo.InvariantCulture) ?? "-";
+                        var size = table.Bytes is { } bytes ? Bytes.Format(bytes) : "-";
+                        list.Add(
+                            [table.Name ?? "", KindOf(table), rows, size, ColumnText.Of(table)],
+                            string.Join('\t', table.Name, Numbers.Format(table.Revision), ColumnText.Of(table))
+                        );
+                    }
+
+                    list.End();
+                    if (
+                        terminal.IsInteractive
+                        && !context.Json
+                        && tables.Any(static table => table.Leaderless is not null)
+                    )
+                    {
+                        await terminal.Error.WriteLineAsync(
+                            "'raftctl table copies NAME' counts the rows of a table without a leader."
+                        );
+                    }
+
+                    return ExitCodes.Ok;
                 }
-
-                var rows = table.Rows?.ToString("N0", CultureInfo.InvariantCulture) ?? "-";
-                var size = table.Bytes is { } bytes ? Bytes.Format(bytes) : "-";
-                list.Add(
-                    [table.Name ?? "", KindOf(table), rows, size, ColumnText.Of(table)],
-                    string.Join('\t', table.Name, Numbers.Format(table.Revision), ColumnText.Of(table)));
-            }
-
-            list.End();
-            if (terminal.IsInteractive && !context.Json && tables.Any(static table => table.Leaderless is not null))
-            {
-                await terminal.Error.WriteLineAsync(
-                    "'raftctl table copies NAME' counts the rows of a table without a leader.");
-            }
-
-            return ExitCodes.Ok;
-        }));
+            )
+        );
         return command;
     }
 
-    private static string KindOf(TableDefinition table) => table switch
-    {
-        { Name: ['$', ..] } => "system",
-        { Leaderless.Partitions: > 0 } => "no leader, placed",
-        { Leaderless: not null } => "no leader",
-        { Sites.Count: > 0 } => "shared",
-        _ => "one leader",
-    };
+    private static string KindOf(TableDefinition table) =>
+        table switch
+        {
+            { Name: ['$', ..] } => "system",
+            { Leaderless.Partitions: > 0 } => "no leader, placed",
+            { Leaderless: not null } => "no leader",
+            { Sites.Count: > 0 } => "shared",
+            _ => "one leader",
+        };
 }

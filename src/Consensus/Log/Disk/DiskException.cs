@@ -14,7 +14,11 @@ internal sealed class DiskException : IOException
     private const int WindowsDiskFull = unchecked((int)0x80070070);
 
     public DiskException(string operation, string path, long? offset, int error, string text)
-        : base(offset is { } at ? $"{operation} of {path} at offset {at} failed: {text}" : $"{operation} of {path} failed: {text}")
+        : base(
+            offset is { } at
+                ? $"{operation} of {path} at offset {at} failed: {text}"
+                : $"{operation} of {path} failed: {text}"
+        )
     {
         IsFull = OperatingSystem.IsWindows()
             ? error is WindowsDiskFull or WindowsHandleDiskFull
@@ -29,10 +33,10 @@ internal sealed class DiskException : IOException
     public bool IsOutOfFileHandles { get; }
 
     /// <summary>From an error number of the C library.</summary>
-    public static DiskException FromErrno(string operation, string path, long? offset, int error)
-        => new(operation, path, offset, error, Marshal.GetPInvokeErrorMessage(error));
+    public static DiskException FromErrno(string operation, string path, long? offset, int error) =>
+        new(operation, path, offset, error, Marshal.GetPInvokeErrorMessage(error));
 
     /// <summary>From what the base library throws: on Unix its HResult is the error number.</summary>
-    public static DiskException From(string operation, string path, long? offset, Exception thrown)
-        => new(operation, path, offset, thrown.HResult, thrown.Message);
+    public static DiskException From(string operation, string path, long? offset, Exception thrown) =>
+        new(operation, path, offset, thrown.HResult, thrown.Message);
 }

@@ -25,16 +25,22 @@ internal interface IDisk
     /// <summary>The names of the folders in <paramref name="folder"/>, in any order.</summary>
     IReadOnlyList<string> ListFolders(string folder);
 
-    /// <summary>Removes a folder and all that is in it. Durable only after <see cref="SyncFolder"/> of the one it is in.</summary>
+    /// <summary>
+    /// Removes a folder and all that is in it. Durable only after <see cref="SyncFolder"/> of the one it is in.
+    /// </summary>
     void DeleteFolder(string folder);
 
-    /// <summary>Makes <paramref name="folder"/> and what is missing above it, durably. Nothing happens when it is there.</summary>
+    /// <summary>
+    /// Makes <paramref name="folder"/> and what is missing above it, durably. Nothing happens when it is there.
+    /// </summary>
     void CreateFolder(string folder);
 
     /// <summary>Opens a file. A new one is durable only after <see cref="SyncFolder"/>.</summary>
     IDiskFile Open(string path, DiskOpen openMode);
 
-    /// <summary>Renames a closed file, replacing what has the new name. Durable only after <see cref="SyncFolder"/>.</summary>
+    /// <summary>
+    /// Renames a closed file, replacing what has the new name. Durable only after <see cref="SyncFolder"/>.
+    /// </summary>
     void Rename(string from, string to);
 
     /// <summary>Removes a file. Durable only after <see cref="SyncFolder"/>.</summary>

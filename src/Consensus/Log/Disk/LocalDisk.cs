@@ -5,25 +5,36 @@ namespace RaftCluster.Node.Consensus.Log.Disk;
 /// <summary>This machine's disk.</summary>
 internal sealed class LocalDisk : IDisk
 {
-    private LocalDisk()
-    {
-    }
+    private LocalDisk() { }
 
     public static LocalDisk Instance { get; } = new();
 
-    public IReadOnlyList<string> List(string folder)
-        => Guard("listing", folder, () => Directory.EnumerateFiles(folder).Select(path => Path.GetFileName(path)).ToList());
+    public IReadOnlyList<string> List(string folder) =>
+        Guard(
+            "listing",
+            folder,
+            () => Directory.EnumerateFiles(folder).Select(path => Path.GetFileName(path)).ToList()
+        );
 
-    public IReadOnlyList<string> ListFolders(string folder)
-        => Guard("listing", folder, () => Directory.EnumerateDirectories(folder).Select(path => Path.GetFileName(path)).ToList());
+    public IReadOnlyList<string> ListFolders(string folder) =>
+        Guard(
+            "listing",
+            folder,
+            () => Directory.EnumerateDirectories(folder).Select(path => Path.GetFileName(path)).ToList()
+        );
 
-    public void DeleteFolder(string folder) => Guard("deleting", folder, () =>
-    {
-        if (Directory.Exists(folder))
-        {
-            Directory.Delete(folder, recursive: true);
-        }
-    });
+    public void DeleteFolder(string folder) =>
+        Guard(
+            "deleting",
+            folder,
+            () =>
+            {
+                if (Directory.Exists(folder))
+                {
+                    Directory.Delete(folder, recursive: true);
+                }
+            }
+        );
 
     public void CreateFolder(string folder)
     {
@@ -77,8 +88,7 @@ internal sealed class LocalDisk : IDisk
         do
         {
             error = LibC.FSync(handle) == 0 ? 0 : Marshal.GetLastPInvokeError();
-        }
-        while (error == LibC.Interrupted);
+        } while (error == LibC.Interrupted);
 
         _ = LibC.Close(handle); // Nothing was written through it: its close can't lose anything.
         if (error != 0)
@@ -99,10 +109,14 @@ internal sealed class LocalDisk : IDisk
         }
     }
 
-    internal static void Guard(string operation, string path, Action action)
-        => Guard(operation, path, () =>
-        {
-            action();
-            return true;
-        });
+    internal static void Guard(string operation, string path, Action action) =>
+        Guard(
+            operation,
+            path,
+            () =>
+            {
+                action();
+                return true;
+            }
+        );
 }

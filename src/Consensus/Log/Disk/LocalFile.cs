@@ -84,7 +84,8 @@ internal sealed class LocalFile(string path, SafeFileHandle handle) : IDiskFile
         }
     }
 
-    public void SetLength(long length) => LocalDisk.Guard("resizing", Path, () => RandomAccess.SetLength(handle, length));
+    public void SetLength(long length) =>
+        LocalDisk.Guard("resizing", Path, () => RandomAccess.SetLength(handle, length));
 
     public void Rename(string to)
     {

@@ -19,7 +19,12 @@ namespace RaftCluster.Node.Api;
 /// <param name="time">The clock.</param>
 /// <param name="cluster">Provides the clock by which tokens expire.</param>
 internal sealed class Authenticator(
-    AdminTokens admins, IStateMachine store, ReadGate gate, TimeProvider time, IClusterStatus cluster)
+    AdminTokens admins,
+    IStateMachine store,
+    ReadGate gate,
+    TimeProvider time,
+    IClusterStatus cluster
+)
 {
     private const string Scheme = "Bearer ";
     private const int MaximumCached = 20_000;
@@ -29,17 +34,22 @@ internal sealed class Authenticator(
 
     private static readonly Caller _admin = new(FileTokenName, Right.Admin, []);
 
-    private static readonly Problem _unknown =
-        new(ProblemCode.Unauthenticated, "the token is not known: it was revoked, or never made", "Authorization");
+    private static readonly Problem _unknown = new(
+        ProblemCode.Unauthenticated,
+        "the token is not known: it was revoked, or never made",
+        "Authorization"
+    );
 
     /// <summary>
     /// The error for a request that was admitted, but whose token has since been revoked, has expired or has lost
     /// rights.
     /// </summary>
-    public static Problem NoLongerAuthorized { get; } = new(
-        ProblemCode.Unauthenticated,
-        "the token is not known any more, has ended, or is for less than this",
-        "Authorization");
+    public static Problem NoLongerAuthorized { get; } =
+        new(
+            ProblemCode.Unauthenticated,
+            "the token is not known any more, has ended, or is for less than this",
+            "Authorization"
+        );
 
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(2);
 
@@ -68,27 +78,39 @@ internal sealed class Authenticator(
         if (credentials.Name is not { } name)
         {
             return credentials.CertificateError is { } doubt
-                ? (null, new Problem(ProblemCode.Unauthenticated, $"a token is needed, or a certificate that maps to one: {doubt}", "Authorization"))
+                ? (
+                    null,
+                    new Problem(
+                        ProblemCode.Unauthenticated,
+                        $"a token is needed, or a certificate that maps to one: {doubt}",
+                        "Authorization"
+                    )
+                )
                 : await FindNewestAsync(credentials.Authorization);
         }
 
         if (await CatchUpAsync() is { } notCaughtUp)
-{
-return (null, notCaughtUp);
-}
+        {
+            return (null, notCaughtUp);
+        }
 
-if (Find(credentials) is { } caller)
-{
-return (caller, null);
-}
+        if (Find(credentials) is { } caller)
+        {
+            return (caller, null);
+        }
 
-if (Read(name) is var (row, _) && HasExpired(row))
-{
-return (null, Expired(row));
-}
+        if (Read(name) is var (row, _) && HasExpired(row))
+        {
+            return (null, Expired(row));
+        }
 
-return (null, new Problem(
-                ProblemCode.Unauthenticated, $"the client's certificate is of '{name}', and there is no token of that name: 'raftctl token create {name}' makes it"));
+        return (
+            null,
+            new Problem(
+                ProblemCode.Unauthenticated,
+                $"the client's certificate is of '{name}', and there is no token of that name: 'raftctl token create {name}' makes it"
+            )
+        );
     }
 
     private Caller? Find(string authorization)
@@ -100,28 +122,42 @@ return (null, new Problem(
 
         var token = authorization.AsSpan(Scheme.Length).Trim();
         if (NameIn(token) is { } name && Find(name, token[(name.Length + 1)..]) is { } named)
-{
-return named;
-}
+        {
+            return named;
+        }
 
-if (admins.Has(token.ToString()))
-{
-return _admin;
-}
+        if (admins.Has(token.ToString()))
+        {
+            return _admin;
+        }
 
-return null;
+        return null;
     }
 
     private async ValueTask<(Caller? Caller, Problem? Problem)> FindNewestAsync(string authorization)
     {
         if (authorization.Length == 0)
         {
-            return (null, new Problem(ProblemCode.Unauthenticated, "a token is needed: Authorization: Bearer TOKEN", "Authorization"));
+            return (
+                null,
+                new Problem(
+                    ProblemCode.Unauthenticated,
+                    "a token is needed: Authorization: Bearer TOKEN",
+                    "Authorization"
+                )
+            );
         }
 
         if (!authorization.StartsWith(Scheme, StringComparison.OrdinalIgnoreCase))
         {
-            return (null, new Problem(ProblemCode.Unauthenticated, "Authorization holds no token: Bearer TOKEN is expected", "Authorization"));
+            return (
+                null,
+                new Problem(
+                    ProblemCode.Unauthenticated,
+                    "Authorization holds no token: Bearer TOKEN is expected",
+                    "Authorization"
+                )
+            );
         }
 
         var token = authorization[Scheme.Length..].Trim();
@@ -150,26 +186,35 @@ return null;
     /// <summary>Whether a token has expired.</summary>
     public bool HasExpired(TokenRow row) => row.Expires is { } end && cluster.Clock.GetUtcNow() >= end;
 
-    private static Problem Expired(TokenRow row) => new(
-        ProblemCode.Unauthenticated,
-        string.Create(CultureInfo.InvariantCulture, $"the token expired at {row.Expires!.Value.UtcDateTime:s}Z"),
-        "Authorization");
+    private static Problem Expired(TokenRow row) =>
+        new(
+            ProblemCode.Unauthenticated,
+            string.Create(CultureInfo.InvariantCulture, $"the token expired at {row.Expires!.Value.UtcDateTime:s}Z"),
+            "Authorization"
+        );
 
     /// <summary>Waits until this node has every token that was created before this call.</summary>
     /// <returns>An error if no leader confirms that in time; otherwise null.</returns>
     private async ValueTask<Problem?> CatchUpAsync()
     {
         using var expiry = new CancellationTokenSource(_timeLimit, time);
-        return await gate.ConfirmAsync(expiry.Token) == ReadGateResult.Open ? null : new Problem(
-            ProblemCode.NotCaughtUp, "this node does not know the token, and can't learn now whether it is new: no leader responds in time", "Authorization")
-        {
-            Retryable = true,
-        };
+        return await gate.ConfirmAsync(expiry.Token) == ReadGateResult.Open
+            ? null
+            : new Problem(
+                ProblemCode.NotCaughtUp,
+                "this node does not know the token, and can't learn now whether it is new: no leader responds in time",
+                "Authorization"
+            )
+            {
+                Retryable = true,
+            };
     }
 
     /// <summary>The NAME of a token of the form NAME.SECRET; null for any other token.</summary>
     private static string? NameIn(ReadOnlySpan<char> token) =>
-        token.LastIndexOf('.') is var dot and > 0 && token[..dot].ToString() is var name && TokenName.IsValid(name) ? name : null;
+        token.LastIndexOf('.') is var dot and > 0 && token[..dot].ToString() is var name && TokenName.IsValid(name)
+            ? name
+            : null;
 
     private Caller? Find(string name, ReadOnlySpan<char> secret) =>
         Read(name) is var (row, caller) && row.MatchesSecret(secret) && !HasExpired(row) ? caller : null;
@@ -204,7 +249,11 @@ return null;
             var token = TokenRow.Read(stored.Value);
 
             // A stored token may have the reserved name, because earlier versions allowed that.
-            var caller = new Caller(name == FileTokenName ? $"{SystemTables.Tokens}/{name}" : name, token.Right, token.On)
+            var caller = new Caller(
+                name == FileTokenName ? $"{SystemTables.Tokens}/{name}" : name,
+                token.Right,
+                token.On
+            )
             {
                 Expires = token.Expires,
             };
@@ -212,7 +261,9 @@ return null;
             if (roles.Count > 0)
             {
                 caller = RoleRights.Join(
-                    caller, [.. roles.OfType<Row>().SelectMany(static role => RoleRow.Read(role.Value).Permissions)]);
+                    caller,
+                    [.. roles.OfType<Row>().SelectMany(static role => RoleRow.Read(role.Value).Permissions)]
+                );
             }
 
             return new Known(stored.Revision, token, [.. roles.Select(static role => role?.Revision ?? 0)], caller);

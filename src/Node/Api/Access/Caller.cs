@@ -52,7 +52,12 @@ internal sealed record Caller(string Name, Right Right, ImmutableArray<Scope> On
     /// The same caller with a right that is limited to the given scopes. With no scopes it has access to no rows.
     /// </summary>
     public Caller LimitedTo(Right right, ImmutableArray<Scope> scopes) =>
-        this with { Right = right, On = scopes, IsLimited = true };
+        this with
+        {
+            Right = right,
+            On = scopes,
+            IsLimited = true,
+        };
 
     /// <summary>The caller in a request that only reads.</summary>
     public Caller AsReader() => Reader ?? this;
@@ -61,47 +66,59 @@ internal sealed record Caller(string Name, Right Right, ImmutableArray<Scope> On
     public Caller AsWriter() => Writer ?? this;
 
     /// <summary>Requires at least the given right.</summary>
-    public Problem? Require(Right right) 
-{
-if (Right >= right)
-{
-return null;
-}
+    public Problem? Require(Right right)
+    {
+        if (Right >= right)
+        {
+            return null;
+        }
 
-if (Right == Right.Site)
-{
-return new Problem(ProblemCode.Forbidden, $"the token '{Name}' opens only the tables that are shared with a site called {Name}");
-}
+        if (Right == Right.Site)
+        {
+            return new Problem(
+                ProblemCode.Forbidden,
+                $"the token '{Name}' opens only the tables that are shared with a site called {Name}"
+            );
+        }
 
-return new Problem(ProblemCode.Forbidden, $"the token '{Name}' may {Rights.Text(Right)}, and this needs one that may {Rights.Text(right)}");
-}
+        return new Problem(
+            ProblemCode.Forbidden,
+            $"the token '{Name}' may {Rights.Text(Right)}, and this needs one that may {Rights.Text(right)}"
+        );
+    }
 
     /// <summary>
     /// Requires that a token which this caller creates or extends expires no later than the caller's own.
     /// </summary>
-    public Problem? RequireNoLaterExpiry(TokenRow token) => Expires is not { } end || token.Expires <= end
-        ? null
-        : new Problem(
-            ProblemCode.Forbidden,
-            string.Create(
-                CultureInfo.InvariantCulture,
-                $"the token '{Name}' ends at {end.UtcDateTime:s}Z, so it makes only tokens that end by then"),
-            "expires");
+    public Problem? RequireNoLaterExpiry(TokenRow token) =>
+        Expires is not { } end || token.Expires <= end
+            ? null
+            : new Problem(
+                ProblemCode.Forbidden,
+                string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"the token '{Name}' ends at {end.UtcDateTime:s}Z, so it makes only tokens that end by then"
+                ),
+                "expires"
+            );
 
     /// <summary>Requires access to a range of keys.</summary>
     public Problem? Require(string table, KeyRange keys) => Covers(table, keys) ? null : RowsOutOfScope(table);
 
     /// <summary>Requires access to a row.</summary>
-    public Problem? Require(string table, ReadOnlyMemory<byte> key) => Covers(table, key) ? null : RowsOutOfScope(table);
+    public Problem? Require(string table, ReadOnlyMemory<byte> key) =>
+        Covers(table, key) ? null : RowsOutOfScope(table);
 
     /// <summary>Requires the right to read or write the keys that a request touches.</summary>
     public Problem? Require(TouchedKeys keys)
     {
         var caller = keys.Writes ? this : AsReader();
         return caller.Require(keys.Writes ? Right.Write : Right.Read)
-            ?? (keys.End is { } end
-                ? caller.Require(keys.Table, new KeyRange(keys.Start, end))
-                : caller.Require(keys.Table, keys.Start));
+            ?? (
+                keys.End is { } end
+                    ? caller.Require(keys.Table, new KeyRange(keys.Start, end))
+                    : caller.Require(keys.Table, keys.Start)
+            );
     }
 
     /// <summary>Whether it has access to every row of a scope.</summary>
@@ -149,11 +166,16 @@ return new Problem(ProblemCode.Forbidden, $"the token '{Name}' may {Rights.Text(
     /// </summary>
     public bool CoversWholeTable(string table) => !IsLimited && (Right == Right.Admin || table != SystemTables.Tokens);
 
-    private bool Covers(string table, KeyRange keys) => CoversWholeTable(table) || On.Any(scope => scope.Covers(table, keys));
+    private bool Covers(string table, KeyRange keys) =>
+        CoversWholeTable(table) || On.Any(scope => scope.Covers(table, keys));
 
-    private Problem RowsOutOfScope(string table) => IsLimited
-        ? OutOfScope($"these rows of {table}")
-        : new(ProblemCode.Forbidden, $"{table} has hashes of passwords: it needs admin, or a token with --on {table}");
+    private Problem RowsOutOfScope(string table) =>
+        IsLimited
+            ? OutOfScope($"these rows of {table}")
+            : new(
+                ProblemCode.Forbidden,
+                $"{table} has hashes of passwords: it needs admin, or a token with --on {table}"
+            );
 
     /// <summary>The error for a request that is outside the token's scopes.</summary>
     /// <param name="what">What the request is about, for the message.</param>

@@ -38,12 +38,13 @@ internal sealed class LeaseScopes
     /// What a new lease records about its creator: the scopes, or the name if the creator has roles, because roles can
     /// change.
     /// </summary>
-    public static ImmutableArray<string> DescribeCreator(RequestContext request) => request.Caller switch
-    {
-        { IsLimited: true, WithoutRoles: null } limited => [.. limited.On.Select(scope => scope.ToString())],
-        { WithoutRoles: not null } user when RecordsUsers(request.Node) => [CreatorPrefix + user.Name],
-        _ => [],
-    };
+    public static ImmutableArray<string> DescribeCreator(RequestContext request) =>
+        request.Caller switch
+        {
+            { IsLimited: true, WithoutRoles: null } limited => [.. limited.On.Select(scope => scope.ToString())],
+            { WithoutRoles: not null } user when RecordsUsers(request.Node) => [CreatorPrefix + user.Name],
+            _ => [],
+        };
 
     /// <summary>
     /// Whether a limited token may use a lease in the given way. Any use of a lease that does not exist is allowed.
@@ -127,9 +128,11 @@ internal sealed class LeaseScopes
         lock (_gate)
         {
             // Ending a lease removes rows, so a cached result never allows it.
-            if (_verdicts.TryGetValue(key, out var known)
+            if (
+                _verdicts.TryGetValue(key, out var known)
                 && time.GetElapsedTime(known.At) < _verdictLifetime
-                && !(known.Covers && use == LeaseUse.End))
+                && !(known.Covers && use == LeaseUse.End)
+            )
             {
                 return known.Covers;
             }

@@ -36,7 +36,9 @@ internal sealed class Passwords
     private readonly FairQueue<string> _hashQueue = new(capacity: 1);
     private readonly Lock _gate = new();
     private readonly Dictionary<string, List<Attempt>> _attempts = new(StringComparer.Ordinal);
-    private readonly ConcurrentDictionary<string, (byte[] Digest, string Secret)> _verified = new(StringComparer.Ordinal);
+    private readonly ConcurrentDictionary<string, (byte[] Digest, string Secret)> _verified = new(
+        StringComparer.Ordinal
+    );
 
     /// <summary>
     /// Whether a password can be the secret itself: it is long enough, and is valid as the SECRET of NAME.SECRET in a
@@ -48,8 +50,7 @@ internal sealed class Passwords
         && !password.Contains('.', StringComparison.Ordinal);
 
     /// <summary>Computes the hash and the salt to store for a new password.</summary>
-    public async ValueTask<(byte[] Hash, PasswordSalt? Salt)> HashAsync(
-        string password, CancellationToken cancellation)
+    public async ValueTask<(byte[] Hash, PasswordSalt? Salt)> HashAsync(string password, CancellationToken cancellation)
     {
         if (IsSecret(password))
         {
@@ -72,14 +73,19 @@ internal sealed class Passwords
     /// nothing was checked.
     /// </returns>
     public async ValueTask<(string? Secret, bool IsBusy)> VerifyAsync(
-        string name, TokenRow token, string password, string address, CancellationToken cancellation)
+        string name,
+        TokenRow token,
+        string password,
+        string address,
+        CancellationToken cancellation
+    )
     {
         var salt = token.Password!;
         var digest = TokenRow.HashOf(salt.Salt + password);
-        var secret = _verified.TryGetValue(name, out var known)
-            && CryptographicOperations.FixedTimeEquals(known.Digest, digest)
-            ? known.Secret
-            : await JoinAsync(name, new Attempt(digest, address), password, salt).WaitAsync(cancellation);
+        var secret =
+            _verified.TryGetValue(name, out var known) && CryptographicOperations.FixedTimeEquals(known.Digest, digest)
+                ? known.Secret
+                : await JoinAsync(name, new Attempt(digest, address), password, salt).WaitAsync(cancellation);
         if (secret is null || !token.MatchesSecret(secret))
         {
             return (null, IsBusy: secret is null);
@@ -97,7 +103,9 @@ internal sealed class Passwords
         lock (_gate)
         {
             var waiting = _attempts.GetValueOrDefault(name) ?? [];
-            if (waiting.Find(other => CryptographicOperations.FixedTimeEquals(other.Digest, attempt.Digest)) is { } same)
+            if (
+                waiting.Find(other => CryptographicOperations.FixedTimeEquals(other.Digest, attempt.Digest)) is { } same
+            )
             {
                 return same.Task;
             }
@@ -114,7 +122,10 @@ internal sealed class Passwords
         }
 
         BackgroundTasks.StartJob(
-            "password check", () => CheckAsync(name, attempt, password, salt), () => Complete(name, attempt, null));
+            "password check",
+            () => CheckAsync(name, attempt, password, salt),
+            () => Complete(name, attempt, null)
+        );
         return attempt.Task;
     }
 
@@ -141,7 +152,11 @@ internal sealed class Passwords
 
     /// <returns>Null if it was cancelled while it waited in the queue.</returns>
     private async Task<string?> DeriveAsync(
-        string lane, string password, PasswordSalt salt, CancellationToken cancellation)
+        string lane,
+        string password,
+        PasswordSalt salt,
+        CancellationToken cancellation
+    )
     {
         if (!await _hashQueue.EnterAsync(lane, cost: 1, cancellation))
         {
@@ -152,12 +167,20 @@ internal sealed class Passwords
         {
             // On a dedicated thread, because consensus runs on the thread pool.
             return await Task.Factory.StartNew(
-                () => Base64Url.EncodeToString(Rfc2898DeriveBytes.Pbkdf2(
-                    Encoding.UTF8.GetBytes(password), Convert.FromHexString(salt.Salt), salt.Rounds,
-                    HashAlgorithmName.SHA256, 32)),
+                () =>
+                    Base64Url.EncodeToString(
+                        Rfc2898DeriveBytes.Pbkdf2(
+                            Encoding.UTF8.GetBytes(password),
+                            Convert.FromHexString(salt.Salt),
+                            salt.Rounds,
+                            HashAlgorithmName.SHA256,
+                            32
+                        )
+                    ),
                 CancellationToken.None,
                 TaskCreationOptions.LongRunning,
-                TaskScheduler.Default);
+                TaskScheduler.Default
+            );
         }
         finally
         {

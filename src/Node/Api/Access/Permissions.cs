@@ -13,7 +13,9 @@ internal static class Permissions
     /// <summary>The state of nodes and members, alarms, metrics, and the caller's own roles.</summary>
     public const Right SeeCluster = Right.Monitor;
 
-    /// <summary>Rows, changes, definitions, leases and locks. A transaction's writes are checked with its keys.</summary>
+    /// <summary>
+    /// Rows, changes, definitions, leases and locks. A transaction's writes are checked with its keys.
+    /// </summary>
     public const Right Read = Right.Read;
 
     /// <summary>Changes of rows, leases and locks.</summary>

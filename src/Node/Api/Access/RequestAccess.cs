@@ -20,8 +20,9 @@ internal static class RequestAccess
     /// </summary>
     public static Problem? CheckRight(RequestContext request, Right right) =>
         (right <= Right.Read ? request.Caller?.AsReader() : request.Caller) is not { } caller
-        ? null
-        : caller.Require(right) ?? (caller.IsLimited && right > Right.Monitor ? caller.OutOfScope("requests that name no keys") : null);
+            ? null
+            : caller.Require(right)
+                ?? (caller.IsLimited && right > Right.Monitor ? caller.OutOfScope("requests that name no keys") : null);
 
     /// <summary>Checks keys that are read or written.</summary>
     public static Problem? CheckKeys(RequestContext request, TouchedKeys keys) => request.Caller?.Require(keys);
@@ -37,7 +38,8 @@ internal static class RequestAccess
     /// and feeds are open to such a caller: the conditions of a transaction could reveal a hash.
     /// </summary>
     public static bool HidesPasswords(RequestContext request, string table) =>
-        table == SystemTables.Tokens && request.Caller?.AsReader() is { IsLimited: false, Right: Right.Read or Right.Write };
+        table == SystemTables.Tokens
+        && request.Caller?.AsReader() is { IsLimited: false, Right: Right.Read or Right.Write };
 
     /// <summary>Checks the keys and leases of a transaction, and the right to write if it writes.</summary>
     public static Problem? CheckTransaction(RequestContext request, TransactionInput transaction) =>
@@ -120,11 +122,14 @@ internal static class RequestAccess
         request.Caller?.AsReader() is not { IsLimited: true } caller || caller.Covers(row.Table, row.Key);
 
     /// <summary>Rejects a list of leases for a limited token, because they may belong to any rows.</summary>
-    public static Problem? CheckLeaseList(Caller caller) => caller.IsLimited ? caller.OutOfScope("lists of leases") : null;
+    public static Problem? CheckLeaseList(Caller caller) =>
+        caller.IsLimited ? caller.OutOfScope("lists of leases") : null;
 
     /// <summary>Checks a read of a table's definition, which is open to a token for any of the table's rows.</summary>
     public static Problem? CheckTable(Caller caller, string table) =>
-        !caller.IsLimited || caller.On.Any(scope => scope.Table == table) ? null : caller.OutOfScope($"the table {table}");
+        !caller.IsLimited || caller.On.Any(scope => scope.Table == table)
+            ? null
+            : caller.OutOfScope($"the table {table}");
 
     /// <summary>
     /// Checks a row, and the lease that it is attached to. With a row on another caller's lease, a token could keep
@@ -134,8 +139,13 @@ internal static class RequestAccess
         caller.Require(table, key) ?? CheckLease(request, caller, lease);
 
     /// <summary>Checks a range, and the lease that a new row in it is attached to.</summary>
-    public static Problem? CheckRows(RequestContext request, Caller caller, string table, KeyRange keys, long lease = 0) =>
-        caller.Require(table, keys) ?? CheckLease(request, caller, lease);
+    public static Problem? CheckRows(
+        RequestContext request,
+        Caller caller,
+        string table,
+        KeyRange keys,
+        long lease = 0
+    ) => caller.Require(table, keys) ?? CheckLease(request, caller, lease);
 
     /// <summary>Checks a feed of a table's changes; a null table means all tables.</summary>
     public static Problem? CheckFeed(Caller caller, string? table, byte[]? prefix) =>
@@ -147,24 +157,40 @@ internal static class RequestAccess
         };
 
     /// <summary>Checks a lock, and the rows that it will guard.</summary>
-    public static Problem? CheckLock(Caller caller, string name, IEnumerable<Guard> guards) => !caller.IsLimited
-        ? null
-        : caller.Require(SystemTables.Locks, Encoding.UTF8.GetBytes(name))
-            ?? guards.Select(guard => caller.Require(guard.Table, KeyRange.Prefix(Encoding.UTF8.GetBytes(guard.Prefix)))).FirstOrDefault(problem => problem is not null);
+    public static Problem? CheckLock(Caller caller, string name, IEnumerable<Guard> guards) =>
+        !caller.IsLimited
+            ? null
+            : caller.Require(SystemTables.Locks, Encoding.UTF8.GetBytes(name))
+                ?? guards
+                    .Select(guard => caller.Require(guard.Table, KeyRange.Prefix(Encoding.UTF8.GetBytes(guard.Prefix))))
+                    .FirstOrDefault(problem => problem is not null);
 
     /// <summary>Checks the release of a lock, and the rows that it will no longer guard.</summary>
     public static Problem? CheckRelease(RequestContext request, Caller caller, string name, bool dropsGuards) =>
         CheckLock(caller, name, dropsGuards ? request.Node.LockQueue.Read(name).Row?.Guards ?? [] : []);
 
     /// <summary>Checks the locks whose names have a prefix.</summary>
-    public static Problem? CheckLocks(Caller caller, byte[]? prefix) => caller.Require(SystemTables.Locks, KeyRange.Prefix(prefix));
+    public static Problem? CheckLocks(Caller caller, byte[]? prefix) =>
+        caller.Require(SystemTables.Locks, KeyRange.Prefix(prefix));
 
     private static Problem? CheckLease(RequestContext request, Caller caller, long lease, LeaseUse use) =>
         !caller.IsLimited || request.Node.LeaseScopes.Allows(request.Node, caller, lease, use)
             ? null
             : caller.OutOfScope($"all that is on lease {lease}, or for what its maker put there");
 
-    private static Problem? Check(RequestContext request, Caller caller, IEnumerable<TouchedKeys> touched, IEnumerable<long> leases) =>
+    private static Problem? Check(
+        RequestContext request,
+        Caller caller,
+        IEnumerable<TouchedKeys> touched,
+        IEnumerable<long> leases
+    ) =>
         touched.Select(caller.Require).FirstOrDefault(problem => problem is not null)
-        ?? (caller.IsLimited ? leases.Distinct().Select(lease => CheckLease(request, caller, lease)).FirstOrDefault(problem => problem is not null) : null);
+        ?? (
+            caller.IsLimited
+                ? leases
+                    .Distinct()
+                    .Select(lease => CheckLease(request, caller, lease))
+                    .FirstOrDefault(problem => problem is not null)
+                : null
+        );
 }

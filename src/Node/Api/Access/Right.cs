@@ -27,7 +27,14 @@ internal enum Right : byte
 /// <summary>Converts rights to and from their names.</summary>
 internal static class Rights
 {
-    private static readonly ImmutableArray<Right> _rights = [Right.Monitor, Right.Read, Right.Write, Right.Admin, Right.Site];
+    private static readonly ImmutableArray<Right> _rights =
+    [
+        Right.Monitor,
+        Right.Read,
+        Right.Write,
+        Right.Admin,
+        Right.Site,
+    ];
 
     /// <summary>The names of the rights that a token can have.</summary>
     public static ImmutableArray<string> Names { get; } = ["monitor", "read", "write", "admin", "site"];

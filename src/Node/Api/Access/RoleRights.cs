@@ -44,8 +44,10 @@ internal static class RoleRights
         var united = new List<KeyRange>();
         foreach (var range in ranges)
         {
-            if (united is not [.., var last]
-                || (!last.End.IsEmpty && last.End.Span.SequenceCompareTo(range.Start.Span) < 0))
+            if (
+                united is not [.., var last]
+                || (!last.End.IsEmpty && last.End.Span.SequenceCompareTo(range.Start.Span) < 0)
+            )
             {
                 united.Add(range);
             }
@@ -69,9 +71,10 @@ internal static class RoleRights
         {
             foreach (var read in readable.Where(read => read.Table == write.Table))
             {
-                var start = read.Keys.Start.Span.SequenceCompareTo(write.Keys.Start.Span) > 0
-                    ? read.Keys.Start
-                    : write.Keys.Start;
+                var start =
+                    read.Keys.Start.Span.SequenceCompareTo(write.Keys.Start.Span) > 0
+                        ? read.Keys.Start
+                        : write.Keys.Start;
                 var end = EndsBefore(read.Keys, write.Keys) ? read.Keys.End : write.Keys.End;
                 if (end.IsEmpty || start.Span.SequenceCompareTo(end.Span) < 0)
                 {

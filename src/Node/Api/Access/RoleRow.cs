@@ -19,8 +19,9 @@ internal sealed record KeyPermission(byte[] Key, byte[]? End, bool Reads, bool W
 
     /// <summary>Whether another one names the same keys in the same way.</summary>
     public bool HasKeysOf(KeyPermission other) =>
-        Key.AsSpan().SequenceEqual(other.Key) && (End is null) == (other.End is null)
-            && End.AsSpan().SequenceEqual(other.End);
+        Key.AsSpan().SequenceEqual(other.Key)
+        && (End is null) == (other.End is null)
+        && End.AsSpan().SequenceEqual(other.End);
 }
 
 /// <summary>A role that an administrator defined, as its row in <see cref="SystemTables.Roles"/> says.</summary>
@@ -39,47 +40,58 @@ internal sealed record RoleRow(ImmutableArray<KeyPermission> Permissions)
     /// <summary>Finds a role's row; null when there is none.</summary>
     public static Row? Find(IRowReader rows, string name) =>
         Encoding.UTF8.GetBytes(name) is { Length: >= 1 and <= MaxNameLength } key
-        ? rows.Get(SystemTables.Roles, key, rows.Position.Revision)
-        : null;
+            ? rows.Get(SystemTables.Roles, key, rows.Position.Revision)
+            : null;
 
     /// <summary>Parses a stored role.</summary>
     public static RoleRow Read(ReadOnlyMemory<byte> stored)
     {
         using var json = JsonDocument.Parse(stored);
-        return new RoleRow(
-            [.. json.RootElement.GetProperty("permissions").EnumerateArray().Select(static item => new KeyPermission(
-            item.GetProperty("key").GetBytesFromBase64(),
-            item.TryGetProperty("end", out var end) ? end.GetBytesFromBase64() : null,
-            item.GetProperty("read").GetBoolean(),
-            item.GetProperty("write").GetBoolean()))]);
+        return new RoleRow([
+            .. json
+                .RootElement.GetProperty("permissions")
+                .EnumerateArray()
+                .Select(static item => new KeyPermission(
+                    item.GetProperty("key").GetBytesFromBase64(),
+                    item.TryGetProperty("end", out var end) ? end.GetBytesFromBase64() : null,
+                    item.GetProperty("read").GetBoolean(),
+                    item.GetProperty("write").GetBoolean()
+                )),
+        ]);
     }
 
     /// <summary>The role with a permission, which replaces one for the same keys.</summary>
-    public RoleRow With(KeyPermission granted) => new(Permissions.RemoveAll(granted.HasKeysOf).Add(granted)
-        .Sort(static (left, right) => left.Key.AsSpan().SequenceCompareTo(right.Key)));
+    public RoleRow With(KeyPermission granted) =>
+        new(
+            Permissions
+                .RemoveAll(granted.HasKeysOf)
+                .Add(granted)
+                .Sort(static (left, right) => left.Key.AsSpan().SequenceCompareTo(right.Key))
+        );
 
     /// <summary>Serializes the role for its row.</summary>
-    public byte[] ToJson() => Core.Tables.JsonText.Write(json =>
-    {
-        json.WriteStartObject();
-        json.WriteStartArray("permissions");
-        foreach (var permission in Permissions)
+    public byte[] ToJson() =>
+        Core.Tables.JsonText.Write(json =>
         {
             json.WriteStartObject();
-            json.WriteBase64String("key", permission.Key);
-            if (permission.End is { } end)
+            json.WriteStartArray("permissions");
+            foreach (var permission in Permissions)
             {
-                json.WriteBase64String("end", end);
+                json.WriteStartObject();
+                json.WriteBase64String("key", permission.Key);
+                if (permission.End is { } end)
+                {
+                    json.WriteBase64String("end", end);
+                }
+
+                json.WriteBoolean("read", permission.Reads);
+                json.WriteBoolean("write", permission.Writes);
+                json.WriteEndObject();
             }
 
-            json.WriteBoolean("read", permission.Reads);
-            json.WriteBoolean("write", permission.Writes);
+            json.WriteEndArray();
             json.WriteEndObject();
-        }
-
-        json.WriteEndArray();
-        json.WriteEndObject();
-    });
+        });
 }
 
 /// <summary>A role that a token was granted.</summary>

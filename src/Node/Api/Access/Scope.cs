@@ -20,7 +20,7 @@ internal sealed record Scope(string Table, string Prefix)
     public static Scope Of(string table, KeyRange keys)
     {
         var start = Encoding.UTF8.GetString(keys.Start.Span);
-var end = Encoding.UTF8.GetString(keys.End.Span);
+        var end = Encoding.UTF8.GetString(keys.End.Span);
         var isPrefix = KeyRange.Prefix(keys.Start).End.Span.SequenceEqual(keys.End.Span);
         return new Scope(table, isPrefix ? start : $"[{start}, {end})") { Keys = keys };
     }
@@ -32,16 +32,16 @@ var end = Encoding.UTF8.GetString(keys.End.Span);
         var slash = text.IndexOf('/', StringComparison.Ordinal);
         scope = slash < 0 ? new Scope(text, "") : new Scope(text[..slash], text[(slash + 1)..]);
         if (TableChecks.Check("on", scope.Table) is not null)
-{
-return $"'{text}' begins with no name of a table: TABLE or TABLE/BEGINNING-OF-KEYS is expected, as kv/app/";
-}
+        {
+            return $"'{text}' begins with no name of a table: TABLE or TABLE/BEGINNING-OF-KEYS is expected, as kv/app/";
+        }
 
-if (Encoding.UTF8.GetByteCount(scope.Prefix) > FieldLimits.MaximumKeyLength)
-{
-return $"'{text}' has more than the {FieldLimits.MaximumKeyLength} bytes of a key behind its table";
-}
+        if (Encoding.UTF8.GetByteCount(scope.Prefix) > FieldLimits.MaximumKeyLength)
+        {
+            return $"'{text}' has more than the {FieldLimits.MaximumKeyLength} bytes of a key behind its table";
+        }
 
-return null;
+        return null;
     }
 
     /// <summary>Whether it contains all rows of another scope.</summary>

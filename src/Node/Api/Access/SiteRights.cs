@@ -10,13 +10,17 @@ namespace RaftCluster.Node.Api;
 internal static class SiteRights
 {
     /// <summary>The changes for a site hold only the tables that are shared with it.</summary>
-    public static Caller? OfChanges(Caller site, string name) => name == site.Name ? site with { Right = Right.Admin } : null;
+    public static Caller? OfChanges(Caller site, string name) =>
+        name == site.Name ? site with { Right = Right.Admin } : null;
 
     /// <summary>The token counts as one that is limited to the tables that are shared with the site.</summary>
     public static Caller? OfTransactions(RequestContext request, Caller site)
     {
         using var rows = request.Node.Store.Read();
-        var shared = SitePageBuilder.SharedTables(rows, request.Node.Definitions).Where(table => table.Definition.Sites.Contains(site.Name)).ToList();
+        var shared = SitePageBuilder
+            .SharedTables(rows, request.Node.Definitions)
+            .Where(table => table.Definition.Sites.Contains(site.Name))
+            .ToList();
         return shared.Count > 0 && SiteRow.Read(rows, site.Name) is not null
             ? site.LimitedTo(Right.Write, [.. shared.Select(static table => new Scope(table.Name, ""))]) with
             {
@@ -29,9 +33,11 @@ internal static class SiteRights
     public static Caller? OfRows(RequestContext request, Caller site, string table)
     {
         using var rows = request.Node.Store.Read();
-        return request.Node.Definitions.Find(rows, table, rows.Position.Revision)?.Definition.Sites.Contains(site.Name) == true
+        return
+            request.Node.Definitions.Find(rows, table, rows.Position.Revision)?.Definition.Sites.Contains(site.Name)
+                == true
             && SiteRow.Read(rows, site.Name) is not null
-                ? site.LimitedTo(Right.Write, [new Scope(table, "")])
-                : null;
+            ? site.LimitedTo(Right.Write, [new Scope(table, "")])
+            : null;
     }
 }

@@ -18,8 +18,10 @@ internal sealed class TokenListing : Lookup
 {
     /// <inheritdoc/>
     protected override Result Find(RequestContext request, IRowReader view, long revision) =>
-        new Result.TokensListed(revision,
-            [.. view.Range(SystemTables.Tokens, KeyRange.All, revision).Select(row => NamedToken.Of(row, view))]);
+        new Result.TokensListed(
+            revision,
+            [.. view.Range(SystemTables.Tokens, KeyRange.All, revision).Select(row => NamedToken.Of(row, view))]
+        );
 }
 
 /// <summary>A token with its name, and the revision that made it.</summary>

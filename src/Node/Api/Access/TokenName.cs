@@ -10,8 +10,9 @@ internal static class TokenName
     /// <summary>What a name looks like, for a message.</summary>
     public const string Form = "1 to 64 letters, digits, '-', '_', '.', ':' or '@'";
 
-    private static readonly SearchValues<char> _allowed =
-        SearchValues.Create("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_.:@");
+    private static readonly SearchValues<char> _allowed = SearchValues.Create(
+        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_.:@"
+    );
 
     /// <summary>Whether a token may have this name.</summary>
     public static bool IsValid(ReadOnlySpan<char> text) =>

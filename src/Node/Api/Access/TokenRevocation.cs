@@ -4,16 +4,23 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>Revokes a token.</summary>
-internal sealed class TokenRevocation(string name) : PlainWrite(EntryCodec.EncodeTransaction(new Transaction(
-    [], [], [new Operation.Delete(SystemTables.Tokens, Encoding.UTF8.GetBytes(name))], [])))
+internal sealed class TokenRevocation(string name)
+    : PlainWrite(
+        EntryCodec.EncodeTransaction(
+            new Transaction([], [], [new Operation.Delete(SystemTables.Tokens, Encoding.UTF8.GetBytes(name))], [])
+        )
+    )
 {
     /// <inheritdoc/>
-    public override Result Conclude(RequestContext request, Outcome outcome) => outcome switch
-    {
-        Outcome.Transacted { Results: [OperationResult.Deleted { Existed: true }] } done => new Result.Deleted(done.Revision),
-        Outcome.Transacted absent => new Result.Refused(Absent(name) with { Revision = absent.Revision }),
-        _ => throw new InvariantException($"no answer for {outcome}"),
-    };
+    public override Result Conclude(RequestContext request, Outcome outcome) =>
+        outcome switch
+        {
+            Outcome.Transacted { Results: [OperationResult.Deleted { Existed: true }] } done => new Result.Deleted(
+                done.Revision
+            ),
+            Outcome.Transacted absent => new Result.Refused(Absent(name) with { Revision = absent.Revision }),
+            _ => throw new InvariantException($"no answer for {outcome}"),
+        };
 
     /// <summary>The error for a token that does not exist.</summary>
     public static Problem Absent(string name) => new(ProblemCode.Absent, $"there is no token '{name}'", "name");

@@ -30,20 +30,21 @@ internal sealed record TokenRow(Right Right, ImmutableArray<Scope> On, Immutable
     /// The oldest entry format whose readers understand it. An older node exits when it reads a role that it does not
     /// know.
     /// </summary>
-    public byte Format => this switch
-    {
-        { Expires: not null } => EntryFormats.OfTokenExpiry,
-        { Roles.IsEmpty: false } or { Password: not null } => EntryFormats.OfRoles,
-        { Right: Right.Site } => EntryFormats.OfLeaderless,
-        _ => EntryFormats.OfTransactions,
-    };
+    public byte Format =>
+        this switch
+        {
+            { Expires: not null } => EntryFormats.OfTokenExpiry,
+            { Roles.IsEmpty: false } or { Password: not null } => EntryFormats.OfRoles,
+            { Right: Right.Site } => EntryFormats.OfLeaderless,
+            _ => EntryFormats.OfTransactions,
+        };
 
     /// <summary>Finds a token; null when there is none.</summary>
     public static TokenRow? Find(IRowReader rows, string name) =>
         name.Length > 0
-            && rows.Get(SystemTables.Tokens, Encoding.UTF8.GetBytes(name), rows.Position.Revision) is { } row
-                ? Read(row.Value)
-                : null;
+        && rows.Get(SystemTables.Tokens, Encoding.UTF8.GetBytes(name), rows.Position.Revision) is { } row
+            ? Read(row.Value)
+            : null;
 
     /// <summary>Its roles that still exist.</summary>
     public ImmutableArray<RoleGrant> RolesIn(IRowReader rows) => Roles.RemoveAll(role => role.Find(rows) is null);
@@ -57,10 +58,12 @@ internal sealed record TokenRow(Right Right, ImmutableArray<Scope> On, Immutable
     }
 
     /// <summary>The hash that is stored for a secret.</summary>
-    public static byte[] HashOf(ReadOnlySpan<char> secret) => SHA256.HashData(Encoding.UTF8.GetBytes(secret.ToString()));
+    public static byte[] HashOf(ReadOnlySpan<char> secret) =>
+        SHA256.HashData(Encoding.UTF8.GetBytes(secret.ToString()));
 
     /// <summary>Whether this is its secret.</summary>
-    public bool MatchesSecret(ReadOnlySpan<char> secret) => CryptographicOperations.FixedTimeEquals(HashOf(secret), Hash.AsSpan());
+    public bool MatchesSecret(ReadOnlySpan<char> secret) =>
+        CryptographicOperations.FixedTimeEquals(HashOf(secret), Hash.AsSpan());
 
     /// <summary>Parses a stored token.</summary>
     public static TokenRow Read(ReadOnlyMemory<byte> stored)
@@ -68,14 +71,19 @@ internal sealed record TokenRow(Right Right, ImmutableArray<Scope> On, Immutable
         using var json = JsonDocument.Parse(stored);
         var root = json.RootElement;
         var on = root.TryGetProperty("on", out var list)
-            ? list.EnumerateArray().Select(item => Scope.Read(item.GetString()!, out var scope) is null
-                ? scope
-                : throw new InvariantException("a stored token is for tables"))
+            ? list.EnumerateArray()
+                .Select(item =>
+                    Scope.Read(item.GetString()!, out var scope) is null
+                        ? scope
+                        : throw new InvariantException("a stored token is for tables")
+                )
             : [];
         return new TokenRow(
-            Rights.Read(root.GetProperty("role").GetString()) ?? throw new InvariantException("a stored token has a role"),
+            Rights.Read(root.GetProperty("role").GetString())
+                ?? throw new InvariantException("a stored token has a role"),
             [.. on],
-            [.. Convert.FromHexString(root.GetProperty("sha256").GetString()!)])
+            [.. Convert.FromHexString(root.GetProperty("sha256").GetString()!)]
+        )
         {
             Roles = root.TryGetProperty("roles", out var roles)
                 ? [.. roles.EnumerateObject().Select(static role => new RoleGrant(role.Name, role.Value.GetInt64()))]
@@ -88,30 +96,31 @@ internal sealed record TokenRow(Right Right, ImmutableArray<Scope> On, Immutable
     }
 
     /// <summary>Serializes the token for its row.</summary>
-    public byte[] ToJson() => Core.Tables.JsonText.Write(json =>
-    {
-        json.WriteStartObject();
-        WriteMembers(json);
-        json.WriteString("sha256", Convert.ToHexStringLower(Hash.AsSpan()));
-        if (Password is { } password)
+    public byte[] ToJson() =>
+        Core.Tables.JsonText.Write(json =>
         {
-            json.WriteString("salt", password.Salt);
-            json.WriteNumber("rounds", password.Rounds);
-        }
-
-        if (!Roles.IsEmpty)
-        {
-            json.WriteStartObject("roles");
-            foreach (var role in Roles)
+            json.WriteStartObject();
+            WriteMembers(json);
+            json.WriteString("sha256", Convert.ToHexStringLower(Hash.AsSpan()));
+            if (Password is { } password)
             {
-                json.WriteNumber(role.Name, role.Created);
+                json.WriteString("salt", password.Salt);
+                json.WriteNumber("rounds", password.Rounds);
+            }
+
+            if (!Roles.IsEmpty)
+            {
+                json.WriteStartObject("roles");
+                foreach (var role in Roles)
+                {
+                    json.WriteNumber(role.Name, role.Created);
+                }
+
+                json.WriteEndObject();
             }
 
             json.WriteEndObject();
-        }
-
-        json.WriteEndObject();
-    });
+        });
 
     /// <summary>Writes the JSON members that clients may see.</summary>
     public void WriteMembers(Utf8JsonWriter json)

@@ -20,24 +20,41 @@ internal sealed class TokenSweep : IAsyncDisposable
     private readonly Task _running;
 
     /// <summary>Starts the background loop.</summary>
-    public TokenSweep(NodeServices node) => _running = WhileLeading.RunAsync(
-        "expired tokens", node.Consensus, (_, cancellation) => RunAsync(node, cancellation), node.Consensus.Fail, _stopping.Token);
+    public TokenSweep(NodeServices node) =>
+        _running = WhileLeading.RunAsync(
+            "expired tokens",
+            node.Consensus,
+            (_, cancellation) => RunAsync(node, cancellation),
+            node.Consensus.Fail,
+            _stopping.Token
+        );
 
     /// <summary>
     /// Removes the tokens that are due for removal at <paramref name="now"/>. A token that is replaced meanwhile stays.
     /// </summary>
     public static async Task SweepAsync(NodeServices node, DateTimeOffset now, CancellationToken cancellation)
     {
-        var due = (await FindExpiredAsync(node, now, cancellation)).OrderByDescending(static token => token.Expires)
+        var due = (await FindExpiredAsync(node, now, cancellation))
+            .OrderByDescending(static token => token.Expires)
             .Where((token, newer) => newer >= MaximumRetained || now - token.Expires >= _retention);
         foreach (var chunk in due.Chunk(Transaction.MaximumOperations))
         {
             var removal = new Transaction(
                 [],
-                [.. chunk.Select(static token => Condition.OnNumber(
-                    SystemTables.Tokens, token.Key, ConditionSubject.Revision, Comparison.Equal, token.Revision))],
+                [
+                    .. chunk.Select(static token =>
+                        Condition.OnNumber(
+                            SystemTables.Tokens,
+                            token.Key,
+                            ConditionSubject.Revision,
+                            Comparison.Equal,
+                            token.Revision
+                        )
+                    ),
+                ],
                 [.. chunk.Select(static token => new Operation.Delete(SystemTables.Tokens, token.Key))],
-                []);
+                []
+            );
             var entry = EntryCodec.EncodeTransaction(removal);
             if (await node.Consensus.ProposeAsync(entry, Durability.Quorum, cancellation) is not Proposal.Done)
             {
@@ -64,7 +81,10 @@ internal sealed class TokenSweep : IAsyncDisposable
     }
 
     private static async Task<List<Expired>> FindExpiredAsync(
-        NodeServices node, DateTimeOffset now, CancellationToken cancellation)
+        NodeServices node,
+        DateTimeOffset now,
+        CancellationToken cancellation
+    )
     {
         using var rows = node.Store.Read();
         var pace = new Pace(node.LongReads);

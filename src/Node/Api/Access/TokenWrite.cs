@@ -11,13 +11,19 @@ namespace RaftCluster.Node.Api;
 internal sealed class TokenWrite(string name, TokenRow row, string? secret) : PlainWrite(Encode(name, row))
 {
     /// <inheritdoc/>
-    public override Result Conclude(RequestContext request, Outcome outcome) => outcome switch
-    {
-        // The secret is returned only once. If the response is lost, the client must create the token again.
-        Outcome.Transacted { Results: [OperationResult.Written written] } =>
-            new Result.TokenMade(outcome.Revision, written.Version, name, row, secret is null || request.IsReplayed ? null : $"{name}.{secret}"),
-        _ => throw new InvariantException($"no answer for {outcome}"),
-    };
+    public override Result Conclude(RequestContext request, Outcome outcome) =>
+        outcome switch
+        {
+            // The secret is returned only once. If the response is lost, the client must create the token again.
+            Outcome.Transacted { Results: [OperationResult.Written written] } => new Result.TokenMade(
+                outcome.Revision,
+                written.Version,
+                name,
+                row,
+                secret is null || request.IsReplayed ? null : $"{name}.{secret}"
+            ),
+            _ => throw new InvariantException($"no answer for {outcome}"),
+        };
 
     /// <summary>
     /// Rejects a scope that ends in <c>*</c>, which was surely meant as a wildcard but would match literally. A token
@@ -33,15 +39,21 @@ internal sealed class TokenWrite(string name, TokenRow row, string? secret) : Pl
 
         var text = row.On[at].ToString();
         using var rows = request.Node.Store.Read();
-        return rows.Get(SystemTables.Tokens, Encoding.UTF8.GetBytes(name), rows.Position.Revision) is { } existing
+        return
+            rows.Get(SystemTables.Tokens, Encoding.UTF8.GetBytes(name), rows.Position.Revision) is { } existing
             && TokenRow.Read(existing.Value).On.Any(scope => scope.ToString() == text)
-                ? null
-                : Problem.Malformed(JsonPaths.Item("on", at), $"'{text}' ends in *, which is not a wildcard: '{text.TrimEnd('*')}' is for every key with that prefix");
+            ? null
+            : Problem.Malformed(
+                JsonPaths.Item("on", at),
+                $"'{text}' ends in *, which is not a wildcard: '{text.TrimEnd('*')}' is for every key with that prefix"
+            );
     }
 
     private static byte[] Encode(string name, TokenRow row)
     {
-        var put = Transaction.Of(new Operation.Put(SystemTables.Tokens, Encoding.UTF8.GetBytes(name), row.ToJson(), SystemTables.ContentType));
+        var put = Transaction.Of(
+            new Operation.Put(SystemTables.Tokens, Encoding.UTF8.GetBytes(name), row.ToJson(), SystemTables.ContentType)
+        );
         return EntryCodec.EncodeTransactionWithFormat(Math.Max(row.Format, TokenName.FormatOf(name)), put);
     }
 }

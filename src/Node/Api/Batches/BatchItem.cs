@@ -18,13 +18,13 @@ internal sealed class BatchItem : Change
     private readonly OperationInput? _singleOperation;
     private readonly TransactionInput _input;
 
-    private BatchItem(TransactionInput input, OperationInput? singleOperation, string? key, Hash128 hash) 
-{
-_input = input;
-_singleOperation = singleOperation;
-Key = key;
-Hash = hash;
-}
+    private BatchItem(TransactionInput input, OperationInput? singleOperation, string? key, Hash128 hash)
+    {
+        _input = input;
+        _singleOperation = singleOperation;
+        Key = key;
+        Hash = hash;
+    }
 
     /// <summary>Its idempotency key; null if it has none.</summary>
     public string? Key { get; }
@@ -49,7 +49,8 @@ Hash = hash;
             var format = _input.Else.Aggregate(_input.Then.Aggregate(ofConditions, Later), Later);
             return format > EntryFormats.OfTransactions ? format : (byte)0;
 
-            static byte Later(byte format, OperationInput operation) => Math.Max(format, operation.Parsed.OldestFormat());
+            static byte Later(byte format, OperationInput operation) =>
+                Math.Max(format, operation.Parsed.OldestFormat());
         }
     }
 
@@ -86,7 +87,8 @@ Hash = hash;
             {
                 return new Fault(
                     JsonPaths.Join(path, "op"),
-                    $"can be {OperationForm.List(OperationEffect.WritesRow)}: an item writes one row, or is a transaction");
+                    $"can be {OperationForm.List(OperationEffect.WritesRow)}: an item writes one row, or is a transaction"
+                );
             }
 
             input = new TransactionInput([], [singleOperation], []) { Path = path };
@@ -101,7 +103,10 @@ Hash = hash;
         }
         else if (input.Then.Concat(input.Else).FirstOrDefault(operation => operation.IsRead) is { } read)
         {
-            return new Fault(JsonPaths.Join(read.Path, "op"), $"is {read.Head.Form.Name}: a batch writes; a transaction that reads is a request of its own");
+            return new Fault(
+                JsonPaths.Join(read.Path, "op"),
+                $"is {read.Head.Form.Name}: a batch writes; a transaction that reads is a request of its own"
+            );
         }
 
         var text = JsonMarshal.GetRawUtf8Value(json);
@@ -128,13 +133,21 @@ Hash = hash;
     /// <summary>
     /// Makes an error about the idempotency key point to this item's key in the body, instead of the header.
     /// </summary>
-    public Problem WithItemPath(Problem problem) => problem.Field == HeaderNames.IdempotencyKey
-        ? problem with { Field = JsonPaths.Join(_input.Path, KeyMember) }
-        : problem;
+    public Problem WithItemPath(Problem problem) =>
+        problem.Field == HeaderNames.IdempotencyKey
+            ? problem with
+            {
+                Field = JsonPaths.Join(_input.Path, KeyMember),
+            }
+            : problem;
 
     /// <summary>Whether it is one operation that made a new row.</summary>
-    public bool CreatedRow(Outcome outcome) => outcome is Outcome.Written { Version: 1 }
-        || (_singleOperation is not null && outcome is Outcome.Transacted { Results: [OperationResult.Written { Version: 1 }] });
+    public bool CreatedRow(Outcome outcome) =>
+        outcome is Outcome.Written { Version: 1 }
+        || (
+            _singleOperation is not null
+            && outcome is Outcome.Transacted { Results: [OperationResult.Written { Version: 1 }] }
+        );
 
     /// <summary>Writes the JSON members that describe the item's outcome.</summary>
     /// <param name="json">The writer.</param>
@@ -159,7 +172,8 @@ Hash = hash;
                     json,
                     transacted,
                     transacted.Succeeded ? _input.Then : _input.Else,
-                    static (_, table, _, _) => throw new InvariantException($"no rows of {table} are shown"));
+                    static (_, table, _, _) => throw new InvariantException($"no rows of {table} are shown")
+                );
                 break;
             default:
                 throw new InvariantException($"no answer for {outcome}");
@@ -177,10 +191,18 @@ Hash = hash;
 
         return _singleOperation.Parsed switch
         {
-            Operation.Put put when put.Lease == default => Plan.Propose(EntryCodec.EncodePut(
-                put.Table, put.Key.Span, new ReadOnlySequence<byte>(put.Value), put.ContentType, Precondition.None)),
-            Operation.Delete delete => Plan.Propose(EntryCodec.EncodeTransaction(
-                new Command.Delete(delete.Table, delete.Key, Precondition.None))),
+            Operation.Put put when put.Lease == default => Plan.Propose(
+                EntryCodec.EncodePut(
+                    put.Table,
+                    put.Key.Span,
+                    new ReadOnlySequence<byte>(put.Value),
+                    put.ContentType,
+                    Precondition.None
+                )
+            ),
+            Operation.Delete delete => Plan.Propose(
+                EntryCodec.EncodeTransaction(new Command.Delete(delete.Table, delete.Key, Precondition.None))
+            ),
             _ => null,
         };
     }

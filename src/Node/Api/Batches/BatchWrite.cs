@@ -101,7 +101,10 @@ internal static class BatchWrite
         long? latest = null;
         foreach (var decision in decisions)
         {
-            if (decision.Proposal is Proposal.Done { Outcome.Revision: var revision } && (latest is null || revision > latest))
+            if (
+                decision.Proposal is Proposal.Done { Outcome.Revision: var revision }
+                && (latest is null || revision > latest)
+            )
             {
                 latest = revision;
             }
@@ -143,7 +146,17 @@ internal static class BatchWrite
                 }
             }
 
-            if (await Forwarding.TryWriteAsync(request, body, deadline, tries, isRejectedHere: leads, new ForwardedItems(items)) is { } result)
+            if (
+                await Forwarding.TryWriteAsync(
+                    request,
+                    body,
+                    deadline,
+                    tries,
+                    isRejectedHere: leads,
+                    new ForwardedItems(items)
+                ) is
+                { } result
+            )
             {
                 await request.RespondAsync(result);
                 return;
@@ -155,24 +168,34 @@ internal static class BatchWrite
     /// Interprets the decision on one item. There is neither a problem nor an outcome when the leader has only accepted
     /// the item.
     /// </summary>
-    public static (Problem? Problem, Outcome? Outcome, bool IsReplayed) Conclude(RequestContext request, BatchItem item, Decision decision)
+    public static (Problem? Problem, Outcome? Outcome, bool IsReplayed) Conclude(
+        RequestContext request,
+        BatchItem item,
+        Decision decision
+    )
     {
         var done = (decision.Proposal as Proposal.Done)?.Outcome;
         var outcome = (done as Outcome.Replayed)?.First ?? done;
-        var problem = decision.Rejection
+        var problem =
+            decision.Rejection
             ?? Rejections.OfProposal(decision.Proposal!, item.Key is not null)
             ?? (outcome is null ? null : Rejections.Of(outcome, item, request.Options, request.Caller));
         return (problem, outcome, done is Outcome.Replayed);
     }
 
     private static ValueTask<Decision[]> DecideThrottledAsync(
-        RequestContext request, BatchItem[] items, int bytes, Deadline deadline) =>
+        RequestContext request,
+        BatchItem[] items,
+        int bytes,
+        Deadline deadline
+    ) =>
         request.Node.WriteThrottle.RunAsync(
             request,
             bytes,
             () => DecideAsync(request, items, deadline),
             () => Array.ConvertAll(items, static _ => new Decision(new Proposal.Overloaded(), null)),
-            deadline);
+            deadline
+        );
 
     private static bool IsLargeRemoval(RequestContext request, BatchItem item) =>
         item.RemovesMany
@@ -182,7 +205,9 @@ internal static class BatchWrite
     private static ValueTask RespondAsync(RequestContext request, BatchItem[] items, Decision[] decisions)
     {
         request.IsFresh = Array.Exists(decisions, decision => decision.Proposal is Proposal.Done);
-        return request.RespondAsync(new Result.Batched(LatestRevision(decisions) ?? request.Node.Store.Applied.Revision, items, decisions));
+        return request.RespondAsync(
+            new Result.Batched(LatestRevision(decisions) ?? request.Node.Store.Applied.Revision, items, decisions)
+        );
     }
 
     /// <summary>

@@ -23,9 +23,13 @@ internal sealed class PendingGrowth(NodeServices node, long maximumBytes)
             return false;
         }
 
-        var rows = item.Input.Touches().Select(static row => (row.Table, Convert.ToHexString(row.Start.Span)))
-            .Distinct().ToList();
-        var mustWait = item.Input.Then.Concat(item.Input.Else).Any(static operation => operation is MergePatchInput)
+        var rows = item
+            .Input.Touches()
+            .Select(static row => (row.Table, Convert.ToHexString(row.Start.Span)))
+            .Distinct()
+            .ToList();
+        var mustWait =
+            item.Input.Then.Concat(item.Input.Else).Any(static operation => operation is MergePatchInput)
             && rows.Exists(row => _bytes.GetValueOrDefault(row) > maximumBytes);
         if (mustWait)
         {
@@ -40,7 +44,9 @@ internal sealed class PendingGrowth(NodeServices node, long maximumBytes)
     {
         if (!_isBounded.TryGetValue(table, out var isBounded))
         {
-            isBounded = table != TableNames.KeyValue && RequestRouter.Find(node, table) is { } found
+            isBounded =
+                table != TableNames.KeyValue
+                && RequestRouter.Find(node, table) is { } found
                 && SharedLimits.IsBounded(found.Definition);
             _isBounded[table] = isBounded;
         }

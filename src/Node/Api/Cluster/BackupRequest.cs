@@ -29,16 +29,25 @@ internal static class BackupRequest
 
         if (!request.Node.Backups.TryEnter())
         {
-            await request.RejectAsync(new Problem(
-                ProblemCode.Overloaded, $"{BackupSource.MaxConcurrent} backups of this node are being made already")
-            { Retryable = true });
+            await request.RejectAsync(
+                new Problem(
+                    ProblemCode.Overloaded,
+                    $"{BackupSource.MaxConcurrent} backups of this node are being made already"
+                )
+                {
+                    Retryable = true,
+                }
+            );
             return;
         }
 
         try
         {
-            await PrepareAsync(request, since,
-                new CopyBackupOptions(request.Options.Consistency == ReadConsistency.Local, AsFile: !readsNewest));
+            await PrepareAsync(
+                request,
+                since,
+                new CopyBackupOptions(request.Options.Consistency == ReadConsistency.Local, AsFile: !readsNewest)
+            );
         }
         finally
         {
@@ -75,7 +84,10 @@ internal static class BackupRequest
     }
 
     private static (Problem? Problem, PreparedBackup? Backup) Increment(
-        RequestContext request, long since, BackupReplicas? copies)
+        RequestContext request,
+        long since,
+        BackupReplicas? copies
+    )
     {
         var backup = request.Node.Backups.PrepareIncrement(since, copies, out var rejection);
         return rejection switch
@@ -86,20 +98,33 @@ internal static class BackupRequest
                     ProblemCode.Compacted,
                     $"revision {since} was compacted, so what happened since is not known; the oldest revision that an increment can "
                         + $"build on is {oldest}: take a full backup",
-                    Since)
-                { OldestRevision = oldest },
-                null),
-            _ => (Problem.Malformed(Since, $"since: revision {since} has not happened yet; this node stands at {rejection.Revision}"), null),
+                    Since
+                )
+                {
+                    OldestRevision = oldest,
+                },
+                null
+            ),
+            _ => (
+                Problem.Malformed(
+                    Since,
+                    $"since: revision {since} has not happened yet; this node stands at {rejection.Revision}"
+                ),
+                null
+            ),
         };
     }
 
     private static async ValueTask<Problem?> WaitUntilFreshAsync(RequestContext request)
     {
         var node = request.Node;
-var options = request.Options;
+        var options = request.Options;
         if (node.Consensus.Leadership.IsRebuilding)
         {
-            return new Problem(ProblemCode.NotCaughtUp, "this node is being rebuilt from the others: it has no complete replica yet")
+            return new Problem(
+                ProblemCode.NotCaughtUp,
+                "this node is being rebuilt from the others: it has no complete replica yet"
+            )
             {
                 Retryable = true,
             };
@@ -112,9 +137,15 @@ var options = request.Options;
             ReadGateResult.NoLeader => new Problem(
                 ProblemCode.NoLeader,
                 "no leader could be confirmed in time, so it is unknown whether this replica has all that was acknowledged; "
-                    + "with Raft-Consistency: local it is backed up as it is")
-            { Retryable = true },
-            _ => new Problem(ProblemCode.NotCaughtUp, "this replica did not become as fresh as requested in time") { Retryable = true },
+                    + "with Raft-Consistency: local it is backed up as it is"
+            )
+            {
+                Retryable = true,
+            },
+            _ => new Problem(ProblemCode.NotCaughtUp, "this replica did not become as fresh as requested in time")
+            {
+                Retryable = true,
+            },
         };
     }
 }

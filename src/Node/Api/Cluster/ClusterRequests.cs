@@ -15,27 +15,48 @@ internal static class ClusterRequests
     /// Applies a change of the members on the leader, and responds with the list of members. With a null change it only
     /// lists them.
     /// </summary>
-    public static ValueTask ChangeMembersAsync(RequestContext request, MemberChange? change, ReadOnlyMemory<byte> body) =>
+    public static ValueTask ChangeMembersAsync(
+        RequestContext request,
+        MemberChange? change,
+        ReadOnlyMemory<byte> body
+    ) =>
         RequestAccess.CheckRight(request, change is null ? Right.Monitor : Right.Admin) is { } forbidden
             ? request.RejectAsync(forbidden)
             : ChangeAtLeaderAsync(request, change, body);
 
-    private static ValueTask ChangeAtLeaderAsync(RequestContext request, MemberChange? change, ReadOnlyMemory<byte> body) => LeaderPath.RunAsync(
-        request,
-        async (request, cancellation) => (change is null ? null : await request.Node.Consensus.ChangeMembersAsync(change, cancellation)) switch
-        {
-            null => new Result.MembersListed(Members(request.Node), IsAdded: false),
-            MembershipAnswer.Done done => new Result.MembersListed(
-                Members(request.Node) with { Warning = done.Warning }, done.Changed && change is MemberChange.Add),
-            MembershipAnswer.NotLeader => null,
-            // An operator must restart the older members first, so a client's retry would only delay the message.
-            MembershipAnswer.Refused { Reason: MembershipRejection.MembersTooOld } old when change is MemberChange.Raise
-                => new Result.Refused(ProblemOf(old) with { Retryable = false }),
-            var response => new Result.Refused(ProblemOf(response)),
-        },
-        body,
-        // A retry of a change whose outcome is unknown might apply it twice.
-        isIdempotent: false);
+    private static ValueTask ChangeAtLeaderAsync(
+        RequestContext request,
+        MemberChange? change,
+        ReadOnlyMemory<byte> body
+    ) =>
+        LeaderPath.RunAsync(
+            request,
+            async (request, cancellation) =>
+                (change is null ? null : await request.Node.Consensus.ChangeMembersAsync(change, cancellation)) switch
+                {
+                    null => new Result.MembersListed(Members(request.Node), IsAdded: false),
+                    MembershipAnswer.Done done => new Result.MembersListed(
+                        Members(request.Node) with
+                        {
+                            Warning = done.Warning,
+                        },
+                        done.Changed && change is MemberChange.Add
+                    ),
+                    MembershipAnswer.NotLeader => null,
+                    // An operator must restart the older members first, so a client's retry would only delay the message.
+                    MembershipAnswer.Refused { Reason: MembershipRejection.MembersTooOld } old
+                        when change is MemberChange.Raise => new Result.Refused(
+                        ProblemOf(old) with
+                        {
+                            Retryable = false,
+                        }
+                    ),
+                    var response => new Result.Refused(ProblemOf(response)),
+                },
+            body,
+            // A retry of a change whose outcome is unknown might apply it twice.
+            isIdempotent: false
+        );
 
     /// <summary>The members, as this node knows them.</summary>
     public static MembersBody Members(NodeServices node)
@@ -50,11 +71,17 @@ internal static class ClusterRequests
             status.IsConfigurationCommitted,
             [.. status.Members.Select(member => WithPlacement(MemberBody.Of(member, status.LastIndex)))],
             status.StateVersion,
-            (node.History.ClusterId ^ status.Origin).ToString("x16", CultureInfo.InvariantCulture));
+            (node.History.ClusterId ^ status.Origin).ToString("x16", CultureInfo.InvariantCulture)
+        );
 
-        MemberBody WithPlacement(MemberBody member) => node.Leaderless?.Placement.Settings.Of(member.Id) is { } placement
-            ? member with { Zone = placement.Zone, Weight = placement.Weight }
-            : member;
+        MemberBody WithPlacement(MemberBody member) =>
+            node.Leaderless?.Placement.Settings.Of(member.Id) is { } placement
+                ? member with
+                {
+                    Zone = placement.Zone,
+                    Weight = placement.Weight,
+                }
+                : member;
     }
 
     /// <summary>The current member with the given id; null when there is none.</summary>
@@ -62,41 +89,58 @@ internal static class ClusterRequests
         node.Consensus.Status.Members.Select(status => status.Member).FirstOrDefault(member => member.Id == id);
 
     /// <summary>The error for a change of the members that was rejected, or whose outcome is unknown.</summary>
-    public static Problem ProblemOf(MembershipAnswer response) => response switch
-    {
-        MembershipAnswer.Refused rejected => new Problem(CodeOf(rejected.Reason), $"{rejected.Detail}; nothing was done")
+    public static Problem ProblemOf(MembershipAnswer response) =>
+        response switch
         {
-            Retryable = rejected.Reason is MembershipRejection.ChangeInProgress or MembershipRejection.LearnerBehind or MembershipRejection.MembersTooOld,
-        },
-        MembershipAnswer.Unknown unknown => new Problem(
-            ProblemCode.CommitTimeout, $"the change may or may not be made: {unknown.Why}")
-        { Outcome = ProblemOutcome.Unknown },
-        _ => throw new InvariantException($"no answer for {response}"),
-    };
+            MembershipAnswer.Refused rejected => new Problem(
+                CodeOf(rejected.Reason),
+                $"{rejected.Detail}; nothing was done"
+            )
+            {
+                Retryable =
+                    rejected.Reason
+                        is MembershipRejection.ChangeInProgress
+                            or MembershipRejection.LearnerBehind
+                            or MembershipRejection.MembersTooOld,
+            },
+            MembershipAnswer.Unknown unknown => new Problem(
+                ProblemCode.CommitTimeout,
+                $"the change may or may not be made: {unknown.Why}"
+            )
+            {
+                Outcome = ProblemOutcome.Unknown,
+            },
+            _ => throw new InvariantException($"no answer for {response}"),
+        };
 
     /// <summary>The error for a change of the leader that did not happen.</summary>
-    public static Problem ProblemOf(NodeServices node, LeadershipResult result) => result switch
-    {
-        LeadershipResult.Refused rejected => NotChanged(rejected.Why),
-        LeadershipResult.NotLeader => new Problem(ProblemCode.NoLeader, $"{node.Options.Node} does not lead") { Retryable = true },
-        _ => throw new InvariantException($"no answer for {result}"),
-    };
+    public static Problem ProblemOf(NodeServices node, LeadershipResult result) =>
+        result switch
+        {
+            LeadershipResult.Refused rejected => NotChanged(rejected.Why),
+            LeadershipResult.NotLeader => new Problem(ProblemCode.NoLeader, $"{node.Options.Node} does not lead")
+            {
+                Retryable = true,
+            },
+            _ => throw new InvariantException($"no answer for {result}"),
+        };
 
     /// <summary>The error that the leader can't be changed now, for the given reason.</summary>
     public static Problem NotChanged(string why) => new(ProblemCode.LeaderNotChanged, why);
 
     /// <summary>The error code for a rejected change of the members.</summary>
-    public static ProblemCode CodeOf(MembershipRejection rejection) => rejection switch
-    {
-        MembershipRejection.ChangeInProgress => ProblemCode.ChangeInProgress,
-        MembershipRejection.NoSuchMember => ProblemCode.NoSuchMember,
-        MembershipRejection.MemberExists => ProblemCode.MemberExists,
-        MembershipRejection.AddressTaken => ProblemCode.AddressTaken,
-        MembershipRejection.WouldLoseQuorum => ProblemCode.WouldLoseQuorum,
-        MembershipRejection.LearnerBehind => ProblemCode.LearnerBehind,
-        MembershipRejection.TooManyMembers => ProblemCode.TooManyMembers,
-        MembershipRejection.NobodyToLead => ProblemCode.LeaderNotChanged,
-        MembershipRejection.MembersTooOld => ProblemCode.NotSupported,
-        _ => throw new InvariantException($"no problem for {rejection}"),
-    };
+    public static ProblemCode CodeOf(MembershipRejection rejection) =>
+        rejection switch
+        {
+            MembershipRejection.ChangeInProgress => ProblemCode.ChangeInProgress,
+            MembershipRejection.NoSuchMember => ProblemCode.NoSuchMember,
+            MembershipRejection.MemberExists => ProblemCode.MemberExists,
+            MembershipRejection.AddressTaken => ProblemCode.AddressTaken,
+            MembershipRejection.WouldLoseQuorum => ProblemCode.WouldLoseQuorum,
+            MembershipRejection.LearnerBehind => ProblemCode.LearnerBehind,
+            MembershipRejection.TooManyMembers => ProblemCode.TooManyMembers,
+            MembershipRejection.NobodyToLead => ProblemCode.LeaderNotChanged,
+            MembershipRejection.MembersTooOld => ProblemCode.NotSupported,
+            _ => throw new InvariantException($"no problem for {rejection}"),
+        };
 }

@@ -11,8 +11,10 @@ internal readonly record struct KeptHistory(long Oldest, long Newest, DateTimeOf
         using var rows = node.Store.Read();
         using var changes = rows.Changes(new ChangePlace(rows.OldestRevision, 0));
         return new(
-            rows.OldestRevision, rows.Position.Revision,
-            changes.NextTransaction() ? UnixTime.FromMicroseconds(changes.Time) : null);
+            rows.OldestRevision,
+            rows.Position.Revision,
+            changes.NextTransaction() ? UnixTime.FromMicroseconds(changes.Time) : null
+        );
     }
 
     /// <summary>Only the oldest revision, which needs no read of the change log.</summary>

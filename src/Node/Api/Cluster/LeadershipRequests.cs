@@ -20,7 +20,8 @@ internal static class LeadershipRequests
             return;
         }
 
-        var result = to is not null && ClusterRequests.MemberOf(request.Node, to) is null ? NoMember(to) : (Result?)null;
+        var result =
+            to is not null && ClusterRequests.MemberOf(request.Node, to) is null ? NoMember(to) : (Result?)null;
         using var deadline = request.StartDeadline();
         try
         {
@@ -33,24 +34,42 @@ internal static class LeadershipRequests
         }
         catch (OperationCanceledException) when (deadline.IsExpired)
         {
-            result = new Result.Refused(new Problem(ProblemCode.NoLeader, "no leader responded in time") { Retryable = true });
+            result = new Result.Refused(
+                new Problem(ProblemCode.NoLeader, "no leader responded in time") { Retryable = true }
+            );
         }
 
         await request.RespondAsync(result);
     }
 
     /// <summary>Makes a node start an election; null means this node.</summary>
-    public static ValueTask FailOverAsync(RequestContext request, string? id, byte[] body) => RunOnMemberAsync(
-        request, id, body, static async (node, cancellation) => ResultOf(node, await node.Consensus.FailOverAsync(cancellation)));
+    public static ValueTask FailOverAsync(RequestContext request, string? id, byte[] body) =>
+        RunOnMemberAsync(
+            request,
+            id,
+            body,
+            static async (node, cancellation) => ResultOf(node, await node.Consensus.FailOverAsync(cancellation))
+        );
 
     /// <summary>Drains a node, or undrains it; null means this node.</summary>
-    public static ValueTask DrainAsync(RequestContext request, string? id, bool drained, byte[] body) => RunOnMemberAsync(request, id, body, async (node, cancellation) =>
-    {
-        var result = ResultOf(node, await node.Consensus.DrainAsync(drained, cancellation));
-        return result is Result.Led led ? led with { IsDrained = node.Consensus.Status.IsDrained } : result;
-    });
+    public static ValueTask DrainAsync(RequestContext request, string? id, bool drained, byte[] body) =>
+        RunOnMemberAsync(
+            request,
+            id,
+            body,
+            async (node, cancellation) =>
+            {
+                var result = ResultOf(node, await node.Consensus.DrainAsync(drained, cancellation));
+                return result is Result.Led led ? led with { IsDrained = node.Consensus.Status.IsDrained } : result;
+            }
+        );
 
-    private static async ValueTask<Result?> TryTransferAsync(RequestContext request, string? to, byte[] body, Deadline deadline)
+    private static async ValueTask<Result?> TryTransferAsync(
+        RequestContext request,
+        string? to,
+        byte[] body,
+        Deadline deadline
+    )
     {
         var node = request.Node;
         if (request.Options.IsForwarded && node.Consensus.Leadership.Role != Role.Leader)
@@ -71,7 +90,9 @@ internal static class LeadershipRequests
                 return new Result.AnsweredElsewhere();
             }
         }
-        else if (await node.Consensus.HandOverAsync(to, deadline.Token) is var result and not LeadershipResult.NotLeader)
+        else if (
+            await node.Consensus.HandOverAsync(to, deadline.Token) is var result and not LeadershipResult.NotLeader
+        )
         {
             return ResultOf(node, result);
         }
@@ -80,7 +101,12 @@ internal static class LeadershipRequests
         return null;
     }
 
-    private static async ValueTask RunOnMemberAsync(RequestContext request, string? id, byte[] body, Func<NodeServices, CancellationToken, ValueTask<Result>> act)
+    private static async ValueTask RunOnMemberAsync(
+        RequestContext request,
+        string? id,
+        byte[] body,
+        Func<NodeServices, CancellationToken, ValueTask<Result>> act
+    )
     {
         if (RequestAccess.CheckRight(request, Right.Admin) is { } forbidden)
         {
@@ -90,16 +116,26 @@ internal static class LeadershipRequests
 
         var self = request.Node.Options.Node;
         using var deadline = request.StartDeadline();
-        await request.RespondAsync(ClusterRequests.MemberOf(request.Node, id ?? self) is not { } member ? NoMember(id ?? self)
+        await request.RespondAsync(
+            ClusterRequests.MemberOf(request.Node, id ?? self) is not { } member ? NoMember(id ?? self)
             : member.Id == self ? await act(request.Node, deadline.Token)
             : !request.Options.IsForwarded && await request.ForwardAsync(member, body, deadline) == Forwarded.Answered
                 ? new Result.AnsweredElsewhere()
-            : new Result.Refused(ClusterRequests.NotChanged($"{member.Id} did not respond") with { Outcome = ProblemOutcome.Unknown, Retryable = true }));
+            : new Result.Refused(
+                ClusterRequests.NotChanged($"{member.Id} did not respond") with
+                {
+                    Outcome = ProblemOutcome.Unknown,
+                    Retryable = true,
+                }
+            )
+        );
     }
 
-    private static Result ResultOf(NodeServices node, LeadershipResult result) => result is LeadershipResult.Done done
-        ? new Result.Led(done.Leader, node.Consensus.Leadership.Term)
-        : new Result.Refused(ClusterRequests.ProblemOf(node, result));
+    private static Result ResultOf(NodeServices node, LeadershipResult result) =>
+        result is LeadershipResult.Done done
+            ? new Result.Led(done.Leader, node.Consensus.Leadership.Term)
+            : new Result.Refused(ClusterRequests.ProblemOf(node, result));
 
-    private static Result.Refused NoMember(string id) => new(ClusterRequests.NotChanged($"{id} is no member of this cluster"));
+    private static Result.Refused NoMember(string id) =>
+        new(ClusterRequests.NotChanged($"{id} is no member of this cluster"));
 }

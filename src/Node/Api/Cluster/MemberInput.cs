@@ -21,7 +21,9 @@ internal static class MemberInput
             using var json = JsonDocument.Parse(body);
             var reader = new ObjectReader(json.RootElement, inTextOrder: true);
             var values = _fields.ToDictionary(
-                name => name, name => name == "weight" ? reader.Optional(name)?.GetRawText() : reader.Text(name));
+                name => name,
+                name => name == "weight" ? reader.Optional(name)?.GetRawText() : reader.Text(name)
+            );
             reader.End();
             if (reader.Fault is { } fault)
             {
@@ -55,17 +57,27 @@ internal static class MemberInput
             return Problem.Malformed(
                 fields.ContainsKey("zone") ? "zone" : "weight",
                 "a new member takes its zone and weight from its options --zone and --weight; PATCH changes "
-                + "them later");
+                    + "them later"
+            );
         }
 
         Uri? url = null;
         PeerAddress? peer = null;
         var promotion = Promotion.Auto;
-        var problem = !NodeName.IsValid(fields["id"]) ? Problem.Malformed("id", $"the id '{fields["id"]}' is not a valid name: {NodeName.Form}") : null;
-        problem ??= ReadUrl(fields["url"], out url) ?? ReadPeer(fields["peer"], out peer) ?? ReadPromotion(fields, out promotion);
-        problem ??= fields.GetValueOrDefault("role", "learner") == "learner"
-            ? null
-            : Problem.Malformed("role", "a new member begins in the role of a learner; it is given a vote when it has caught up");
+        var problem = !NodeName.IsValid(fields["id"])
+            ? Problem.Malformed("id", $"the id '{fields["id"]}' is not a valid name: {NodeName.Form}")
+            : null;
+        problem ??=
+            ReadUrl(fields["url"], out url)
+            ?? ReadPeer(fields["peer"], out peer)
+            ?? ReadPromotion(fields, out promotion);
+        problem ??=
+            fields.GetValueOrDefault("role", "learner") == "learner"
+                ? null
+                : Problem.Malformed(
+                    "role",
+                    "a new member begins in the role of a learner; it is given a vote when it has caught up"
+                );
         if (problem is null)
         {
             addition = new MemberChange.Add(new Member(fields["id"], url!, peer!), promotion);
@@ -75,14 +87,19 @@ internal static class MemberInput
     }
 
     /// <summary>Reads what is to change about a member.</summary>
-    public static Problem? ReadAlteration(string id, Dictionary<string, string> fields, out MemberChange.Alter? alteration)
+    public static Problem? ReadAlteration(
+        string id,
+        Dictionary<string, string> fields,
+        out MemberChange.Alter? alteration
+    )
     {
         alteration = null;
         Uri? url = null;
         PeerAddress? peer = null;
         MemberRole? role = null;
         var promotion = Promotion.Auto;
-        var problem = fields.GetValueOrDefault("id", id) != id ? Problem.Malformed("id", "a member keeps its id")
+        var problem =
+            fields.GetValueOrDefault("id", id) != id ? Problem.Malformed("id", "a member keeps its id")
             : fields.Count == 0
                 ? Problem.Malformed("body", "the body changes nothing: state url, peer, role, promote, zone or weight")
             : null;
@@ -92,7 +109,9 @@ internal static class MemberInput
         if (problem is null && fields.TryGetValue("role", out var roleText))
         {
             role = MemberWords.Role(roleText);
-            problem = role is null ? Problem.Malformed("role", $"role is 'voter' or 'learner', not '{roleText}'") : null;
+            problem = role is null
+                ? Problem.Malformed("role", $"role is 'voter' or 'learner', not '{roleText}'")
+                : null;
         }
 
         if (problem is null)
@@ -114,20 +133,31 @@ internal static class MemberInput
         fields.ContainsKey("zone") || fields.ContainsKey("weight");
 
     /// <summary>Reads a member's zone and weight.</summary>
-    public static Problem? ReadPlacement(string id, Dictionary<string, string> fields, out string? zone, out int? weight)
+    public static Problem? ReadPlacement(
+        string id,
+        Dictionary<string, string> fields,
+        out string? zone,
+        out int? weight
+    )
     {
         zone = fields.GetValueOrDefault("zone");
-weight = null;
-        if (fields.Keys.FirstOrDefault(
-            name => name is not ("zone" or "weight") && (name, fields[name]) != ("id", id)) is { } other)
+        weight = null;
+        if (
+            fields.Keys.FirstOrDefault(name =>
+                name is not ("zone" or "weight") && (name, fields[name]) != ("id", id)
+            ) is
+            { } other
+        )
         {
             return Problem.Malformed(other, $"{other} can't change together with zone and weight: send two requests");
         }
 
         if (fields.TryGetValue("weight", out var text))
         {
-            if (!int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number)
-                || number > MemberPlace.MaxWeight)
+            if (
+                !int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var number)
+                || number > MemberPlace.MaxWeight
+            )
             {
                 return Problem.Malformed("weight", $"weight is an integer from 0 to {MemberPlace.MaxWeight}");
             }
@@ -147,7 +177,9 @@ weight = null;
         Addresses.ReadUrl(text, out url) is { } error ? Problem.Malformed("url", $"the url '{text}' {error}") : null;
 
     private static Problem? ReadPeer(string text, out PeerAddress peer) =>
-        Addresses.ReadPeer(text, out peer) is { } error ? Problem.Malformed("peer", $"the peer '{text}' {error}") : null;
+        Addresses.ReadPeer(text, out peer) is { } error
+            ? Problem.Malformed("peer", $"the peer '{text}' {error}")
+            : null;
 
     private static Problem? ReadPromotion(Dictionary<string, string> fields, out Promotion promotion)
     {
@@ -158,6 +190,8 @@ weight = null;
         }
 
         promotion = MemberWords.Promotion(text) ?? default;
-        return promotion == default ? Problem.Malformed("promote", $"promote is 'auto', 'manual' or 'never', not '{text}'") : null;
+        return promotion == default
+            ? Problem.Malformed("promote", $"promote is 'auto', 'manual' or 'never', not '{text}'")
+            : null;
     }
 }

@@ -31,7 +31,13 @@ internal sealed class MemberSurvey
     {
         lock (_gate)
         {
-            if (_newest is null || (_newest.IsCompleted && (!_newest.IsCompletedSuccessfully || node.Time.GetElapsedTime(_startedAt) >= _cacheLifetime)))
+            if (
+                _newest is null
+                || (
+                    _newest.IsCompleted
+                    && (!_newest.IsCompletedSuccessfully || node.Time.GetElapsedTime(_startedAt) >= _cacheLifetime)
+                )
+            )
             {
                 _startedAt = node.Time.GetTimestamp();
                 _newest = SurveyAsync(node, fetch);
@@ -41,14 +47,19 @@ internal sealed class MemberSurvey
         }
     }
 
-    private static async Task<(DateTimeOffset At, MemberReply[] Replies)> SurveyAsync(NodeServices node, ViewSource fetch) =>
-        (node.Diagnosis.Now,
-            await Task.WhenAll(node.Consensus.Status.Members.Select(member => QueryAsync(node, member, fetch))));
+    private static async Task<(DateTimeOffset At, MemberReply[] Replies)> SurveyAsync(
+        NodeServices node,
+        ViewSource fetch
+    ) =>
+        (
+            node.Diagnosis.Now,
+            await Task.WhenAll(node.Consensus.Status.Members.Select(member => QueryAsync(node, member, fetch)))
+        );
 
     private static async Task<MemberReply> QueryAsync(NodeServices node, MemberStatus status, ViewSource fetch)
     {
         var member = status.Member;
-var started = node.Time.GetTimestamp();
+        var started = node.Time.GetTimestamp();
         using var limit = new CancellationTokenSource(TimeLimit, node.Time);
         byte[]? view = null;
         string? failure;
@@ -59,9 +70,13 @@ var started = node.Time.GetTimestamp();
         }
         catch (OperationCanceledException)
         {
-            failure = string.Create(CultureInfo.InvariantCulture, $"no response within {TimeLimit.TotalMilliseconds} ms");
+            failure = string.Create(
+                CultureInfo.InvariantCulture,
+                $"no response within {TimeLimit.TotalMilliseconds} ms"
+            );
         }
-        catch (Exception exception) when (exception is HttpRequestException or SocketException or IOException or ObjectDisposedException)
+        catch (Exception exception)
+            when (exception is HttpRequestException or SocketException or IOException or ObjectDisposedException)
         {
             failure = exception.Message;
         }
@@ -79,7 +94,7 @@ var started = node.Time.GetTimestamp();
         {
             using var json = JsonDocument.Parse(response);
             var cluster = json.RootElement.GetProperty("id").GetString();
-var id = json.RootElement.GetProperty("node").GetString();
+            var id = json.RootElement.GetProperty("node").GetString();
             return cluster == node.History.ClusterId.ToString("x16", CultureInfo.InvariantCulture) && id == member.Id
                 ? null
                 : $"node {id} of cluster {cluster} responds at this address";

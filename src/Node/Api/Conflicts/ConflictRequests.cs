@@ -15,7 +15,12 @@ internal static class ConflictRequests
 
     /// <summary>Responds with a page of the conflicts of the rows that have a prefix, starting at a key.</summary>
     public static async ValueTask ListAsync(
-        RequestContext request, string name, byte[] prefix, byte[]? start, int limit)
+        RequestContext request,
+        string name,
+        byte[] prefix,
+        byte[]? start,
+        int limit
+    )
     {
         if (RequestAccess.CheckRead(request, name, KeyRange.Prefix(prefix)) is { } forbidden)
         {
@@ -77,7 +82,12 @@ internal static class ConflictRequests
     }
 
     private static async ValueTask RespondWithPageAsync(
-        RequestContext request, Table table, byte[] prefix, byte[]? start, int limit)
+        RequestContext request,
+        Table table,
+        byte[] prefix,
+        byte[]? start,
+        int limit
+    )
     {
         // One row more than the limit is read. Its key is the start of the next page.
         var read = table.Definition.Leaderless is null
@@ -85,13 +95,15 @@ internal static class ConflictRequests
             : await LeaderlessConflicts.ListAsync(request, table, start, limit + 1);
         var found = read.TakeWhile(row => row.Key.AsSpan().StartsWith(prefix)).ToList();
         var count = 0;
-var bytes = 0L;
+        var bytes = 0L;
         while (count < Math.Min(found.Count, limit) && bytes < MaxBytes)
         {
             bytes += found[count++].Length;
         }
 
-        await request.RespondAsync(new Result.ConflictsListed(table, [.. found.Take(count)], count < found.Count ? found[count].Key : null));
+        await request.RespondAsync(
+            new Result.ConflictsListed(table, [.. found.Take(count)], count < found.Count ? found[count].Key : null)
+        );
 
         IReadOnlyList<ShownConflict> ReadShared()
         {
@@ -104,25 +116,36 @@ var bytes = 0L;
     {
         using var rows = request.Node.Store.Read();
         var found = SharedConflicts.Read(rows, table, key, SiteNames.Read(rows, table.Name));
-var revision = rows.Position.Revision;
-        await (found.Versions.Count > 0
-            ? request.RespondAsync(new Result.VersionsFound(table, found, rows.Get(table.Name, key, revision)?.Revision))
-            : request.RejectAsync(new Problem(ProblemCode.Absent, "there is no row of this key") { Revision = revision }));
+        var revision = rows.Position.Revision;
+        await (
+            found.Versions.Count > 0
+                ? request.RespondAsync(
+                    new Result.VersionsFound(table, found, rows.Get(table.Name, key, revision)?.Revision)
+                )
+                : request.RejectAsync(
+                    new Problem(ProblemCode.Absent, "there is no row of this key") { Revision = revision }
+                )
+        );
     }
 
-    private static Problem? Check(RequestContext request, string name, Table? table) 
-{
-if (table is null)
-{
-return TableChecks.Absent(name);
-}
+    private static Problem? Check(RequestContext request, string name, Table? table)
+    {
+        if (table is null)
+        {
+            return TableChecks.Absent(name);
+        }
 
-if (table.Definition is { Leaderless: null, Sites.IsEmpty: true } && !request.Node.Store.Conflicts.Lost.ContainsKey(name))
-{
-return Problem.Malformed(
-                "table", $"{name} has no conflicts, since its leader orders all writes: only shared tables and those without a leader have them");
-}
+        if (
+            table.Definition is { Leaderless: null, Sites.IsEmpty: true }
+            && !request.Node.Store.Conflicts.Lost.ContainsKey(name)
+        )
+        {
+            return Problem.Malformed(
+                "table",
+                $"{name} has no conflicts, since its leader orders all writes: only shared tables and those without a leader have them"
+            );
+        }
 
-return null;
-}
+        return null;
+    }
 }

@@ -16,11 +16,20 @@ internal static class LeaderlessConflicts
     /// <param name="start">The first key; null to start at the beginning.</param>
     /// <param name="max">The maximum number of rows.</param>
     public static async ValueTask<IReadOnlyList<ShownConflict>> ListAsync(
-        RequestContext request, Table table, byte[]? start, int max)
+        RequestContext request,
+        Table table,
+        byte[]? start,
+        int max
+    )
     {
         var site = SiteOf(request);
         var found = await request.Node.Leaderless!.Admin.FindConflictsAsync(
-            table, start, max, ConflictRequests.MaxBytes, request.Aborted);
+            table,
+            start,
+            max,
+            ConflictRequests.MaxBytes,
+            request.Aborted
+        );
         return [.. found.Select(row => ToView(table, row.Key, row.Context, row.Versions, site))];
     }
 
@@ -29,7 +38,12 @@ internal static class LeaderlessConflicts
         ToView(table, key, found.Context, found.Versions, SiteOf(request));
 
     private static ShownConflict ToView(
-        Table table, byte[] key, string context, IReadOnlyList<ShownRow> versions, string? site)
+        Table table,
+        byte[] key,
+        string context,
+        IReadOnlyList<ShownRow> versions,
+        string? site
+    )
     {
         var state = versions.Count > 1 ? VersionState.Open : VersionState.Current;
         long? ttlIfPermanent = table.Definition.Leaderless!.TtlMs > 0 ? 0 : null;

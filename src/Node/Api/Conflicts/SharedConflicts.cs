@@ -26,8 +26,8 @@ internal static class SharedConflicts
         keys = start is { Length: > 0 } ? keys with { Start = SharedRows.KeyOf(table.Name, start) } : keys;
         var found = new List<ShownConflict>();
         var key = (byte[]?)null;
-var lost = new List<ShownVersion>();
-var bytes = 0L;
+        var lost = new List<ShownVersion>();
+        var bytes = 0L;
         foreach (var row in rows.Range(SystemTables.Conflicts, keys, rows.Position.Revision))
         {
             var record = ConflictRecord.Read(row.Value);
@@ -35,8 +35,8 @@ var bytes = 0L;
             {
                 found.Add(Read(rows, table, key, sites, lost));
                 key = null;
-lost = [];
-bytes = bytes + found[^1].Length;
+                lost = [];
+                bytes = bytes + found[^1].Length;
                 if (found.Count + 1 == max || bytes >= ConflictRequests.MaxBytes)
                 {
                     return [.. found, new ShownConflict(record.Key.ToArray(), "", [])];
@@ -61,24 +61,41 @@ bytes = bytes + found[^1].Length;
     /// <param name="lost">
     /// The versions that lost, which are listed after the live ones; null when a single row is requested.
     /// </param>
-    public static ShownConflict Read(IRowReader rows, Table table, byte[] key, SiteNames sites, List<ShownVersion>? lost = null)
+    public static ShownConflict Read(
+        IRowReader rows,
+        Table table,
+        byte[] key,
+        SiteNames sites,
+        List<ShownVersion>? lost = null
+    )
     {
-        var versions = SharedRows.Read(rows, table.Name, key, rows.Position.Revision, table.Definition.Sharing.Base).Versions;
+        var versions = SharedRows
+            .Read(rows, table.Name, key, rows.Position.Revision, table.Definition.Sharing.Base)
+            .Versions;
         var isOpen = versions.Versions.Length > 1;
         // A list of conflicts omits the winning version, unless the conflict is still open.
         var live = isOpen || lost is null ? versions.Versions : [];
-        return new ShownConflict(key, ContextToken.Write(versions.Seen, SharedRows.KeyOf(table.Name, key)),
-        [
-            .. live.Select(version => ToView(version, isOpen ? VersionState.Open : VersionState.Current, sites)),
-            .. Enumerable.Reverse(lost ?? []),
-        ]);
+        return new ShownConflict(
+            key,
+            ContextToken.Write(versions.Seen, SharedRows.KeyOf(table.Name, key)),
+            [
+                .. live.Select(version => ToView(version, isOpen ? VersionState.Open : VersionState.Current, sites)),
+                .. Enumerable.Reverse(lost ?? []),
+            ]
+        );
     }
 
     private static ShownVersion ToView(RowVersion version, VersionState state, SiteNames sites)
     {
         var stamp = version.Stamp;
-var value = version.IsDelete ? (ReadOnlyMemory<byte>?)null : version.Content;
+        var value = version.IsDelete ? (ReadOnlyMemory<byte>?)null : version.Content;
         var site = sites.Of(stamp.Origin);
-        return new ShownVersion(string.Create(CultureInfo.InvariantCulture, $"{site}-{stamp.Time}"), site, stamp.Time, value, state);
+        return new ShownVersion(
+            string.Create(CultureInfo.InvariantCulture, $"{site}-{stamp.Time}"),
+            site,
+            stamp.Time,
+            value,
+            state
+        );
     }
 }

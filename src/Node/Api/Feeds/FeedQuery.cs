@@ -20,7 +20,11 @@ internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filt
     public Problem? Check(RequestContext request, out long revision)
     {
         revision = 0;
-        if (request.Caller is { } caller && (caller.Require(Right.Read) ?? RequestAccess.CheckFeed(caller, Filter.TableName, Filter.Prefix)) is { } forbidden)
+        if (
+            request.Caller is { } caller
+            && (caller.Require(Right.Read) ?? RequestAccess.CheckFeed(caller, Filter.TableName, Filter.Prefix))
+                is { } forbidden
+        )
         {
             return forbidden;
         }
@@ -33,7 +37,13 @@ internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filt
 
         if (node.Consensus.Leadership.IsRebuilding)
         {
-            return new Problem(ProblemCode.NotCaughtUp, "this node is being rebuilt from the others: its history is not complete yet") { Retryable = true };
+            return new Problem(
+                ProblemCode.NotCaughtUp,
+                "this node is being rebuilt from the others: its history is not complete yet"
+            )
+            {
+                Retryable = true,
+            };
         }
 
         if (request.Options.SeenRevision > 0 && node.Consensus.SessionOrigin is null)
@@ -45,7 +55,10 @@ internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filt
         using var view = node.Store.Read();
         revision = view.Position.Revision;
         return From is > 0 and var from && from < view.OldestRevision
-            ? Compacted(from, view.OldestRevision, FromField) with { Revision = revision }
+            ? Compacted(from, view.OldestRevision, FromField) with
+            {
+                Revision = revision,
+            }
             : null;
     }
 
@@ -75,7 +88,8 @@ internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filt
         return Problem.Malformed(
             FromField,
             $"{FromField} is of another history: this cluster has not reached revision {seen}; "
-            + "start again, with from=0 for all rows");
+                + "start again, with from=0 for all rows"
+        );
     }
 
     /// <summary>Opens the feed, for a reader that has acquired a slot with <see cref="Enter"/>.</summary>
@@ -108,14 +122,21 @@ internal sealed record FeedQuery(long? From, string FromField, ChangeFilter Filt
 
     /// <summary>Acquires a slot for a reader, which <see cref="ChangeHub.Leave"/> releases.</summary>
     /// <returns>The error if no slot is free; otherwise null.</returns>
-    public static Problem? Enter(ChangeHub hub) => hub.TryEnter()
-        ? null
-        : new Problem(ProblemCode.Overloaded, $"{hub.Limits.Readers} readers follow the changes of this node already") { Retryable = true };
+    public static Problem? Enter(ChangeHub hub) =>
+        hub.TryEnter()
+            ? null
+            : new Problem(
+                ProblemCode.Overloaded,
+                $"{hub.Limits.Readers} readers follow the changes of this node already"
+            )
+            {
+                Retryable = true,
+            };
 
     /// <summary>The error for a requested revision that was compacted.</summary>
-    public static Problem Compacted(long next, long oldest, string? field = null) => new(
-        ProblemCode.Compacted, $"revision {next} was compacted; the oldest that can be followed is {oldest}", field)
-    {
-        OldestRevision = oldest,
-    };
+    public static Problem Compacted(long next, long oldest, string? field = null) =>
+        new(ProblemCode.Compacted, $"revision {next} was compacted; the oldest that can be followed is {oldest}", field)
+        {
+            OldestRevision = oldest,
+        };
 }

@@ -15,18 +15,30 @@ internal static class OwnerForwarding
     /// <summary>Forwards or redirects the request to an owner, unless this node is one or can reach none.</summary>
     /// <returns>Whether a response was sent. If not, nothing was done.</returns>
     public static ValueTask<bool> TryAsync(
-        RequestContext request, Table table, byte[]? key, ReadOnlyMemory<byte> body) =>
-        key is null || table.Definition.Conflicts == ConflictRule.Newest || !Partitions.ArePlaced(table)
+        RequestContext request,
+        Table table,
+        byte[]? key,
+        ReadOnlyMemory<byte> body
+    ) =>
+        key is null
+        || table.Definition.Conflicts == ConflictRule.Newest
+        || !Partitions.ArePlaced(table)
         || request.Options.IsForwarded
             ? default
             : ForwardAsync(request, table, key, body);
 
     private static async ValueTask<bool> ForwardAsync(
-        RequestContext request, Table table, byte[] key, ReadOnlyMemory<byte> body)
+        RequestContext request,
+        Table table,
+        byte[] key,
+        ReadOnlyMemory<byte> body
+    )
     {
         using var deadline = request.StartDeadline();
-        if (await request.Node.Leaderless!.Placement.FindWriterAsync(table, key, deadline.Token) is not { } name
-            || ClusterRequests.MemberOf(request.Node, name) is not { } owner)
+        if (
+            await request.Node.Leaderless!.Placement.FindWriterAsync(table, key, deadline.Token) is not { } name
+            || ClusterRequests.MemberOf(request.Node, name) is not { } owner
+        )
         {
             return false;
         }
@@ -43,13 +55,20 @@ internal static class OwnerForwarding
             return false;
         }
 
-        await request.RespondAsync(forwarded == Forwarded.Answered
-            ? new Result.AnsweredElsewhere()
-            : new Result.Refused(new Problem(
-                ProblemCode.CopiesTimeout,
-                $"no response came from {name}, which holds the row, after the write was sent to it. Read the row "
-                + "before you write it again: that would be a new write")
-            { Outcome = ProblemOutcome.Unknown }));
+        await request.RespondAsync(
+            forwarded == Forwarded.Answered
+                ? new Result.AnsweredElsewhere()
+                : new Result.Refused(
+                    new Problem(
+                        ProblemCode.CopiesTimeout,
+                        $"no response came from {name}, which holds the row, after the write was sent to it. Read the row "
+                            + "before you write it again: that would be a new write"
+                    )
+                    {
+                        Outcome = ProblemOutcome.Unknown,
+                    }
+                )
+        );
         return true;
     }
 }

@@ -21,9 +21,11 @@ internal static class PlacementRequests
         var report = problem is null
             ? await request.Node.Leaderless!.Placement.ReportAsync(table!, request.Aborted)
             : null;
-        await request.RespondAsync(report is not null
-            ? new Result.PlacementFound(report, includesLayout)
-            : new Result.Refused(problem ?? TableChecks.Absent(name)));
+        await request.RespondAsync(
+            report is not null
+                ? new Result.PlacementFound(report, includesLayout)
+                : new Result.Refused(problem ?? TableChecks.Absent(name))
+        );
     }
 
     /// <summary>Responds with the owners of a row's partition, as this node knows them.</summary>
@@ -34,52 +36,71 @@ internal static class PlacementRequests
             ? RequestRouter.Leaderless(request.Node, name) ?? await RequestRouter.FindNewestAsync(request, name)
             : null;
         problem ??= CheckPlaced(name, table);
-        await request.RespondAsync(problem is null && request.Node.Leaderless!.Placement.Locate(table!, key) is { } found
-            ? new Result.HoldersFound(found.Partition, found.Layout, found.StandIns)
-            : new Result.Refused(problem ?? TableChecks.Absent(name)));
+        await request.RespondAsync(
+            problem is null && request.Node.Leaderless!.Placement.Locate(table!, key) is { } found
+                ? new Result.HoldersFound(found.Partition, found.Layout, found.StandIns)
+                : new Result.Refused(problem ?? TableChecks.Absent(name))
+        );
     }
 
     /// <summary>Sets a member's zone or weight, on the leader.</summary>
     public static ValueTask SetMemberAsync(RequestContext request, string id, string? zone, int? weight, byte[] body) =>
-        RunOnLeaderAsync(request, body, async (placement, cancellation) =>
-        {
-            if (ClusterRequests.MemberOf(request.Node, id) is null)
+        RunOnLeaderAsync(
+            request,
+            body,
+            async (placement, cancellation) =>
             {
-                return new Result.Refused(
-                    new Problem(ProblemCode.NoSuchMember, $"{id} is no member; nothing was done"));
-            }
+                if (ClusterRequests.MemberOf(request.Node, id) is null)
+                {
+                    return new Result.Refused(
+                        new Problem(ProblemCode.NoSuchMember, $"{id} is no member; nothing was done")
+                    );
+                }
 
-            if (weight is { } stated && placement.RejectWeight(id, stated) is { } why)
-            {
-                return new Result.Refused(
-                    new Problem(ProblemCode.WouldLoseQuorum, $"{why}; nothing was done", "weight"));
-            }
+                if (weight is { } stated && placement.RejectWeight(id, stated) is { } why)
+                {
+                    return new Result.Refused(
+                        new Problem(ProblemCode.WouldLoseQuorum, $"{why}; nothing was done", "weight")
+                    );
+                }
 
-            var proposal = await placement.SetAsync(id, zone, weight, cancellation);
-            return Conclude(proposal, new Result.MembersListed(ClusterRequests.Members(request.Node), IsAdded: false));
-        });
+                var proposal = await placement.SetAsync(id, zone, weight, cancellation);
+                return Conclude(
+                    proposal,
+                    new Result.MembersListed(ClusterRequests.Members(request.Node), IsAdded: false)
+                );
+            }
+        );
 
     /// <summary>Pauses or resumes partition moves, on the leader.</summary>
-    public static ValueTask PauseAsync(RequestContext request, bool isPaused, byte[] body) => RunOnLeaderAsync(
-        request,
-        body,
-        async (placement, cancellation) =>
-            Conclude(await placement.PauseAsync(isPaused, cancellation), new Result.MovesPaused(isPaused)));
+    public static ValueTask PauseAsync(RequestContext request, bool isPaused, byte[] body) =>
+        RunOnLeaderAsync(
+            request,
+            body,
+            async (placement, cancellation) =>
+                Conclude(await placement.PauseAsync(isPaused, cancellation), new Result.MovesPaused(isPaused))
+        );
 
     /// <summary>
     /// Accepts the loss of unreachable disks: the leader continues with those that respond, and then compares them.
     /// </summary>
-    public static ValueTask AcceptLossAsync(RequestContext request, Table table) => RunOnLeaderAsync(
-        request,
-        body: [],
-        async (placement, _) => await placement.AcceptLossAsync(table, request.Aborted)
-            ? new Result.CopiesCompared(
-                table.Name, await request.Node.Leaderless!.Admin.CompareAsync(table, request.Aborted))
-            : new Result.Refused(
-                new Problem(ProblemCode.NoLeader, "the leader could not commit the new owners: retry")
-                {
-                    Retryable = true,
-                }));
+    public static ValueTask AcceptLossAsync(RequestContext request, Table table) =>
+        RunOnLeaderAsync(
+            request,
+            body: [],
+            async (placement, _) =>
+                await placement.AcceptLossAsync(table, request.Aborted)
+                    ? new Result.CopiesCompared(
+                        table.Name,
+                        await request.Node.Leaderless!.Admin.CompareAsync(table, request.Aborted)
+                    )
+                    : new Result.Refused(
+                        new Problem(ProblemCode.NoLeader, "the leader could not commit the new owners: retry")
+                        {
+                            Retryable = true,
+                        }
+                    )
+        );
 
     /// <summary>Sends rows of a backup to their owners, through the leader.</summary>
     public static ValueTask LoadAsync(RequestContext request, byte[] body)
@@ -94,57 +115,79 @@ internal static class PlacementRequests
         if (!rest.IsEmpty || rows.Count == 0)
         {
             return request.RejectAsync(
-                Problem.Malformed("body", "the body is rows of a backup, as 'raftctl backup load' sends them"));
+                Problem.Malformed("body", "the body is rows of a backup, as 'raftctl backup load' sends them")
+            );
         }
 
-        return RunOnLeaderAsync(request, body, async (placement, cancellation) =>
-        {
-            if (placement.RejectBackup(rows) is { } why)
+        return RunOnLeaderAsync(
+            request,
+            body,
+            async (placement, cancellation) =>
             {
-                return new Result.Refused(Problem.Malformed("body", $"{why}; nothing was loaded"));
-            }
+                if (placement.RejectBackup(rows) is { } why)
+                {
+                    return new Result.Refused(Problem.Malformed("body", $"{why}; nothing was loaded"));
+                }
 
-            return await placement.LoadAsync(rows, cancellation) is { } count
-                ? new Result.RowsLoaded(count)
-                : new Result.Refused(
-                    new Problem(ProblemCode.TooFewCopies, "too few owners have accepted these rows: send them again")
-                    {
-                        Retryable = true,
-                    });
-        });
+                return await placement.LoadAsync(rows, cancellation) is { } count
+                    ? new Result.RowsLoaded(count)
+                    : new Result.Refused(
+                        new Problem(
+                            ProblemCode.TooFewCopies,
+                            "too few owners have accepted these rows: send them again"
+                        )
+                        {
+                            Retryable = true,
+                        }
+                    );
+            }
+        );
     }
 
     private static ValueTask RunOnLeaderAsync(
-        RequestContext request, byte[] body, Func<Placement, CancellationToken, Task<Result?>> decide)
+        RequestContext request,
+        byte[] body,
+        Func<Placement, CancellationToken, Task<Result?>> decide
+    )
     {
-        var problem = RequestAccess.CheckRight(request, Right.Admin) ?? (request.Node.Leaderless is null
-            ? new Problem(ProblemCode.NotSupported, "this node serves no tables without a leader")
-            : null);
-        return problem is not null ? request.RejectAsync(problem) : LeaderPath.RunAsync(
-            request,
-            async (_, cancellation) =>
-                // A new leader may not yet have applied what its predecessor acknowledged.
-                await request.Node.Gate.ConfirmAsync(cancellation) == ReadGateResult.Open
-                    ? await decide(request.Node.Leaderless!.Placement, cancellation)
-                    : null,
-            body);
+        var problem =
+            RequestAccess.CheckRight(request, Right.Admin)
+            ?? (
+                request.Node.Leaderless is null
+                    ? new Problem(ProblemCode.NotSupported, "this node serves no tables without a leader")
+                    : null
+            );
+        return problem is not null
+            ? request.RejectAsync(problem)
+            : LeaderPath.RunAsync(
+                request,
+                async (_, cancellation) =>
+                    // A new leader may not yet have applied what its predecessor acknowledged.
+                    await request.Node.Gate.ConfirmAsync(cancellation) == ReadGateResult.Open
+                        ? await decide(request.Node.Leaderless!.Placement, cancellation)
+                        : null,
+                body
+            );
     }
 
-    private static Result? Conclude(Proposal? proposal, Result done) => proposal switch
-    {
-        null or Proposal.Done => done,
-        Proposal.NotLeader => null,
-        _ => new Result.Refused(Rejections.OfProposal(proposal, isRetryable: true)!),
-    };
+    private static Result? Conclude(Proposal? proposal, Result done) =>
+        proposal switch
+        {
+            null or Proposal.Done => done,
+            Proposal.NotLeader => null,
+            _ => new Result.Refused(Rejections.OfProposal(proposal, isRetryable: true)!),
+        };
 
-    private static Problem? CheckPlaced(string name, Table? table) => table switch
-    {
-        null => TableChecks.Absent(name),
-        { Definition.Leaderless.Partitions: > 0 } => null,
-        _ => Problem.Malformed(
-            "table",
-            $"{name} is not placed: {(table.Definition.Leaderless is null ? "every member" : "every voter")} has all "
-            + $"of its "
-            + "rows. A placed table is made with {\"leaderless\":{\"n\":3}}"),
-    };
+    private static Problem? CheckPlaced(string name, Table? table) =>
+        table switch
+        {
+            null => TableChecks.Absent(name),
+            { Definition.Leaderless.Partitions: > 0 } => null,
+            _ => Problem.Malformed(
+                "table",
+                $"{name} is not placed: {(table.Definition.Leaderless is null ? "every member" : "every voter")} has all "
+                    + $"of its "
+                    + "rows. A placed table is made with {\"leaderless\":{\"n\":3}}"
+            ),
+        };
 }

@@ -32,33 +32,39 @@ internal sealed class ReplicaOptions(string first)
     public static Problem? OfRead(RequestContext request, Table table, int? n, out RowOptions rowOptions)
     {
         var options = request.Options;
-var replicas = request.Options.Copies;
+        var replicas = request.Options.Copies;
         // An explicit request for a linearizable read overrides the table's defaults.
-        var isStrict = replicas?.R is null && options.SpecifiesConsistency
-            && options.Consistency == ReadConsistency.Linearizable;
+        var isStrict =
+            replicas?.R is null && options.SpecifiesConsistency && options.Consistency == ReadConsistency.Linearizable;
         rowOptions = new RowOptions(
             R: replicas?.R
-                ?? (isStrict
-                    ? AtLeastMajority(request, table, table.Definition.Leaderless!.R)
-                    : options.Consistency == ReadConsistency.Local ? 1 : null),
+                ?? (
+                    isStrict ? AtLeastMajority(request, table, table.Definition.Leaderless!.R)
+                    : options.Consistency == ReadConsistency.Local ? 1
+                    : null
+                ),
             Sloppy: replicas?.Sloppy ?? (isStrict ? false : null),
-            N: n);
+            N: n
+        );
         if (options.IfMatch is not null)
-{
-return ConditionNotSupported(HeaderNames.IfMatch);
-}
+        {
+            return ConditionNotSupported(HeaderNames.IfMatch);
+        }
 
-if (replicas?.W is not null)
-{
-return Problem.Malformed("w", "w is how many disks must have a write; of a read it is r");
-}
+        if (replicas?.W is not null)
+        {
+            return Problem.Malformed("w", "w is how many disks must have a write; of a read it is r");
+        }
 
-if (replicas?.Resolve is not null)
-{
-return Problem.Malformed(HeaderNames.Resolve, "Raft-Resolve goes with a write, which replaces what its context shows");
-}
+        if (replicas?.Resolve is not null)
+        {
+            return Problem.Malformed(
+                HeaderNames.Resolve,
+                "Raft-Resolve goes with a write, which replaces what its context shows"
+            );
+        }
 
-return null;
+        return null;
     }
 
     /// <summary>Reads the options of a write.</summary>
@@ -66,37 +72,42 @@ return null;
     public static Problem? OfWrite(RequestContext request, Table table, int? n, out RowOptions rowOptions)
     {
         var options = request.Options;
-var replicas = request.Options.Copies;
+        var replicas = request.Options.Copies;
         var isStrict = replicas?.W is null && options.SpecifiesDurability;
         rowOptions = new RowOptions(
-            W: !isStrict ? replicas?.W : options.Durability == Durability.All
-                ? RowOptions.All
+            W: !isStrict ? replicas?.W
+                : options.Durability == Durability.All ? RowOptions.All
                 : AtLeastMajority(request, table, table.Definition.Leaderless!.W),
             Sloppy: replicas?.Sloppy ?? (isStrict ? false : null),
-            N: n);
+            N: n
+        );
         if (options.Condition is { } header)
-{
-return ConditionNotSupported(header);
-}
+        {
+            return ConditionNotSupported(header);
+        }
 
-if (!options.Fences.IsEmpty)
-{
-return Problem.Malformed(
-                HeaderNames.Fence, "Raft-Fence applies only to tables with a leader: without one, no node can check whether a lock is still held; nothing was done");
-}
+        if (!options.Fences.IsEmpty)
+        {
+            return Problem.Malformed(
+                HeaderNames.Fence,
+                "Raft-Fence applies only to tables with a leader: without one, no node can check whether a lock is still held; nothing was done"
+            );
+        }
 
-if (options.Durability == Durability.Leader)
-{
-return Problem.Malformed(
-                HeaderNames.Durability, "this table has no leader: w=1 responds when one disk has the write; nothing was done");
-}
+        if (options.Durability == Durability.Leader)
+        {
+            return Problem.Malformed(
+                HeaderNames.Durability,
+                "this table has no leader: w=1 responds when one disk has the write; nothing was done"
+            );
+        }
 
-if (replicas?.R is not null)
-{
-return Problem.Malformed("r", "r is how many replicas must respond to a read; of a write it is w");
-}
+        if (replicas?.R is not null)
+        {
+            return Problem.Malformed("r", "r is how many replicas must respond to a read; of a write it is w");
+        }
 
-return null;
+        return null;
     }
 
     /// <summary>
@@ -109,8 +120,10 @@ return null;
         return tableDefault != RowOptions.All && tableDefault <= replicas / 2 ? RowOptions.Majority : null;
     }
 
-    private static Problem ConditionNotSupported(string header) => Problem.Malformed(
-        header,
-        $"{header} can't hold in a table without a leader, where two writes may happen at once: use a table with a leader for it, "
-        + "or \"conflicts\":\"record\" and Raft-Resolve; nothing was done");
+    private static Problem ConditionNotSupported(string header) =>
+        Problem.Malformed(
+            header,
+            $"{header} can't hold in a table without a leader, where two writes may happen at once: use a table with a leader for it, "
+                + "or \"conflicts\":\"record\" and Raft-Resolve; nothing was done"
+        );
 }

@@ -17,7 +17,12 @@ internal static class ReplicaRowRequests
 {
     /// <summary>Responds with a row, or with all of its versions.</summary>
     public static async ValueTask ReadAsync(
-        RequestContext request, Table table, byte[] key, RowOptions options, bool allVersions)
+        RequestContext request,
+        Table table,
+        byte[] key,
+        RowOptions options,
+        bool allVersions
+    )
     {
         if (RequestAccess.CheckKeys(request, TouchedKeys.Row(table.Name, key, writes: false)) is { } forbidden)
         {
@@ -27,22 +32,32 @@ internal static class ReplicaRowRequests
 
         using var deadline = request.StartDeadline();
         var outcome = await request.Node.Leaderless!.Rows.ReadAsync(table, key, options, deadline.Token);
-        await request.RespondAsync(outcome is not RowOutcome.Found found ? new Result.Refused(ReplicaRejections.Of(outcome))
+        await request.RespondAsync(
+            outcome is not RowOutcome.Found found ? new Result.Refused(ReplicaRejections.Of(outcome))
             : allVersions ? new Result.VersionsFound(table, LeaderlessConflicts.ToView(request, table, key, found))
-            : new Result.CopyFound(table, found));
+            : new Result.CopyFound(table, found)
+        );
     }
 
     /// <summary>Writes a row. If there is no key, it generates one.</summary>
     public static ValueTask PutAsync(
-        RequestContext request, Table table, byte[]? key, JsonElement value, long? ttlMs, Repetition? retry,
-        RowOptions options, bool isImport = false)
+        RequestContext request,
+        Table table,
+        byte[]? key,
+        JsonElement value,
+        long? ttlMs,
+        Repetition? retry,
+        RowOptions options,
+        bool isImport = false
+    )
     {
         if (key is null && retry is { MayBeRetry: true })
         {
             return request.RejectAsync(ReplicaRejections.RetryWithGeneratedKey());
         }
 
-        var hasSums = request.Options.Copies?.Resolve is not null
+        var hasSums =
+            request.Options.Copies?.Resolve is not null
             && table.Definition.Forms.Values.Any(static form => form.Rule == ColumnRule.Sum);
         if (hasSums && CheckIdempotencyKey(request, retry) is { } rejected)
         {
@@ -66,14 +81,32 @@ internal static class ReplicaRowRequests
         }
 
         var generatedKey = key is null ? Guid.CreateVersion7(now).ToString() : null;
-        var write = new WantedWrite { Value = row, TtlMs = ttlMs, Retry = retry };
-        return WriteAndRespondAsync(request, table, key ?? Encoding.ASCII.GetBytes(generatedKey!), write, options, generatedKey);
+        var write = new WantedWrite
+        {
+            Value = row,
+            TtlMs = ttlMs,
+            Retry = retry,
+        };
+        return WriteAndRespondAsync(
+            request,
+            table,
+            key ?? Encoding.ASCII.GetBytes(generatedKey!),
+            write,
+            options,
+            generatedKey
+        );
     }
 
     /// <summary>Changes parts of a merged row, by a merge patch or a list of steps.</summary>
     public static ValueTask PatchAsync(
-        RequestContext request, Table table, byte[] key, JsonElement patch, long? ttlMs, Repetition? retry,
-        RowOptions options)
+        RequestContext request,
+        Table table,
+        byte[] key,
+        JsonElement patch,
+        long? ttlMs,
+        Repetition? retry,
+        RowOptions options
+    )
     {
         if (table.Definition.Conflicts != ConflictRule.Merge)
         {
@@ -83,25 +116,45 @@ internal static class ReplicaRowRequests
         var fault = RowSteps.Read(table.Definition, patch, out var steps);
         return (fault is null ? CheckSteps(request, steps, retry) : Rejections.OfInput(fault)) is { } problem
             ? request.RejectAsync(problem)
-            : WriteAndRespondAsync(request, table, key,
-                BuildWrite(request, table, steps) with { TtlMs = ttlMs, Retry = retry }, options);
+            : WriteAndRespondAsync(
+                request,
+                table,
+                key,
+                BuildWrite(request, table, steps) with
+                {
+                    TtlMs = ttlMs,
+                    Retry = retry,
+                },
+                options
+            );
     }
 
     /// <summary>Removes a row.</summary>
     public static ValueTask DeleteAsync(
-        RequestContext request, Table table, byte[] key, Repetition? retry, RowOptions options) =>
-        WriteAndRespondAsync(request, table, key, new WantedWrite { Retry = retry }, options);
+        RequestContext request,
+        Table table,
+        byte[] key,
+        Repetition? retry,
+        RowOptions options
+    ) => WriteAndRespondAsync(request, table, key, new WantedWrite { Retry = retry }, options);
 
     /// <summary>
     /// Changes when a row expires: <paramref name="ttlMs"/> from now, never for 0, or after the table's default TTL for
     /// null.
     /// </summary>
     public static async ValueTask MoveExpiryAsync(
-        RequestContext request, Table table, byte[] key, long? ttlMs, Repetition? retry, RowOptions options)
+        RequestContext request,
+        Table table,
+        byte[] key,
+        long? ttlMs,
+        Repetition? retry,
+        RowOptions options
+    )
     {
         using var deadline = request.StartDeadline();
         var ttl = ttlMs ?? table.Definition.Leaderless!.TtlMs;
-        var problem = RequestAccess.CheckKeys(request, TouchedKeys.Row(table.Name, key, writes: true))
+        var problem =
+            RequestAccess.CheckKeys(request, TouchedKeys.Row(table.Name, key, writes: true))
             ?? (ttlMs is null && ttl == 0 ? ReplicaRejections.NoTtl(table) : null)
             ?? ReplicaRejections.OfContext(request);
         var early = problem is not null ? new Result.Refused(problem) : await RaiseStateVersionAsync(request, deadline);
@@ -112,26 +165,38 @@ internal static class ReplicaRowRequests
         }
 
         var outcome = await request.Node.Leaderless!.Rows.MoveExpiryAsync(
-            table, key, ttl, WithAttempt(request, table, key, retry, options), retry, deadline.Token);
+            table,
+            key,
+            ttl,
+            WithAttempt(request, table, key, retry, options),
+            retry,
+            deadline.Token
+        );
         await request.RespondAsync(ResultOf(table, outcome, retry));
     }
 
     /// <summary>Returns the error for options that can't be combined with these steps; null if there is none.</summary>
     public static Problem? CheckSteps(RequestContext request, List<RowStep> steps, Repetition? retry) =>
         (steps.Exists(static step => step.Kind == StepKind.Add) ? CheckIdempotencyKey(request, retry) : null)
-            ?? ReplicaRejections.OfContext(request);
+        ?? ReplicaRejections.OfContext(request);
 
     /// <summary>Builds the write that applies the steps.</summary>
-    public static WantedWrite BuildWrite(RequestContext request, Table table, List<RowStep> steps) => new()
-    {
-        Steps = steps,
-        Defaults = RowSteps.DefaultsFor(table.Definition, steps, new Moment(request.Node.Time.GetUtcNow())),
-        MaxValueLength = request.Node.Options.MaxValue,
-    };
+    public static WantedWrite BuildWrite(RequestContext request, Table table, List<RowStep> steps) =>
+        new()
+        {
+            Steps = steps,
+            Defaults = RowSteps.DefaultsFor(table.Definition, steps, new Moment(request.Node.Time.GetUtcNow())),
+            MaxValueLength = request.Node.Options.MaxValue,
+        };
 
     /// <summary>Performs a write whose rights were already checked. A large write first waits for a permit.</summary>
     public static async ValueTask<RowOutcome> WriteAsync(
-        RequestContext request, Table table, byte[] key, WantedWrite write, RowOptions options)
+        RequestContext request,
+        Table table,
+        byte[] key,
+        WantedWrite write,
+        RowOptions options
+    )
     {
         using var deadline = request.StartDeadline();
         var rows = request.Node.Leaderless!.Rows;
@@ -143,7 +208,13 @@ internal static class ReplicaRowRequests
     }
 
     private static ValueTask<RowOutcome> WriteWithPermitAsync(
-        RequestContext request, Table table, byte[] key, WantedWrite write, RowOptions options, Deadline deadline)
+        RequestContext request,
+        Table table,
+        byte[] key,
+        WantedWrite write,
+        RowOptions options,
+        Deadline deadline
+    )
     {
         var node = request.Node;
         var prepared = write with { ArrivedAt = node.Time.GetTimestamp() };
@@ -153,7 +224,8 @@ internal static class ReplicaRowRequests
             () => node.Leaderless!.Rows.WriteAsync(table, key, prepared, options, deadline.Token).AsTask(),
             static () => new RowOutcome.Busy(),
             deadline,
-            waitsForAll: options.WithDefaultsOf(table).W is not null);
+            waitsForAll: options.WithDefaultsOf(table).W is not null
+        );
     }
 
     /// <summary>
@@ -162,27 +234,40 @@ internal static class ReplicaRowRequests
     /// </summary>
     private static Problem? CheckIdempotencyKey(RequestContext request, Repetition? retry) =>
         request.Options.IdempotencyKey is null || retry is not null
-        ? null
-        : Problem.Malformed(
-            HeaderNames.IdempotencyKey,
-            "a table without a leader keeps no idempotency keys, so a change of a sum that is sent again would count "
-            + "twice; nothing was done. "
-            + "Leave the key out, and send the request once");
+            ? null
+            : Problem.Malformed(
+                HeaderNames.IdempotencyKey,
+                "a table without a leader keeps no idempotency keys, so a change of a sum that is sent again would count "
+                    + "twice; nothing was done. "
+                    + "Leave the key out, and send the request once"
+            );
 
     private static RowOptions WithAttempt(
-        RequestContext request, Table table, byte[] key, Repetition? retry, RowOptions options) =>
-        options with { Attempt = WriteAttempt.Of(table.Created, key, request.Options.IdempotencyKey, retry) };
+        RequestContext request,
+        Table table,
+        byte[] key,
+        Repetition? retry,
+        RowOptions options
+    ) => options with { Attempt = WriteAttempt.Of(table.Created, key, request.Options.IdempotencyKey, retry) };
 
-    private static WantedWrite WithRequestOptions(RequestContext request, Table table, WantedWrite write) => write with
-    {
-        Context = request.Options.Copies?.Resolve,
-        Abandoned = request.Options.IdempotencyKey is null ? default : request.Aborted,
-        MayBranch = table.Definition.Conflicts == ConflictRule.Merge
-            && request.Node.Consensus.StateVersion >= EntryFormats.OfBranches,
-    };
+    private static WantedWrite WithRequestOptions(RequestContext request, Table table, WantedWrite write) =>
+        write with
+        {
+            Context = request.Options.Copies?.Resolve,
+            Abandoned = request.Options.IdempotencyKey is null ? default : request.Aborted,
+            MayBranch =
+                table.Definition.Conflicts == ConflictRule.Merge
+                && request.Node.Consensus.StateVersion >= EntryFormats.OfBranches,
+        };
 
     private static async ValueTask WriteAndRespondAsync(
-        RequestContext request, Table table, byte[] key, WantedWrite write, RowOptions options, string? generatedKey = null)
+        RequestContext request,
+        Table table,
+        byte[] key,
+        WantedWrite write,
+        RowOptions options,
+        string? generatedKey = null
+    )
     {
         if (RequestAccess.CheckKeys(request, TouchedKeys.Row(table.Name, key, writes: true)) is { } forbidden)
         {
@@ -194,13 +279,14 @@ internal static class ReplicaRowRequests
         await request.RespondAsync(ResultOf(table, outcome, write.Retry, generatedKey));
     }
 
-    private static Result ResultOf(
-        Table table, RowOutcome outcome, Repetition? retry, string? generatedKey = null) => outcome switch
+    private static Result ResultOf(Table table, RowOutcome outcome, Repetition? retry, string? generatedKey = null) =>
+        outcome switch
         {
             RowOutcome.Written written => new Result.CopyWritten(table.Name, generatedKey, written),
             RowOutcome.Removed removed => new Result.CopyRemoved(removed),
-            RowOutcome.Absent when retry is { MayBeRetry: true } =>
-                new Result.Refused(ReplicaRejections.AbsentAfterAttempt()),
+            RowOutcome.Absent when retry is { MayBeRetry: true } => new Result.Refused(
+                ReplicaRejections.AbsentAfterAttempt()
+            ),
             _ => new Result.Refused(ReplicaRejections.Of(outcome)),
         };
 
@@ -218,21 +304,26 @@ internal static class ReplicaRowRequests
             return null;
         }
 
-        var noOp = Transaction.Of(
-            new Operation.Range(SystemTables.Tables, default, default, Limit: 1, KeysOnly: true));
+        var noOp = Transaction.Of(new Operation.Range(SystemTables.Tables, default, default, Limit: 1, KeysOnly: true));
         var entry = EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfMovedExpiry, noOp);
         return await ProposalPath.RunAsync<Result?>(request, entry, removesMany: false, deadline, ConcludeRaise);
     }
 
-    private static Result? ConcludeRaise(RequestContext request, Proposal? proposal, Result? result) => proposal switch
-    {
-        null => result,
-        Proposal.Done => null,
-        Proposal.TooNew => new Result.Refused(Rejections.OfProposal(proposal, isRetryable: true)!),
-        _ => new Result.Refused(new Problem(
-            ProblemCode.NoLeader,
-            $"the first move of an expiry needs a leader, which raises the state version to "
-            + $"{EntryFormats.OfMovedExpiry}; nothing was done")
-        { Retryable = true }),
-    };
+    private static Result? ConcludeRaise(RequestContext request, Proposal? proposal, Result? result) =>
+        proposal switch
+        {
+            null => result,
+            Proposal.Done => null,
+            Proposal.TooNew => new Result.Refused(Rejections.OfProposal(proposal, isRetryable: true)!),
+            _ => new Result.Refused(
+                new Problem(
+                    ProblemCode.NoLeader,
+                    $"the first move of an expiry needs a leader, which raises the state version to "
+                        + $"{EntryFormats.OfMovedExpiry}; nothing was done"
+                )
+                {
+                    Retryable = true,
+                }
+            ),
+        };
 }

@@ -9,7 +9,12 @@ namespace RaftCluster.Node.Api;
 /// <see cref="FetchAsync"/>, which reads a page from the replicas, and <see cref="ConsumePage"/>, which consumes it.
 /// </summary>
 internal sealed class ReplicaScan(
-    RequestContext request, Table table, RangeQuery query, RowOptions options, RowFilter? filter)
+    RequestContext request,
+    Table table,
+    RangeQuery query,
+    RowOptions options,
+    RowFilter? filter
+)
 {
     /// <summary>After skipping this many deleted and expired rows, the response ends before its limit.</summary>
     private const long MaxSkipped = 10_000;
@@ -32,15 +37,22 @@ internal sealed class ReplicaScan(
     public static async ValueTask RunAsync(RequestContext request, Table table, RangeQuery query, RowOptions options)
     {
         RowFilter? filter = null;
-        var problem = RequestAccess.CheckRead(request, table.Name, query.Range)
+        var problem =
+            RequestAccess.CheckRead(request, table.Name, query.Range)
             ?? (query.Revision is null ? null : ReplicaRejections.NoHistory())
-            ?? (request.Options.Condition is { } header
-                ? Problem.Malformed(header, $"{header} is about one row; a range has no entity tag")
-                : null)
+            ?? (
+                request.Options.Condition is { } header
+                    ? Problem.Malformed(header, $"{header} is about one row; a range has no entity tag")
+                    : null
+            )
             ?? Bind(query, table, out filter);
         var scan = new ReplicaScan(request, table, query, options, filter);
         problem ??= await scan.FetchAsync();
-        await (problem is not null ? request.RejectAsync(problem) : request.RespondAsync(new Result.CopyRange(table, query, scan)));
+        await (
+            problem is not null
+                ? request.RejectAsync(problem)
+                : request.RespondAsync(new Result.CopyRange(table, query, scan))
+        );
     }
 
     /// <summary>Reads the next page from the replicas.</summary>
@@ -49,7 +61,12 @@ internal sealed class ReplicaScan(
     {
         using var deadline = request.StartDeadline();
         (_page, var rejection) = await request.Node.Leaderless!.Pages.ReadAsync(
-            table, _page?.Rest ?? query.Rest, query.Descending, options, deadline.Token);
+            table,
+            _page?.Rest ?? query.Rest,
+            query.Descending,
+            options,
+            deadline.Token
+        );
         return rejection is null ? null : ReplicaRejections.Of(rejection);
     }
 
@@ -77,8 +94,14 @@ internal sealed class ReplicaScan(
             if (output?.Write(shown, row.TtlMs, row.Conflicts) == false)
             {
                 var remaining = query.Descending
-                    ? query.Rest with { End = (byte[])[.. key, 0] }
-                    : query.Rest with { Start = key };
+                    ? query.Rest with
+                    {
+                        End = (byte[])[.. key, 0],
+                    }
+                    : query.Rest with
+                    {
+                        Start = key,
+                    };
                 _page = _page with { Rest = remaining };
                 return true;
             }
@@ -102,15 +125,15 @@ internal sealed class ReplicaScan(
     {
         filter = null;
         if (query.Filters.IsEmpty)
-{
-return null;
-}
+        {
+            return null;
+        }
 
-if (RowFilter.Bind(query.Filters, table.Definition, out filter) is { } fault)
-{
-return Problem.Malformed("where", $"where: {fault.Path} {fault.Detail}");
-}
+        if (RowFilter.Bind(query.Filters, table.Definition, out filter) is { } fault)
+        {
+            return Problem.Malformed("where", $"where: {fault.Path} {fault.Detail}");
+        }
 
-return null;
+        return null;
     }
 }

@@ -7,8 +7,18 @@ namespace RaftCluster.Node.Api;
 internal static class ReplicaTableRequests
 {
     /// <summary>Responds with the state of each node's replica.</summary>
-    public static ValueTask SurveyAsync(RequestContext request, string name) => RunAsync(
-        request, Right.Read, name, async (node, table) => new Result.CopiesListed(name, node.PendingHints, await node.Admin.GetStatisticsAsync(table, request.Aborted)));
+    public static ValueTask SurveyAsync(RequestContext request, string name) =>
+        RunAsync(
+            request,
+            Right.Read,
+            name,
+            async (node, table) =>
+                new Result.CopiesListed(
+                    name,
+                    node.PendingHints,
+                    await node.Admin.GetStatisticsAsync(table, request.Aborted)
+                )
+        );
 
     /// <summary>Compares the replicas, and sends each one the rows that it lacks.</summary>
     public static ValueTask CompareAsync(RequestContext request, string name, bool acceptsLoss)
@@ -18,14 +28,28 @@ internal static class ReplicaTableRequests
             return PlacementRequests.AcceptLossAsync(request, placed);
         }
 
-        return RunAsync(request, Right.Admin, name, async (node, table) => new Result.CopiesCompared(
+        return RunAsync(
+            request,
+            Right.Admin,
             name,
-            await (acceptsLoss && !Partitions.ArePlaced(table)
-                ? node.Admin.AcceptLossAsync(table, request.Aborted)
-                : node.Admin.CompareAsync(table, request.Aborted))));
+            async (node, table) =>
+                new Result.CopiesCompared(
+                    name,
+                    await (
+                        acceptsLoss && !Partitions.ArePlaced(table)
+                            ? node.Admin.AcceptLossAsync(table, request.Aborted)
+                            : node.Admin.CompareAsync(table, request.Aborted)
+                    )
+                )
+        );
     }
 
-    private static async ValueTask RunAsync(RequestContext request, Right right, string name, Func<LeaderlessNode, Table, Task<Result>> act)
+    private static async ValueTask RunAsync(
+        RequestContext request,
+        Right right,
+        string name,
+        Func<LeaderlessNode, Table, Task<Result>> act
+    )
     {
         if (RequestAccess.CheckRight(request, right) is { } forbidden)
         {
@@ -33,12 +57,18 @@ internal static class ReplicaTableRequests
             return;
         }
 
-        await request.RespondAsync((RequestRouter.Leaderless(request.Node, name) ?? await RequestRouter.FindNewestAsync(request, name)) switch
-        {
-            null => new Result.Refused(TableChecks.Absent(name)),
-            { Definition.Leaderless: null } => new Result.Refused(Problem.Malformed(
-                "table", $"{name} has a leader, whose log makes all replicas the same: only tables without one have replicas that can differ")),
-            var table => await act(request.Node.Leaderless!, table),
-        });
+        await request.RespondAsync(
+            (RequestRouter.Leaderless(request.Node, name) ?? await RequestRouter.FindNewestAsync(request, name)) switch
+            {
+                null => new Result.Refused(TableChecks.Absent(name)),
+                { Definition.Leaderless: null } => new Result.Refused(
+                    Problem.Malformed(
+                        "table",
+                        $"{name} has a leader, whose log makes all replicas the same: only tables without one have replicas that can differ"
+                    )
+                ),
+                var table => await act(request.Node.Leaderless!, table),
+            }
+        );
     }
 }

@@ -15,9 +15,9 @@ internal static class ReplicaTransaction
     public static Table? TableOf(RequestContext request, TransactionInput input) =>
         input is { If: [], Else: [], Then: [{ Parsed: Operation.Add first }, ..] }
         && RequestRouter.Leaderless(request.Node, first.Table) is { Definition.Conflicts: ConflictRule.Merge } table
-        && input.Then.All(
-            one => one.Parsed is Operation.Add add && add.Table == first.Table
-                && add.Key.Span.SequenceEqual(first.Key.Span))
+        && input.Then.All(one =>
+            one.Parsed is Operation.Add add && add.Table == first.Table && add.Key.Span.SequenceEqual(first.Key.Span)
+        )
             ? table
             : null;
 
@@ -28,14 +28,22 @@ internal static class ReplicaTransaction
     /// <param name="body">The request's body, in case it is forwarded to an owner of the row.</param>
     /// <param name="retry">What the client reports about earlier attempts; null if it reports nothing.</param>
     public static async ValueTask RunAsync(
-        RequestContext request, Table table, TransactionInput input, byte[] body, Repetition? retry)
+        RequestContext request,
+        Table table,
+        TransactionInput input,
+        byte[] body,
+        Repetition? retry
+    )
     {
         var adds = input.Then.Select(static one => (Operation.Add)one.Parsed).ToList();
         var steps = adds.ConvertAll(static add => new RowStep(StepKind.Add, add.Column ?? "", add.Amount));
-        var fault = steps.Select((step, at) => RowSteps.Check(table.Definition, step)?.In(input.Then[at].Path))
-            .OfType<Fault>().FirstOrDefault();
+        var fault = steps
+            .Select((step, at) => RowSteps.Check(table.Definition, step)?.In(input.Then[at].Path))
+            .OfType<Fault>()
+            .FirstOrDefault();
         RowOptions options = default;
-        var problem = RequestAccess.CheckTransaction(request, input)
+        var problem =
+            RequestAccess.CheckTransaction(request, input)
             ?? ReplicaOptions.OfWrite(request, table, n: null, out options)
             ?? (fault is null ? null : Rejections.OfInput(fault))
             ?? ReplicaRowRequests.CheckSteps(request, steps, retry);
@@ -52,10 +60,17 @@ internal static class ReplicaTransaction
 
         var write = ReplicaRowRequests.BuildWrite(request, table, steps) with { Retry = retry };
         var outcome = await ReplicaRowRequests.WriteAsync(request, table, adds[0].Key.ToArray(), write, options);
-        await request.RespondAsync(outcome is RowOutcome.Written { Sums: { } sums, Row.Version: var version }
-            ? new Result.Transacted(input, new Outcome.Transacted(
-                request.Node.Store.Applied.Revision, Succeeded: true,
-                [.. sums.Select(sum => new OperationResult.Added(sum, version))]))
-            : new Result.Refused(ReplicaRejections.Of(outcome)));
+        await request.RespondAsync(
+            outcome is RowOutcome.Written { Sums: { } sums, Row.Version: var version }
+                ? new Result.Transacted(
+                    input,
+                    new Outcome.Transacted(
+                        request.Node.Store.Applied.Revision,
+                        Succeeded: true,
+                        [.. sums.Select(sum => new OperationResult.Added(sum, version))]
+                    )
+                )
+                : new Result.Refused(ReplicaRejections.Of(outcome))
+        );
     }
 }

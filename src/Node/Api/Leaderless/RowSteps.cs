@@ -61,7 +61,8 @@ internal static class RowSteps
             return new Fault(
                 "column",
                 $"'{step.Column}' is no column with \"merge\":\"{rule.Name()}\", so two writers could undo each "
-                + $"other's changes");
+                    + $"other's changes"
+            );
         }
 
         return rule != ColumnRule.Sum || SumParts.IsWithinLimits(step.Json.Span)
@@ -79,18 +80,30 @@ internal static class RowSteps
             return null;
         }
 
-        using var empty = JsonDocument.Parse(JsonText.Write(json =>
-        {
-            json.WriteStartObject();
-            foreach (var column in definition.Columns.Where(
-                static column => column is { Default: null, Merge: not ColumnRule.Newest }))
+        using var empty = JsonDocument.Parse(
+            JsonText.Write(json =>
             {
-                json.WritePropertyName(column.Utf8Name);
-                json.WriteRawValue(column.Merge switch { ColumnRule.Sum => "0", ColumnRule.Set => "[]", _ => "{}" });
-            }
+                json.WriteStartObject();
+                foreach (
+                    var column in definition.Columns.Where(static column =>
+                        column is { Default: null, Merge: not ColumnRule.Newest }
+                    )
+                )
+                {
+                    json.WritePropertyName(column.Utf8Name);
+                    json.WriteRawValue(
+                        column.Merge switch
+                        {
+                            ColumnRule.Sum => "0",
+                            ColumnRule.Set => "[]",
+                            _ => "{}",
+                        }
+                    );
+                }
 
-            json.WriteEndObject();
-        }));
+                json.WriteEndObject();
+            })
+        );
         return RowInput.Read(definition, empty.RootElement, moment, out var row) is null
             ? row
             : (ReadOnlyMemory<byte>?)null;

@@ -43,7 +43,11 @@ internal static class LeaseChecks
 
     /// <summary>The error for a lease that does not exist.</summary>
     public static Problem Absent(long id, string why = "it ended, or never was") =>
-        new(ProblemCode.LeaseAbsent, string.Create(CultureInfo.InvariantCulture, $"there is no lease {id}: {why}"), "id");
+        new(
+            ProblemCode.LeaseAbsent,
+            string.Create(CultureInfo.InvariantCulture, $"there is no lease {id}: {why}"),
+            "id"
+        );
 
     /// <summary>The error for a lock that another owner holds.</summary>
     public static Problem Held(string owner, long fence, long since, long revision, string detail) =>

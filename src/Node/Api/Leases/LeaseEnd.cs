@@ -18,11 +18,19 @@ internal sealed class LeaseEnd(long id) : Write
             : Plan.Propose(EntryCodec.EncodeTransaction(Transaction.Of(new Operation.EndLeases([id], Term: 0))));
 
     /// <inheritdoc/>
-    public override Result Conclude(RequestContext request, Outcome outcome) => outcome switch
-    {
-        Outcome.Transacted { Results: [OperationResult.LeasesEnded { Leases: 0 }] } =>
-            new Result.Refused(LeaseChecks.Absent(id) with { Revision = outcome.Revision }),
-        Outcome.Transacted { Results: [OperationResult.LeasesEnded ended] } => new Result.Dropped(outcome.Revision, ended.Rows),
-        _ => throw new InvariantException($"no answer for {outcome}"),
-    };
+    public override Result Conclude(RequestContext request, Outcome outcome) =>
+        outcome switch
+        {
+            Outcome.Transacted { Results: [OperationResult.LeasesEnded { Leases: 0 }] } => new Result.Refused(
+                LeaseChecks.Absent(id) with
+                {
+                    Revision = outcome.Revision,
+                }
+            ),
+            Outcome.Transacted { Results: [OperationResult.LeasesEnded ended] } => new Result.Dropped(
+                outcome.Revision,
+                ended.Rows
+            ),
+            _ => throw new InvariantException($"no answer for {outcome}"),
+        };
 }

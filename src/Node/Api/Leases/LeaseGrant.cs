@@ -17,7 +17,9 @@ internal sealed class LeaseGrant(Operation.GrantLease grant) : Write
     public override Plan Prepare(RequestContext request) =>
         request.Node.WriteMemoryLimits.RejectLease(request) is { } full
             ? Plan.Reject(full)
-            : Plan.Propose(EntryCodec.EncodeTransaction(Transaction.Of(_usesOlderFormat ? grant with { On = [] } : grant)));
+            : Plan.Propose(
+                EntryCodec.EncodeTransaction(Transaction.Of(_usesOlderFormat ? grant with { On = [] } : grant))
+            );
 
     /// <inheritdoc/>
     public override bool TryUseOlderFormat()
@@ -32,9 +34,14 @@ internal sealed class LeaseGrant(Operation.GrantLease grant) : Write
     }
 
     /// <inheritdoc/>
-    public override Result Conclude(RequestContext request, Outcome outcome) => outcome switch
-    {
-        Outcome.Transacted { Results: [OperationResult.LeaseGranted lease] } => new Result.LeaseGranted(outcome.Revision, lease.Id, lease.TtlMs),
-        _ => throw new InvariantException($"no answer for {outcome}"),
-    };
+    public override Result Conclude(RequestContext request, Outcome outcome) =>
+        outcome switch
+        {
+            Outcome.Transacted { Results: [OperationResult.LeaseGranted lease] } => new Result.LeaseGranted(
+                outcome.Revision,
+                lease.Id,
+                lease.TtlMs
+            ),
+            _ => throw new InvariantException($"no answer for {outcome}"),
+        };
 }

@@ -27,8 +27,11 @@ internal static class LeaseListing
     /// node leads by now, it has given each lease more time than this one reports.
     /// </summary>
     public static ValueTask ByIdsAsync(RequestContext request, IReadOnlyCollection<long> ids) =>
-        RunAsync(request, async (request, cancellation) =>
-            await request.Node.Leases.LeadsAsync(cancellation) ? Find(request.Node, ids) : null);
+        RunAsync(
+            request,
+            async (request, cancellation) =>
+                await request.Node.Leases.LeadsAsync(cancellation) ? Find(request.Node, ids) : null
+        );
 
     /// <summary>Lists the given leases that exist, without their owners. Call it only on the leader.</summary>
     public static Result.LeasesListed Find(NodeServices node, IEnumerable<long> ids)
@@ -40,7 +43,11 @@ internal static class LeaseListing
     }
 
     private static async ValueTask<Result?> FindPageAsync(
-        RequestContext request, long? start, int limit, CancellationToken cancellation)
+        RequestContext request,
+        long? start,
+        int limit,
+        CancellationToken cancellation
+    )
     {
         // No lease has the id 0. Looking it up only confirms that this node leads.
         if (await request.Node.Leases.GetAsync(0, cancellation) is LeaseAnswer.NotLeader)
@@ -55,11 +62,14 @@ internal static class LeaseListing
         return new Result.LeasesListed(
             view.Position.Revision,
             [.. rows.Take(limit).Select(row => Listed(request.Node, row))],
-            rows.Count > limit ? LeaseRecord.IdOf(rows[limit].Key.Span) : null);
+            rows.Count > limit ? LeaseRecord.IdOf(rows[limit].Key.Span) : null
+        );
     }
 
     private static ValueTask RunAsync(
-        RequestContext request, Func<RequestContext, CancellationToken, ValueTask<Result?>> decide) =>
+        RequestContext request,
+        Func<RequestContext, CancellationToken, ValueTask<Result?>> decide
+    ) =>
         request.Caller is { } caller
         && (caller.Require(Right.Read) ?? RequestAccess.CheckLeaseList(caller)) is { } forbidden
             ? request.RejectAsync(forbidden)
@@ -68,7 +78,7 @@ internal static class LeaseListing
     private static ListedLease Listed(NodeServices node, Row row)
     {
         var id = LeaseRecord.IdOf(row.Key.Span);
-var lease = LeaseRecord.Read(row.Value.Span);
+        var lease = LeaseRecord.Read(row.Value.Span);
         // A lease whose timer has not started yet is about to get its full TTL.
         var remaining = node.Leases.Peek(id) is { } left ? (long)left.TotalMilliseconds : lease.TtlMs;
         return new ListedLease(id, lease.TtlMs, remaining, lease.Owner);

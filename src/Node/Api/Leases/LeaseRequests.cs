@@ -18,13 +18,20 @@ internal static class LeaseRequests
     public static ValueTask KeepAliveAsync(RequestContext request, long id) =>
         RequestAccess.CheckLeaseUse(request, LeaseUse.Renew, id) is { } forbidden
             ? request.RejectAsync(forbidden)
-            : LeaderPath.RunAsync(request, (request, cancellation) => KeepAliveOnLeaderAsync(request, id, cancellation));
+            : LeaderPath.RunAsync(
+                request,
+                (request, cancellation) => KeepAliveOnLeaderAsync(request, id, cancellation)
+            );
 
     /// <summary>Reads a lease, its remaining time and its rows.</summary>
     public static ValueTask ReadAsync(RequestContext request, long id) =>
         request.Caller?.Require(Permissions.Read) is { } forbidden
             ? request.RejectAsync(forbidden)
-            : LeaderPath.RunAsync(request, async (request, cancellation) => ReadResult(request, id, await request.Node.Leases.GetAsync(id, cancellation)));
+            : LeaderPath.RunAsync(
+                request,
+                async (request, cancellation) =>
+                    ReadResult(request, id, await request.Node.Leases.GetAsync(id, cancellation))
+            );
 
     /// <summary>Renews a lease on the leader, and moves the deadline of its shared rows at all sites.</summary>
     public static async ValueTask<LeaseAnswer> RenewAsync(NodeServices node, long id, CancellationToken cancellation)
@@ -35,8 +42,10 @@ internal static class LeaseRequests
             return new LeaseAnswer.NotLeader();
         }
 
-        if (response is not LeaseAnswer.Alive
-            || SharedLeases.RenewalOf(node.Store, node.Definitions, id) is not { } entry)
+        if (
+            response is not LeaseAnswer.Alive
+            || SharedLeases.RenewalOf(node.Store, node.Definitions, id) is not { } entry
+        )
         {
             return response;
         }
@@ -54,8 +63,10 @@ internal static class LeaseRequests
         new Result.Refused(new Problem(ProblemCode.DiskFull, full.Why) { Retryable = true });
 
     private static async ValueTask<Result?> KeepAliveOnLeaderAsync(
-        RequestContext request, long id, CancellationToken cancellation) =>
-        KeepAliveResult(request, id, await RenewAsync(request.Node, id, cancellation));
+        RequestContext request,
+        long id,
+        CancellationToken cancellation
+    ) => KeepAliveResult(request, id, await RenewAsync(request.Node, id, cancellation));
 
     private static Result? KeepAliveResult(RequestContext request, long id, LeaseAnswer response)
     {
@@ -65,7 +76,9 @@ internal static class LeaseRequests
             LeaseAnswer.NotLeader => null,
             LeaseAnswer.Alive alive => new Result.LeaseKept(id, alive.Ttl, alive.Remaining),
             LeaseAnswer.NoRoom full => Reject(full),
-            LeaseAnswer.Ending => new Result.Refused(LeaseChecks.Absent(id, "its time was over, and its end is under way")),
+            LeaseAnswer.Ending => new Result.Refused(
+                LeaseChecks.Absent(id, "its time was over, and its end is under way")
+            ),
             _ => new Result.Refused(LeaseChecks.Absent(id)),
         };
     }
@@ -85,16 +98,25 @@ internal static class LeaseRequests
 
         using var view = request.Node.Store.Read();
         var position = view.Position;
-var key = LeaseRecord.KeyOf(id);
+        var key = LeaseRecord.KeyOf(id);
         // A lease whose end is only proposed is still there.
         if (response is LeaseAnswer.Absent || view.Get(SystemTables.Leases, key, position.Revision) is not { } row)
         {
             return new Result.Refused(LeaseChecks.Absent(id) with { Revision = position.Revision });
         }
 
-        var rows = view.RowsOfLease(id).Where(leased => RequestAccess.MayListLeaseRow(request, leased))
-            .Take(MaxRows + 1).ToList();
+        var rows = view.RowsOfLease(id)
+            .Where(leased => RequestAccess.MayListLeaseRow(request, leased))
+            .Take(MaxRows + 1)
+            .ToList();
         var remaining = (response as LeaseAnswer.Alive)?.Remaining ?? TimeSpan.Zero;
-        return new Result.LeaseFound(position.Revision, id, LeaseRecord.Read(row.Value.Span), remaining, [.. rows.Take(MaxRows)], rows.Count > MaxRows);
+        return new Result.LeaseFound(
+            position.Revision,
+            id,
+            LeaseRecord.Read(row.Value.Span),
+            remaining,
+            [.. rows.Take(MaxRows)],
+            rows.Count > MaxRows
+        );
     }
 }

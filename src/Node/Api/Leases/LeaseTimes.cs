@@ -39,7 +39,11 @@ internal sealed class LeaseTimes
     /// <param name="revision">A revision by which all of them were created.</param>
     /// <param name="source">Queries the leader.</param>
     public async ValueTask<Dictionary<long, long>> GetAsync(
-        RequestContext request, IEnumerable<long> ids, long revision, LeaseSource source)
+        RequestContext request,
+        IEnumerable<long> ids,
+        long revision,
+        LeaseSource source
+    )
     {
         var node = request.Node;
         if (GetIfLeader(node, ids, revision) is { } counted)
@@ -48,15 +52,18 @@ internal sealed class LeaseTimes
         }
 
         var times = new Dictionary<long, long>();
-var needed = ids.ToHashSet();
+        var needed = ids.ToHashSet();
         var mayBeStale = request.Options.Consistency != ReadConsistency.Linearizable;
         if (mayBeStale)
         {
             needed.RemoveWhere(id => FindCached(node.Time, id) is { } left && times.TryAdd(id, left));
         }
 
-        if (needed.Count > 0 && node.Consensus.Leadership.Leader is { } leader
-            && !(mayBeStale && IsSilent(node.Time, leader)))
+        if (
+            needed.Count > 0
+            && node.Consensus.Leadership.Leader is { } leader
+            && !(mayBeStale && IsSilent(node.Time, leader))
+        )
         {
             var started = node.Time.GetTimestamp();
             var limit = mayBeStale ? _staleReadTimeout : _timeout;
@@ -79,7 +86,7 @@ var needed = ids.ToHashSet();
         }
 
         var times = new Dictionary<long, long>();
-var needed = ids.ToHashSet();
+        var needed = ids.ToHashSet();
         AddTimes(times, needed, revision, LeaseListing.Find(node, needed));
         return times;
     }
@@ -89,7 +96,11 @@ var needed = ids.ToHashSet();
     /// has yet to apply its grant.
     /// </summary>
     private static void AddTimes(
-        Dictionary<long, long> times, IEnumerable<long> requested, long revision, Result.LeasesListed response)
+        Dictionary<long, long> times,
+        IEnumerable<long> requested,
+        long revision,
+        Result.LeasesListed response
+    )
     {
         foreach (var id in response.Revision >= revision ? requested : [])
         {
@@ -105,24 +116,44 @@ var needed = ids.ToHashSet();
     private static Result.LeasesListed Read(byte[] response)
     {
         using var json = JsonDocument.Parse(response);
-        var items = json.RootElement.GetProperty("items").EnumerateArray().Select(static item =>
-            new ListedLease(
-                item.GetProperty("id").GetInt64(), TtlMs: 0, item.GetProperty("remainingMs").GetInt64(), Owner: null));
+        var items = json
+            .RootElement.GetProperty("items")
+            .EnumerateArray()
+            .Select(static item => new ListedLease(
+                item.GetProperty("id").GetInt64(),
+                TtlMs: 0,
+                item.GetProperty("remainingMs").GetInt64(),
+                Owner: null
+            ));
         return new Result.LeasesListed(json.RootElement.GetProperty("revision").GetInt64(), [.. items], Next: null);
     }
 
     private async Task<(long[] Asked, Result.LeasesListed Answer)[]> QueryLeaderAsync(
-        TimeProvider time, Member leader, HashSet<long> ids, TimeSpan limit, LeaseSource source)
+        TimeProvider time,
+        Member leader,
+        HashSet<long> ids,
+        TimeSpan limit,
+        LeaseSource source
+    )
     {
         using var end = new CancellationTokenSource(limit, time);
         try
         {
             return await Task.WhenAll(
-                ids.Chunk(LeaseListing.MaxIds).Select(
-                    async chunk => (chunk, Read(await source(leader, chunk, end.Token)))));
+                ids.Chunk(LeaseListing.MaxIds)
+                    .Select(async chunk => (chunk, Read(await source(leader, chunk, end.Token))))
+            );
         }
-        catch (Exception exception) when (exception is OperationCanceledException or HttpRequestException
-            or SocketException or IOException or InvalidOperationException or JsonException or KeyNotFoundException)
+        catch (Exception exception)
+            when (exception
+                    is OperationCanceledException
+                        or HttpRequestException
+                        or SocketException
+                        or IOException
+                        or InvalidOperationException
+                        or JsonException
+                        or KeyNotFoundException
+            )
         {
             // A leader of an earlier version rejects the request, which is also handled here.
             _silence = new Silence(leader.Id, time.GetTimestamp());
@@ -134,8 +165,10 @@ var needed = ids.ToHashSet();
         _silence is { } last && last.Leader == leader.Id && time.GetElapsedTime(last.At) < _cacheLifetime;
 
     private long? FindCached(TimeProvider time, long id) =>
-        _cache.TryGetValue(id, out var cached) && time.GetElapsedTime(cached.At) is var age
-            && age < _cacheLifetime && age.TotalMilliseconds < cached.Ms
+        _cache.TryGetValue(id, out var cached)
+        && time.GetElapsedTime(cached.At) is var age
+        && age < _cacheLifetime
+        && age.TotalMilliseconds < cached.Ms
             ? cached.Ms - (long)age.TotalMilliseconds
             : null;
 

@@ -20,9 +20,9 @@ internal sealed class LockAcquisition : Write, IDisposable
     public LockAcquisition(RequestContext request, Operation.AcquireLock acquire, TimeSpan wait)
     {
         _request = request;
-_acquire = acquire;
-_wait = wait;
-_timeLimit = request.Options.Wait;
+        _acquire = acquire;
+        _wait = wait;
+        _timeLimit = request.Options.Wait;
         _startedAt = request.Node.Time.GetTimestamp();
     }
 
@@ -40,7 +40,8 @@ _timeLimit = request.Options.Wait;
     private TimeSpan Remaining => _timeLimit - Elapsed is { Ticks: > 0 } left ? left : TimeSpan.Zero;
 
     /// <summary>Starts an attempt with the remaining time.</summary>
-    public void StartAttempt() => (NeedsAnotherAttempt, _request.IsReplayed, _request.Options.Wait) = (false, false, Remaining);
+    public void StartAttempt() =>
+        (NeedsAnotherAttempt, _request.IsReplayed, _request.Options.Wait) = (false, false, Remaining);
 
     /// <inheritdoc/>
     public override Problem? Authorize(RequestContext request, Caller caller) =>
@@ -48,7 +49,10 @@ _timeLimit = request.Options.Wait;
 
     /// <inheritdoc/>
     public override async ValueTask<Decision> DecideAsync(
-        RequestContext request, IdempotencyOptions? key, Deadline deadline)
+        RequestContext request,
+        IdempotencyOptions? key,
+        Deadline deadline
+    )
     {
         _visit ??= Node.LockVisits.Enter(_acquire.Name, _acquire.Owner, GuardBytes);
         await _visit.Admitted;
@@ -73,7 +77,8 @@ _timeLimit = request.Options.Wait;
     /// Trying again is safe, because an owner acquires a lock only once. An owner that was rejected, or whose wait
     /// timed out, may get the lock now.
     /// </remarks>
-    protected override bool IgnoresReplay(Outcome first) => first is not Outcome.Transacted { Results: [OperationResult.LockHeld] };
+    protected override bool IgnoresReplay(Outcome first) =>
+        first is not Outcome.Transacted { Results: [OperationResult.LockHeld] };
 
     /// <inheritdoc/>
     public override Result Conclude(RequestContext request, Outcome outcome)
@@ -85,13 +90,20 @@ _timeLimit = request.Options.Wait;
                 return new Result.Pending(ConfirmAsync(held, outcome.Revision));
             case OperationResult.LockTaken taken:
                 _visit?.Responded();
-                return new Result.Refused(LeaseChecks.Held(
-                    taken.Holder,
-                    taken.Fence,
-                    taken.SinceMicros,
-                    outcome.Revision,
-                    _acquire.Queue ? "the lock is held, and its queue is full" : "the lock is held; with wait=30s the request would wait for it") with
-                { Retryable = true });
+                return new Result.Refused(
+                    LeaseChecks.Held(
+                        taken.Holder,
+                        taken.Fence,
+                        taken.SinceMicros,
+                        outcome.Revision,
+                        _acquire.Queue
+                            ? "the lock is held, and its queue is full"
+                            : "the lock is held; with wait=30s the request would wait for it"
+                    ) with
+                    {
+                        Retryable = true,
+                    }
+                );
             case OperationResult.LockQueued queued:
                 return new Result.Pending(WaitAsync(queued));
             default:
@@ -110,10 +122,14 @@ _timeLimit = request.Options.Wait;
         // Reserve some time to leave the queue and respond before the request times out.
         var reserve = TimeSpan.FromTicks(Math.Min(TimeSpan.TicksPerSecond / 2, _request.Options.Wait.Ticks / 4));
         var waitLeft = _wait - Elapsed;
-var requestLeft = _request.Options.Wait - reserve;
+        var requestLeft = _request.Options.Wait - reserve;
         var left = waitLeft < requestLeft ? waitLeft : requestLeft;
         using var limit = new CancellationTokenSource(left > TimeSpan.Zero ? left : TimeSpan.Zero, Node.Time);
-        using var expiry = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, _request.Aborted, Node.Health.Ending);
+        using var expiry = CancellationTokenSource.CreateLinkedTokenSource(
+            limit.Token,
+            _request.Aborted,
+            Node.Health.Ending
+        );
         try
         {
             switch (await Node.LockQueue.WaitAsync(_acquire.Name, _acquire.Owner, expiry.Token))
@@ -122,11 +138,22 @@ var requestLeft = _request.Options.Wait - reserve;
                     return Abandon(turn.Lease);
                 case LockTurn.Holds turn:
                     _request.IsFresh = true;
-                    return Held(new OperationResult.LockHeld(turn.Fence, turn.Lease, turn.Since), turn.Ttl, turn.Revision);
+                    return Held(
+                        new OperationResult.LockHeld(turn.Fence, turn.Lease, turn.Since),
+                        turn.Ttl,
+                        turn.Revision
+                    );
                 case LockTurn.Lost:
                     _visit?.Responded();
-                    return new Result.Refused(LeaseChecks.Held(
-                        queued.Holder, queued.Fence, queued.SinceMicros, Node.Store.Applied.Revision, "the position in the queue is gone: its lease has ended"));
+                    return new Result.Refused(
+                        LeaseChecks.Held(
+                            queued.Holder,
+                            queued.Fence,
+                            queued.SinceMicros,
+                            Node.Store.Applied.Revision,
+                            "the position in the queue is gone: its lease has ended"
+                        )
+                    );
                 default:
                     return RetryOnNewLeader();
             }
@@ -169,28 +196,53 @@ var requestLeft = _request.Options.Wait - reserve;
         {
             // The owner keeps its position as long as its lease lives, and continues to wait at another node.
             _visit?.Responded();
-            return new Result.Refused(new Problem(
-                ProblemCode.CommitTimeout, "this node stops; the owner keeps its position in the queue when it retries at another node under the same name")
-            { Outcome = ProblemOutcome.Unknown, Retryable = true });
+            return new Result.Refused(
+                new Problem(
+                    ProblemCode.CommitTimeout,
+                    "this node stops; the owner keeps its position in the queue when it retries at another node under the same name"
+                )
+                {
+                    Outcome = ProblemOutcome.Unknown,
+                    Retryable = true,
+                }
+            );
         }
 
         using var deadline = Deadline.Start(Node.Options.Wait, Node.Time);
         switch (await Node.LockExits.LeaveAsync(_acquire.Name, _acquire.Owner, deadline.Token))
         {
             case LockExit.Holds holds:
-                return await ConfirmAsync(new OperationResult.LockHeld(holds.Fence, holds.Holder.Lease, holds.Holder.Since), holds.Revision);
+                return await ConfirmAsync(
+                    new OperationResult.LockHeld(holds.Fence, holds.Holder.Lease, holds.Holder.Since),
+                    holds.Revision
+                );
             case LockExit.Left left:
                 _visit?.Responded();
                 _request.IsFresh = true;
-                return new Result.Refused(LeaseChecks.Held(
-                    queued.Holder, queued.Fence, queued.SinceMicros, left.Revision, "the lock did not become free in time") with
-                { Retryable = true });
+                return new Result.Refused(
+                    LeaseChecks.Held(
+                        queued.Holder,
+                        queued.Fence,
+                        queued.SinceMicros,
+                        left.Revision,
+                        "the lock did not become free in time"
+                    ) with
+                    {
+                        Retryable = true,
+                    }
+                );
             default:
                 _visit?.Responded();
-                return new Result.Refused(new Problem(
-                    ProblemCode.CommitTimeout,
-                    "the wait timed out, but it is unknown whether the queue was left: the same owner may retry, or its lease ends")
-                { Outcome = ProblemOutcome.Unknown, Retryable = true });
+                return new Result.Refused(
+                    new Problem(
+                        ProblemCode.CommitTimeout,
+                        "the wait timed out, but it is unknown whether the queue was left: the same owner may retry, or its lease ends"
+                    )
+                    {
+                        Outcome = ProblemOutcome.Unknown,
+                        Retryable = true,
+                    }
+                );
         }
     }
 
@@ -214,7 +266,10 @@ var requestLeft = _request.Options.Wait - reserve;
         if (response is LeaseAnswer.Ending)
         {
             // The lease has expired and is being ended. Wait for that, and then try again.
-            await Node.Leases.WhenEnded(held.Lease).WaitAsync(deadline.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Node
+                .Leases.WhenEnded(held.Lease)
+                .WaitAsync(deadline.Token)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
         switch (response)
@@ -224,9 +279,16 @@ var requestLeft = _request.Options.Wait - reserve;
             case LeaseAnswer.Absent when _request.IsReplayed:
                 return RejectLost(held.Fence);
             case var _ when deadline.IsExpired:
-                return new Result.Refused(new Problem(
-                    ProblemCode.CommitTimeout, "the node could not confirm in time that the lock is still held: the same owner may retry")
-                { Outcome = ProblemOutcome.Unknown, Retryable = true });
+                return new Result.Refused(
+                    new Problem(
+                        ProblemCode.CommitTimeout,
+                        "the node could not confirm in time that the lock is still held: the same owner may retry"
+                    )
+                    {
+                        Outcome = ProblemOutcome.Unknown,
+                        Retryable = true,
+                    }
+                );
             case LeaseAnswer.NotLeader:
                 return RetryOnNewLeader();
             default:
@@ -263,7 +325,8 @@ var requestLeft = _request.Options.Wait - reserve;
         _visit?.Responded();
         _request.IsReplayed = false;
         var (row, revision) = Node.LockQueue.Read(_acquire.Name);
-        var lost = $"the lock was acquired under this key with fence {fence}, and it is no longer held with that fence; retry with another key";
+        var lost =
+            $"the lock was acquired under this key with fence {fence}, and it is no longer held with that fence; retry with another key";
         var problem = row?.Holder is { } holder
             ? LeaseChecks.Held(holder.Owner, row.Fence, holder.Since, revision, lost)
             : new Problem(ProblemCode.Conflict, lost) { Revision = revision };

@@ -15,7 +15,10 @@ internal sealed class LockRelease(Operation.ReleaseLock release)
 
     /// <inheritdoc/>
     public override async ValueTask<Decision> DecideAsync(
-        RequestContext request, IdempotencyOptions? key, Deadline deadline)
+        RequestContext request,
+        IdempotencyOptions? key,
+        Deadline deadline
+    )
     {
         await request.Node.LockVisits.SkipGoneAsync(release.Name);
         return await base.DecideAsync(request, key, deadline);
@@ -29,17 +32,28 @@ internal sealed class LockRelease(Operation.ReleaseLock release)
             case Outcome.Transacted { Results: [OperationResult.LockReleased { Released: true }] }:
                 return new Result.LockReleased(outcome.Revision);
             case Outcome.Transacted { Results: [OperationResult.LockReleased] }:
-                return new Result.Refused(new Problem(ProblemCode.Absent, "this lock is not held; nothing changed")
-                {
-                    Revision = outcome.Revision,
-                });
+                return new Result.Refused(
+                    new Problem(ProblemCode.Absent, "this lock is not held; nothing changed")
+                    {
+                        Revision = outcome.Revision,
+                    }
+                );
             case Outcome.Transacted { Results: [OperationResult.LockTaken] }
                 when FindWaiterAt(request, outcome.Revision) is { } queued:
                 return new Result.Pending(LeaveAsync(request, queued));
             case Outcome.Transacted { Results: [OperationResult.LockTaken taken] }:
-                return new Result.Refused(LeaseChecks.Held(
-                    taken.Holder, taken.Fence, taken.SinceMicros, outcome.Revision, "the lock is held by another, or with another fence") with
-                { Retryable = false });
+                return new Result.Refused(
+                    LeaseChecks.Held(
+                        taken.Holder,
+                        taken.Fence,
+                        taken.SinceMicros,
+                        outcome.Revision,
+                        "the lock is held by another, or with another fence"
+                    ) with
+                    {
+                        Retryable = false,
+                    }
+                );
             default:
                 throw new InvariantException($"no answer for {outcome}");
         }
@@ -59,11 +73,13 @@ internal sealed class LockRelease(Operation.ReleaseLock release)
             return new Result.LockReleased(done.Outcome.Revision);
         }
 
-        return new Result.Refused(new Problem(ProblemCode.CommitTimeout, "it is unknown whether the queue was left")
-        {
-            Outcome = ProblemOutcome.Unknown,
-            Retryable = true,
-        });
+        return new Result.Refused(
+            new Problem(ProblemCode.CommitTimeout, "it is unknown whether the queue was left")
+            {
+                Outcome = ProblemOutcome.Unknown,
+                Retryable = true,
+            }
+        );
     }
 
     /// <summary>

@@ -19,14 +19,19 @@ internal static class LockRequests
         {
             write.StartAttempt();
             await WritePath.RunAsync(request, write, body: default);
-        }
-        while (write.NeedsAnotherAttempt);
+        } while (write.NeedsAnotherAttempt);
     }
 
     /// <summary>
     /// Validates the guards of a lock and builds them from key prefixes in a table; a null table means <c>kv</c>.
     /// </summary>
-    public static Problem? BindGuards(NodeServices node, string name, IReadOnlyList<string> prefixes, string? table, out ImmutableArray<Guard> guards)
+    public static Problem? BindGuards(
+        NodeServices node,
+        string name,
+        IReadOnlyList<string> prefixes,
+        string? table,
+        out ImmutableArray<Guard> guards
+    )
     {
         guards = [.. prefixes.Select(prefix => new Guard(table ?? TableNames.KeyValue, prefix)).Distinct()];
         if (table is not null && prefixes.Count == 0)
@@ -49,9 +54,15 @@ internal static class LockRequests
             return Problem.Malformed("guard", $"guard is specified more than {MaxGuards} times");
         }
 
-        if (prefixes.FirstOrDefault(prefix => prefix.EndsWith('*')) is { } starred && !IsGuarded(node, name, table ?? TableNames.KeyValue, starred))
+        if (
+            prefixes.FirstOrDefault(prefix => prefix.EndsWith('*')) is { } starred
+            && !IsGuarded(node, name, table ?? TableNames.KeyValue, starred)
+        )
         {
-            return Problem.Malformed("guard", $"guard '{starred}' ends in *, which is not a wildcard: '{starred.TrimEnd('*')}' guards every key with that prefix");
+            return Problem.Malformed(
+                "guard",
+                $"guard '{starred}' ends in *, which is not a wildcard: '{starred.TrimEnd('*')}' guards every key with that prefix"
+            );
         }
 
         return prefixes.Any(prefix => Encoding.UTF8.GetByteCount(prefix) > FieldLimits.MaximumKeyLength)

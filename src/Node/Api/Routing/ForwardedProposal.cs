@@ -35,8 +35,11 @@ internal abstract class ForwardedProposal
         }
 
         // The leader needs the request itself to trace it, or to wait for another durability than quorum.
-        if ((NodeTrace.IsOn && IsTraced) || request.Options.Durability != Durability.Quorum
-            || Transactions(request) is not { } transactions)
+        if (
+            (NodeTrace.IsOn && IsTraced)
+            || request.Options.Durability != Durability.Quorum
+            || Transactions(request) is not { } transactions
+        )
         {
             return null;
         }
@@ -53,7 +56,8 @@ internal abstract class ForwardedProposal
             default:
                 if (!await CanConcludeAsync(request, responses, deadline))
                 {
-                    request.HasOutcomeFromEarlierAttempt |= responses is [Proposal.Done { Outcome: not Outcome.Replayed }];
+                    request.HasOutcomeFromEarlierAttempt |=
+                        responses is [Proposal.Done { Outcome: not Outcome.Replayed }];
                     return null;
                 }
 
@@ -69,7 +73,11 @@ internal abstract class ForwardedProposal
     /// <summary>
     /// Whether this node can interpret the leader's responses. It may return false only if nothing was changed.
     /// </summary>
-    protected virtual ValueTask<bool> CanConcludeAsync(RequestContext request, Proposal[] responses, Deadline deadline) => new(true);
+    protected virtual ValueTask<bool> CanConcludeAsync(
+        RequestContext request,
+        Proposal[] responses,
+        Deadline deadline
+    ) => new(true);
 
     /// <summary>Responds to the request.</summary>
     /// <param name="request">The request.</param>

@@ -26,7 +26,13 @@ internal static class Forwarding
     /// waits if this node is about to lead.
     /// </summary>
     public static ValueTask<Result?> TryWriteAsync(
-        RequestContext request, ReadOnlyMemory<byte> body, Deadline deadline, int tries, bool isRejectedHere, ForwardedProposal proposal) =>
+        RequestContext request,
+        ReadOnlyMemory<byte> body,
+        Deadline deadline,
+        int tries,
+        bool isRejectedHere,
+        ForwardedProposal proposal
+    ) =>
         request.Options.IsForwarded
             ? RejectUnlessElectedAsync(request, deadline)
             : TryAsync(request, body, deadline, tries, isRejectedHere, proposal);
@@ -44,7 +50,13 @@ internal static class Forwarding
     /// </param>
     /// <returns>The result; null if the caller should try again.</returns>
     public static async ValueTask<Result?> TryAsync(
-        RequestContext request, ReadOnlyMemory<byte> body, Deadline deadline, int tries, bool isRejectedHere, ForwardedProposal? proposal = null)
+        RequestContext request,
+        ReadOnlyMemory<byte> body,
+        Deadline deadline,
+        int tries,
+        bool isRejectedHere,
+        ForwardedProposal? proposal = null
+    )
     {
         var node = request.Node;
 
@@ -59,12 +71,16 @@ internal static class Forwarding
         try
         {
             var leaderTask = node.Consensus.WaitForLeaderAsync(deadline.Token);
-            var leader = leaderTask.IsCompletedSuccessfully ? leaderTask.Result : await leaderTask.AsTask().WaitAsync(node.Health.Ending);
+            var leader = leaderTask.IsCompletedSuccessfully
+                ? leaderTask.Result
+                : await leaderTask.AsTask().WaitAsync(node.Health.Ending);
             if (leader.Id == node.Options.Node)
             {
                 // Either this node has just become the leader, and can retry at once; or it accepts nothing because it
                 // is transferring leadership.
-                return isRejectedHere || node.Consensus.Leadership.Role != Role.Leader ? await BackOffAsync(request, leader, tries, deadline) : null;
+                return isRejectedHere || node.Consensus.Leadership.Role != Role.Leader
+                    ? await BackOffAsync(request, leader, tries, deadline)
+                    : null;
             }
 
             if (request.Options.NeverForward)
@@ -77,7 +93,8 @@ internal static class Forwarding
                 return new Result.Refused(TimedOut(request));
             }
 
-            var forwarded = (proposal is null ? null : await proposal.TryAsync(request, leader, deadline))
+            var forwarded =
+                (proposal is null ? null : await proposal.TryAsync(request, leader, deadline))
                 ?? await ForwardAsync(request, leader, body, deadline);
             node.Diagnosis.Metrics.Reads.Forwarded(forwarded);
             return forwarded switch
@@ -86,15 +103,28 @@ internal static class Forwarding
                 Forwarded.NothingDone => await BackOffAsync(request, leader, tries, deadline),
                 // In the remaining cases no response came, so the request is retried only if that is harmless.
                 _ when !request.MayChange => await BackOffAsync(request, leader, tries, deadline),
-                _ when request.IsIdempotent && !request.Aborted.IsCancellationRequested => await RetryInDoubtAsync(request, leader, tries, deadline),
-                _ when MayRetryWithKey(request, proposal, deadline) =>
-                    await RetryInDoubtAsync(request, leader, tries, deadline),
-                _ => new Result.Refused(new Problem(
-                    ProblemCode.CommitTimeout, $"no response came from the leader, {leader.Id}, after the write was sent to it")
-                {
-                    Outcome = ProblemOutcome.Unknown,
-                    Retryable = request.Options.IsRetryable || request.HasIdempotencyKeys,
-                }),
+                _ when request.IsIdempotent && !request.Aborted.IsCancellationRequested => await RetryInDoubtAsync(
+                    request,
+                    leader,
+                    tries,
+                    deadline
+                ),
+                _ when MayRetryWithKey(request, proposal, deadline) => await RetryInDoubtAsync(
+                    request,
+                    leader,
+                    tries,
+                    deadline
+                ),
+                _ => new Result.Refused(
+                    new Problem(
+                        ProblemCode.CommitTimeout,
+                        $"no response came from the leader, {leader.Id}, after the write was sent to it"
+                    )
+                    {
+                        Outcome = ProblemOutcome.Unknown,
+                        Retryable = request.Options.IsRetryable || request.HasIdempotencyKeys,
+                    }
+                ),
             };
         }
         catch (OperationCanceledException) when (deadline.IsExpired || node.Health.Ending.IsCancellationRequested)
@@ -104,17 +134,22 @@ internal static class Forwarding
     }
 
     /// <summary>The error for a request that no leader responded to in time.</summary>
-    public static Problem TimedOut(RequestContext request) => request.MayBeApplied
-        ? new Problem(ProblemCode.CommitTimeout, "the leader did not respond in time; it may be done")
-        {
-            Outcome = ProblemOutcome.Unknown,
-            Retryable = true,
-        }
-        : new Problem(ProblemCode.NoLeader, "no leader responded in time; nothing was done") { Retryable = true };
+    public static Problem TimedOut(RequestContext request) =>
+        request.MayBeApplied
+            ? new Problem(ProblemCode.CommitTimeout, "the leader did not respond in time; it may be done")
+            {
+                Outcome = ProblemOutcome.Unknown,
+                Retryable = true,
+            }
+            : new Problem(ProblemCode.NoLeader, "no leader responded in time; nothing was done") { Retryable = true };
 
     /// <summary>Forwards the request itself, and stops waiting when that leader is replaced.</summary>
     private static async ValueTask<Forwarded> ForwardAsync(
-        RequestContext request, Member leader, ReadOnlyMemory<byte> body, Deadline deadline)
+        RequestContext request,
+        Member leader,
+        ReadOnlyMemory<byte> body,
+        Deadline deadline
+    )
     {
         using var attempt = Deadline.Start(deadline.Remaining, request.Node.Time);
         using var withRequest = attempt.ExpireWith(deadline.Token);
@@ -126,13 +161,21 @@ internal static class Forwarding
     /// Whether a write with an idempotency key may be sent once more. See <see cref="Write.IsInDoubt"/>.
     /// </summary>
     private static bool MayRetryWithKey(RequestContext request, ForwardedProposal? proposal, Deadline deadline) =>
-        proposal is { IsSingleWrite: true } && request.Options.IsRetryable && !request.MayBeApplied
-        && !deadline.IsExpired && !request.Aborted.IsCancellationRequested;
+        proposal is { IsSingleWrite: true }
+        && request.Options.IsRetryable
+        && !request.MayBeApplied
+        && !deadline.IsExpired
+        && !request.Aborted.IsCancellationRequested;
 
     private static async ValueTask<Result?> RejectUnlessElectedAsync(RequestContext request, Deadline deadline) =>
         await request.Node.Consensus.LeadsSoonAsync(deadline.Token) ? null : new Result.NotLeader();
 
-    private static ValueTask<Result?> RetryInDoubtAsync(RequestContext request, Member triedLeader, int tries, Deadline deadline)
+    private static ValueTask<Result?> RetryInDoubtAsync(
+        RequestContext request,
+        Member triedLeader,
+        int tries,
+        Deadline deadline
+    )
     {
         request.MayBeApplied = true;
         return BackOffAsync(request, triedLeader, tries, deadline);
@@ -142,7 +185,12 @@ internal static class Forwarding
     /// Backs off before a retry. This node's view of the leader lags briefly after a change, so it waits for news of
     /// another leader. The wait is limited, because the leader may be the right one and just not ready yet.
     /// </summary>
-    private static async ValueTask<Result?> BackOffAsync(RequestContext request, Member triedLeader, int tries, Deadline deadline)
+    private static async ValueTask<Result?> BackOffAsync(
+        RequestContext request,
+        Member triedLeader,
+        int tries,
+        Deadline deadline
+    )
     {
         var pause = Backoff.Of(tries, _minBackoff, _maxBackoff);
         await request.Node.Consensus.WaitForChangeAsync(triedLeader, pause, deadline.Token);

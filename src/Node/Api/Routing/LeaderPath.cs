@@ -16,7 +16,11 @@ internal static class LeaderPath
     /// <param name="body">Its body, for the leader.</param>
     /// <param name="isIdempotent">Whether it may be forwarded again when its outcome is unknown.</param>
     public static async ValueTask RunAsync(
-        RequestContext request, Func<RequestContext, CancellationToken, ValueTask<Result?>> decide, ReadOnlyMemory<byte> body = default, bool isIdempotent = true)
+        RequestContext request,
+        Func<RequestContext, CancellationToken, ValueTask<Result?>> decide,
+        ReadOnlyMemory<byte> body = default,
+        bool isIdempotent = true
+    )
     {
         request.IsIdempotent = isIdempotent;
         using var deadline = request.StartDeadline();

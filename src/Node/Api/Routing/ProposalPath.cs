@@ -24,7 +24,8 @@ internal static class ProposalPath
         ReadOnlyMemory<byte> transaction,
         bool removesMany,
         Deadline deadline,
-        Func<RequestContext, Proposal?, Result?, T> conclude)
+        Func<RequestContext, Proposal?, Result?, T> conclude
+    )
     {
         var node = request.Node;
         var (_, tooLarge, isLarge) = removesMany
@@ -53,7 +54,12 @@ internal static class ProposalPath
 
                 var proposal = isLarge
                     ? await node.WriteMemoryLimits.ProposeLargeRemovalAsync(
-                        node, transaction, key: null, request.Options, deadline.Token)
+                        node,
+                        transaction,
+                        key: null,
+                        request.Options,
+                        deadline.Token
+                    )
                     : await node.WriteThrottle.ProposeAsync(request, transaction, deadline);
                 if (proposal is not Proposal.NotLeader)
                 {
@@ -62,8 +68,17 @@ internal static class ProposalPath
             }
 
             var forwarded = new ForwardedTransaction(removesMany ? null : [transaction]);
-            if (await Forwarding.TryWriteAsync(
-                request, body: default, deadline, tries, isRejectedHere: leads, forwarded) is { } result)
+            if (
+                await Forwarding.TryWriteAsync(
+                    request,
+                    body: default,
+                    deadline,
+                    tries,
+                    isRejectedHere: leads,
+                    forwarded
+                ) is
+                { } result
+            )
             {
                 return conclude(request, forwarded.Response, result);
             }
@@ -72,7 +87,10 @@ internal static class ProposalPath
 
     private static ValueTask<Examined> ExamineRemovalAsync(RequestContext request, Plan plan, Deadline deadline) =>
         WriteWorkLimits.ExamineRemovalAsync(
-            request, () => request.Node.WriteMemoryLimits.ExamineRemoval(request, plan), deadline);
+            request,
+            () => request.Node.WriteMemoryLimits.ExamineRemoval(request, plan),
+            deadline
+        );
 
     /// <summary>Forwards a transaction to the leader without its request.</summary>
     private sealed class ForwardedTransaction(ReadOnlyMemory<byte>[]? transactions) : ForwardedProposal

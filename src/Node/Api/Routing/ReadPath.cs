@@ -26,23 +26,33 @@ internal static class ReadPath
         }
 
         // The common case needs no deadline, and no state machine of its own.
-        return ReadAdmission.TryAdmitImmediately(request, read) ? read.RespondAsync(request, request.Node.Store.Read()) : WaitAndRunAsync(request, read);
+        return ReadAdmission.TryAdmitImmediately(request, read)
+            ? read.RespondAsync(request, request.Node.Store.Read())
+            : WaitAndRunAsync(request, read);
     }
 
     private static async ValueTask WaitAndRunAsync(RequestContext request, GatedRead read)
     {
         var node = request.Node;
-var options = request.Options;
+        var options = request.Options;
         var mayForward = options.FallsBackToLeader && !options.IsForwarded;
         var started = node.Time.GetTimestamp();
-var left = options.Wait;
+        var left = options.Wait;
         for (var tries = 0; ; tries++)
         {
             var follows = mayForward && node.Consensus.Leadership.Role != Role.Leader;
-            var passage = await ReadAdmission.OpenAsync(request, read, follows ? Shorter(left / 2, _localWaitLimit) : left);
+            var passage = await ReadAdmission.OpenAsync(
+                request,
+                read,
+                follows ? Shorter(left / 2, _localWaitLimit) : left
+            );
             if (passage == ReadGateResult.Open)
             {
-                await (ReadAdmission.Admit(request, read) is { } futureRevision ? request.RejectAsync(futureRevision) : read.RespondAsync(request, node.Store.Read()));
+                await (
+                    ReadAdmission.Admit(request, read) is { } futureRevision
+                        ? request.RejectAsync(futureRevision)
+                        : read.RespondAsync(request, node.Store.Read())
+                );
                 return;
             }
 
@@ -57,9 +67,11 @@ var left = options.Wait;
             using var deadline = Deadline.Start(left, node.Time);
             if (await Forwarding.TryAsync(request, read.Body, deadline, tries, isRejectedHere: !follows) is { } result)
             {
-                await (result is Result.Refused && passage == ReadGateResult.NotCaughtUp
-                    ? request.RejectAsync(ReadAdmission.Rejection(passage, options))
-                    : request.RespondAsync(result));
+                await (
+                    result is Result.Refused && passage == ReadGateResult.NotCaughtUp
+                        ? request.RejectAsync(ReadAdmission.Rejection(passage, options))
+                        : request.RespondAsync(result)
+                );
                 return;
             }
 

@@ -40,7 +40,8 @@ internal static class RequestRouter
     /// Whether the request may have to be routed by the home of its rows. That applies to writes, to reads that request
     /// it, and to requests from another site.
     /// </summary>
-    public static bool MayRouteToHome(RequestContext request) => request.Options.From is not null
+    public static bool MayRouteToHome(RequestContext request) =>
+        request.Options.From is not null
         || (request.Node.Store.HasHomes && (request.MayChange || request.Options.Site == SiteChoice.Home));
 
     /// <summary>This cluster's site name; null while it has none.</summary>
@@ -70,11 +71,15 @@ internal static class RequestRouter
         }
 
         using var rows = request.Node.Store.Read();
-        var routes = transactions.SelectMany(static transaction => transaction.Touches())
+        var routes = transactions
+            .SelectMany(static transaction => transaction.Touches())
             .DistinctBy(row => (row.Table, HomeDefinition.SiteOf(HomesOf(row.Table), row.Start.Span)))
             .Select(row => RouteOf(request, rows, row.Table, row.Start.ToArray()))
             .ToList();
-        if (request.Options.From is not null && routes.Find(static route => route is { IsLocal: false }) is { } rejected)
+        if (
+            request.Options.From is not null
+            && routes.Find(static route => route is { IsLocal: false }) is { } rejected
+        )
         {
             return rejected;
         }
@@ -100,7 +105,9 @@ internal static class RequestRouter
         {
             return route with
             {
-                Rejection = HomeWrite.HomeUnavailable($"the row's home does not share {table} with {sender} now; nothing was done"),
+                Rejection = HomeWrite.HomeUnavailable(
+                    $"the row's home does not share {table} with {sender} now; nothing was done"
+                ),
             };
         }
 
@@ -110,20 +117,23 @@ internal static class RequestRouter
         }
 
         var home = HomeDefinition.SiteOf(definition.Homes, key)!;
-var local = OwnSite.Read(rows);
+        var local = OwnSite.Read(rows);
         if (home == local?.Name)
         {
             // After a restore, a site blocks writes to its own rows from the moment that it leads.
             var isHeld = definition.Sharing.IsHeld || local.Cluster != request.Node.Options.ClusterId;
-            return !isHeld ? route : route with
-            {
-                IsCatchingUp = true,
-                Rejection = HomeWrite.HomeUnavailable(
-                    $"the site {home} writes the row once it has synchronized with all sites of {table}, since it was restored or "
-                    + $"has just got the table; "
-                    + $"nothing was done. If they can't be reached, run 'raftctl table home {table} "
-                    + $"{HomeDefinition.SiteOf(definition.Homes, [])} --force' there"),
-            };
+            return !isHeld
+                ? route
+                : route with
+                {
+                    IsCatchingUp = true,
+                    Rejection = HomeWrite.HomeUnavailable(
+                        $"the site {home} writes the row once it has synchronized with all sites of {table}, since it was restored or "
+                            + $"has just got the table; "
+                            + $"nothing was done. If they can't be reached, run 'raftctl table home {table} "
+                            + $"{HomeDefinition.SiteOf(definition.Homes, [])} --force' there"
+                    ),
+                };
         }
 
         if (!definition.Sites.Contains(home))
@@ -132,8 +142,9 @@ var local = OwnSite.Read(rows);
             {
                 Rejection = HomeWrite.HomeUnavailable(
                     $"the site {home}, where the row was written, has left {table}; nothing was done. "
-                    + $"The site {definition.Sites[0]} takes its rows once it has synchronized with the others, or by 'raftctl "
-                    + $"table home --force'"),
+                        + $"The site {definition.Sites[0]} takes its rows once it has synchronized with the others, or by 'raftctl "
+                        + $"table home --force'"
+                ),
             };
         }
 
@@ -144,12 +155,18 @@ var local = OwnSite.Read(rows);
             return route with { Rejection = HomeWrite.HomeUnavailable(why) };
         }
 
-        return site is not null ? route with { Site = site } : route with
-        {
-            Rejection = HomeWrite.HomeUnavailable(
-                $"the site {home}, where the row is written, is not linked with this one: 'raftctl site add "
-                + $"{home} URL'"),
-        };
+        return site is not null
+            ? route with
+            {
+                Site = site,
+            }
+            : route with
+            {
+                Rejection = HomeWrite.HomeUnavailable(
+                    $"the site {home}, where the row is written, is not linked with this one: 'raftctl site add "
+                        + $"{home} URL'"
+                ),
+            };
     }
 
     /// <summary>
@@ -167,5 +184,9 @@ var local = OwnSite.Read(rows);
         !transaction.OnlyReads
         && !transaction.Leases().Any()
         && transaction.If.All(static condition => !condition.ComparesHistory)
-        && transaction.Then.Concat(transaction.Else).All(static operation => operation.Head.Form.Effect == OperationEffect.WritesRow && !operation.GeneratesKey);
+        && transaction
+            .Then.Concat(transaction.Else)
+            .All(static operation =>
+                operation.Head.Form.Effect == OperationEffect.WritesRow && !operation.GeneratesKey
+            );
 }

@@ -14,7 +14,9 @@ internal static class WritePath
     /// <param name="write">The write.</param>
     /// <param name="body">The request's body, in case it must be forwarded to the leader.</param>
     public static ValueTask RunAsync(RequestContext request, Write write, ReadOnlyMemory<byte> body) =>
-        RequestAccess.Check(request, write) is { } forbidden ? request.RejectAsync(forbidden) : ServeAsync(request, write, body);
+        RequestAccess.Check(request, write) is { } forbidden
+            ? request.RejectAsync(forbidden)
+            : ServeAsync(request, write, body);
 
     private static async ValueTask ServeAsync(RequestContext request, Write write, ReadOnlyMemory<byte> body)
     {
@@ -37,7 +39,17 @@ internal static class WritePath
                 }
             }
 
-            if (await Forwarding.TryWriteAsync(request, body, deadline, tries, isRejectedHere: leads, new ForwardedWrite(write, body)) is { } result)
+            if (
+                await Forwarding.TryWriteAsync(
+                    request,
+                    body,
+                    deadline,
+                    tries,
+                    isRejectedHere: leads,
+                    new ForwardedWrite(write, body)
+                ) is
+                { } result
+            )
             {
                 await request.RespondAsync(result);
                 return;
@@ -48,14 +60,16 @@ internal static class WritePath
     /// <summary>
     /// Responds with a final result, waits for a pending one, and sends nothing if the write is to be run again.
     /// </summary>
-    private static ValueTask FinishAsync(RequestContext request, Result result) => result switch
-    {
-        Result.Pending pending => AwaitAsync(request, pending),
-        Result.Again => default,
-        _ => request.RespondAsync(result),
-    };
+    private static ValueTask FinishAsync(RequestContext request, Result result) =>
+        result switch
+        {
+            Result.Pending pending => AwaitAsync(request, pending),
+            Result.Again => default,
+            _ => request.RespondAsync(result),
+        };
 
-    private static async ValueTask AwaitAsync(RequestContext request, Result.Pending pending) => await FinishAsync(request, await pending.Final);
+    private static async ValueTask AwaitAsync(RequestContext request, Result.Pending pending) =>
+        await FinishAsync(request, await pending.Final);
 
     /// <summary>The key under which the request's outcome is stored; null when it has none.</summary>
     /// <param name="request">The request.</param>
@@ -69,12 +83,16 @@ internal static class WritePath
         public override bool IsSingleWrite => true;
 
         protected override IReadOnlyList<ReadOnlyMemory<byte>>? Transactions(RequestContext request) =>
-            request.RejectionUnlessReplayed is null && write.PrepareOnFollower(request) is { IsEmpty: false } transaction
+            request.RejectionUnlessReplayed is null
+            && write.PrepareOnFollower(request) is { IsEmpty: false } transaction
                 ? [Proposals.Frame(KeyOf(request, body.Span), request.Options, transaction)]
                 : null;
 
-        protected override ValueTask<bool> CanConcludeAsync(RequestContext request, Proposal[] responses, Deadline deadline) =>
-            responses[0] is Proposal.Done done ? write.CanConcludeAsync(request, done.Outcome, deadline) : new(true);
+        protected override ValueTask<bool> CanConcludeAsync(
+            RequestContext request,
+            Proposal[] responses,
+            Deadline deadline
+        ) => responses[0] is Proposal.Done done ? write.CanConcludeAsync(request, done.Outcome, deadline) : new(true);
 
         protected override ValueTask RespondAsync(RequestContext request, Proposal[] responses) =>
             request.RespondAsync(write.ResultOf(request, new Decision(responses[0], null)));

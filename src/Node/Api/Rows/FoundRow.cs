@@ -22,7 +22,7 @@ internal readonly record struct FoundRow(Problem? Problem, Table? Table = null, 
         }
 
         var revision = view.Position.Revision;
-var at = query.RevisionIn(view);
+        var at = query.RevisionIn(view);
         if (request.Node.Definitions.Find(view, table, at) is not { } found)
         {
             return new(TableChecks.Absent(table) with { Revision = revision });
@@ -45,7 +45,9 @@ var at = query.RevisionIn(view);
     public static int CountOtherVersions(IRowReader rows, Table table, ReadOnlySpan<byte> key, long revision)
     {
         var recordKey = SharedRows.KeyOf(table.Name, key);
-        return rows.Get(SystemTables.Conflicts, recordKey, revision) is null || rows.Get(SystemTables.Versions, recordKey, revision) is not { } record
+        return
+            rows.Get(SystemTables.Conflicts, recordKey, revision) is null
+            || rows.Get(SystemTables.Versions, recordKey, revision) is not { } record
             ? 0
             : SharedRecord.Read(record.Value).Versions.Versions.Length - 1;
     }

@@ -25,28 +25,39 @@ internal sealed class HistoryCompaction(long revision, TimeSpan? age, bool raise
     /// Lowers the requested oldest revision so that the history which subscriptions hold stays. Other sites do not hold
     /// history against a client's request.
     /// </summary>
-    public static HeldHistory Hold(NodeServices node, IRowReader rows, long floor) => HeldHistory.Of(
-        rows, node.HistoryHolders, floor, node.Consensus.Clock.GetUtcNow(),
-        HeldHistory.IsDiskLow(node.Consensus, node.Space?.GetRecent()));
+    public static HeldHistory Hold(NodeServices node, IRowReader rows, long floor) =>
+        HeldHistory.Of(
+            rows,
+            node.HistoryHolders,
+            floor,
+            node.Consensus.Clock.GetUtcNow(),
+            HeldHistory.IsDiskLow(node.Consensus, node.Space?.GetRecent())
+        );
 
     /// <summary>Saves the positions of all readers, so that <see cref="Hold"/> sees how far they have read.</summary>
     public static Task SavePositionsAsync(NodeServices node, CancellationToken cancellation) =>
         Task.WhenAll(node.HistoryHolders.Select(holder => holder.SavePositionsAsync(cancellation)));
 
     /// <summary>Rejects arguments that do not go together.</summary>
-    public static Problem? Check(long revision, TimeSpan? age, bool raises) => (revision > 0, age is not null) switch
-    {
-        (false, true) when raises => Problem.Malformed(Raise, $"'{Raise}' goes with '{Member}'"),
-        (true, false) when raises && revision > Operation.Compact.HighestRaise =>
-            Problem.Malformed(Member, $"a revision can be raised to {Operation.Compact.HighestRaise} at most"),
-        (true, true) => Problem.Malformed(Age, $"'{Member}' and '{Age}' can't both be specified"),
-        (false, false) => Problem.Malformed(Member, "revision is missing: the oldest one that stays readable"),
-        _ => null,
-    };
+    public static Problem? Check(long revision, TimeSpan? age, bool raises) =>
+        (revision > 0, age is not null) switch
+        {
+            (false, true) when raises => Problem.Malformed(Raise, $"'{Raise}' goes with '{Member}'"),
+            (true, false) when raises && revision > Operation.Compact.HighestRaise => Problem.Malformed(
+                Member,
+                $"a revision can be raised to {Operation.Compact.HighestRaise} at most"
+            ),
+            (true, true) => Problem.Malformed(Age, $"'{Member}' and '{Age}' can't both be specified"),
+            (false, false) => Problem.Malformed(Member, "revision is missing: the oldest one that stays readable"),
+            _ => null,
+        };
 
     /// <inheritdoc/>
     public override async ValueTask<Decision> DecideAsync(
-        RequestContext request, IdempotencyOptions? key, Deadline deadline)
+        RequestContext request,
+        IdempotencyOptions? key,
+        Deadline deadline
+    )
     {
         await SavePositionsAsync(request.Node, deadline.Token);
         return await base.DecideAsync(request, key, deadline);
@@ -57,7 +68,12 @@ internal sealed class HistoryCompaction(long revision, TimeSpan? age, bool raise
     {
         if (revision > request.Node.Store.Applied.Revision && !raises)
         {
-            return Plan.Reject(Problem.Malformed(Member, $"revision {revision} has not happened yet; with \"{Raise}\":true it happens now"));
+            return Plan.Reject(
+                Problem.Malformed(
+                    Member,
+                    $"revision {revision} has not happened yet; with \"{Raise}\":true it happens now"
+                )
+            );
         }
 
         using var rows = request.Node.Store.Read();
@@ -65,12 +81,15 @@ internal sealed class HistoryCompaction(long revision, TimeSpan? age, bool raise
         var floor = age is null ? revision : HeldHistory.FloorOf(rows, new RetentionPolicy(age, null), now);
         if (!isForced && floor > rows.Position.Revision && ReaderNames(request.Node, rows) is [_, ..] names)
         {
-            return Plan.Reject(new Problem(
-                ProblemCode.Conflict,
-                $"raising the revision drops all history, and these subscriptions would be lost: "
-                + $"{string.Join(", ", names)}; "
-                + $"with \"{Force}\":true it is done",
-                Raise));
+            return Plan.Reject(
+                new Problem(
+                    ProblemCode.Conflict,
+                    $"raising the revision drops all history, and these subscriptions would be lost: "
+                        + $"{string.Join(", ", names)}; "
+                        + $"with \"{Force}\":true it is done",
+                    Raise
+                )
+            );
         }
 
         (floor, _heldBy) = isForced ? new HeldHistory(floor, []) : Hold(request.Node, rows, floor);
@@ -78,12 +97,16 @@ internal sealed class HistoryCompaction(long revision, TimeSpan? age, bool raise
     }
 
     /// <inheritdoc/>
-    public override Result Conclude(RequestContext request, Outcome outcome) => outcome switch
-    {
-        Outcome.Transacted { Results: [OperationResult.Compacted compacted] } =>
-            new Result.Compacted(outcome.Revision, compacted.Floor, _heldBy),
-        _ => throw new InvariantException($"no answer for {outcome}"),
-    };
+    public override Result Conclude(RequestContext request, Outcome outcome) =>
+        outcome switch
+        {
+            Outcome.Transacted { Results: [OperationResult.Compacted compacted] } => new Result.Compacted(
+                outcome.Revision,
+                compacted.Floor,
+                _heldBy
+            ),
+            _ => throw new InvariantException($"no answer for {outcome}"),
+        };
 
     private static List<string> ReaderNames(NodeServices node, IRowReader rows) =>
         [.. node.HistoryHolders.SelectMany(holder => holder.HoldsIn(rows)).Select(hold => hold.Name)];

@@ -30,7 +30,14 @@ internal static class ItemWriter
     /// <param name="keysOnly">Whether to omit its value.</param>
     /// <param name="ttlMs">The remaining time to live; null for a row that does not expire.</param>
     /// <param name="conflicts">The number of other concurrent versions.</param>
-    public static void WriteFormatted(Utf8JsonWriter json, Row row, RowForm form, bool keysOnly, long? ttlMs, int conflicts)
+    public static void WriteFormatted(
+        Utf8JsonWriter json,
+        Row row,
+        RowForm form,
+        bool keysOnly,
+        long? ttlMs,
+        int conflicts
+    )
     {
         json.WriteStartObject();
         ExactJson.WriteKey(json, row.Key.Span);

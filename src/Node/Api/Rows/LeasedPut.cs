@@ -7,8 +7,13 @@ namespace RaftCluster.Node.Api;
 /// names an existing one.
 /// </summary>
 internal sealed class LeasedPut(
-    string table, byte[] key, ReadOnlyMemory<byte> value, string? contentType, LeaseChoice lease, Precondition when)
-    : PlainWrite(Encode(table, key, value, contentType, lease, when))
+    string table,
+    byte[] key,
+    ReadOnlyMemory<byte> value,
+    string? contentType,
+    LeaseChoice lease,
+    Precondition when
+) : PlainWrite(Encode(table, key, value, contentType, lease, when))
 {
     private readonly (string Table, byte[] Key, long Lease) _row = (table, key, lease.Id);
 
@@ -27,8 +32,13 @@ internal sealed class LeasedPut(
             case Outcome.Transacted { Succeeded: true, Results: [OperationResult.Written written] }:
                 return new Result.Written(outcome.Revision, written.Version, written.Lease);
             case Outcome.Transacted { Succeeded: false, Results: [OperationResult.Ranged found] }:
-                return new Result.Refused(Rejections.Precondition(
-                    request.Options, outcome.Revision, found.Rows is [var row] ? row.Revision : 0));
+                return new Result.Refused(
+                    Rejections.Precondition(
+                        request.Options,
+                        outcome.Revision,
+                        found.Rows is [var row] ? row.Revision : 0
+                    )
+                );
             default:
                 throw new InvariantException($"no answer for {outcome}");
         }
@@ -38,14 +48,23 @@ internal sealed class LeasedPut(
     public override string? FieldOf(Outcome.Failed failed) => Rejections.LeaseField(failed);
 
     private static byte[] Encode(
-        string table, byte[] key, ReadOnlyMemory<byte> value, string? contentType, LeaseChoice lease, Precondition when)
+        string table,
+        byte[] key,
+        ReadOnlyMemory<byte> value,
+        string? contentType,
+        LeaseChoice lease,
+        Precondition when
+    )
     {
         // If the condition fails, the response needs the row's revision but not its value.
         var found = new Operation.Range(table, key, (byte[])[.. key, 0], Limit: 1, KeysOnly: true);
-        return EntryCodec.EncodeTransaction(new Transaction(
-            [],
-            Condition.From(table, key, when) is { } condition ? [condition] : [],
-            [new Operation.Put(table, key, value, contentType, lease)],
-            [found]));
+        return EntryCodec.EncodeTransaction(
+            new Transaction(
+                [],
+                Condition.From(table, key, when) is { } condition ? [condition] : [],
+                [new Operation.Put(table, key, value, contentType, lease)],
+                [found]
+            )
+        );
     }
 }

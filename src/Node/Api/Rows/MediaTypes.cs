@@ -7,18 +7,18 @@ namespace RaftCluster.Node.Api;
 internal static class MediaTypes
 {
     /// <summary>Returns an error message, or null if the type is valid.</summary>
-    public static string? Check(string type) 
-{
-if (Encoding.UTF8.GetByteCount(type) > FieldLimits.MaximumContentTypeLength)
-{
-return $"has more than {FieldLimits.MaximumContentTypeLength} bytes";
-}
+    public static string? Check(string type)
+    {
+        if (Encoding.UTF8.GetByteCount(type) > FieldLimits.MaximumContentTypeLength)
+        {
+            return $"has more than {FieldLimits.MaximumContentTypeLength} bytes";
+        }
 
-if (type.Length == 0 || type.AsSpan().ContainsAnyExceptInRange(' ', '~'))
-{
-return "is empty, or has other characters than those of printable ASCII";
-}
+        if (type.Length == 0 || type.AsSpan().ContainsAnyExceptInRange(' ', '~'))
+        {
+            return "is empty, or has other characters than those of printable ASCII";
+        }
 
-return null;
-}
+        return null;
+    }
 }

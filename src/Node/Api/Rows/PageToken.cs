@@ -60,13 +60,18 @@ internal readonly record struct PageToken(long Revision, ulong Query, ReadOnlyMe
     {
         token = default;
         Span<byte> bytes = stackalloc byte[MaxLength + 3];
-        if (text.Length > Base64Url.GetEncodedLength(MaxLength)
+        if (
+            text.Length > Base64Url.GetEncodedLength(MaxLength)
             || text.AsSpan().ContainsAny(" \t\r\n=")
             || !Base64Url.IsValid(text)
             || !Base64Url.TryDecodeFromChars(text, bytes, out var length)
             || length <= HeaderLength + ChecksumLength
             || bytes[0] is not (Format or FormatOfLongKeys)
-            || (bytes[0] == FormatOfLongKeys && length != HeaderLength + Hash128.Length + ShortenedKeyLength + ChecksumLength))
+            || (
+                bytes[0] == FormatOfLongKeys
+                && length != HeaderLength + Hash128.Length + ShortenedKeyLength + ChecksumLength
+            )
+        )
         {
             return false;
         }
@@ -82,7 +87,8 @@ internal readonly record struct PageToken(long Revision, ulong Query, ReadOnlyMe
         token = new PageToken(
             BinaryPrimitives.ReadInt64BigEndian(bytes[1..]),
             BinaryPrimitives.ReadUInt64BigEndian(bytes[9..]),
-            bytes[(isShortened ? HeaderLength + Hash128.Length : HeaderLength)..(length - ChecksumLength)].ToArray())
+            bytes[(isShortened ? HeaderLength + Hash128.Length : HeaderLength)..(length - ChecksumLength)].ToArray()
+        )
         {
             KeyHash = isShortened ? Hash128.Read(bytes[HeaderLength..]) : null,
         };

@@ -32,17 +32,24 @@ internal abstract class RangeRemoval(string table, KeyRange range) : Write
     protected abstract Transaction BaseTransaction { get; }
 
     /// <summary>The complete transaction with the rows removed one by one, which every version can apply.</summary>
-    protected virtual byte[] OneByOne => EntryCodec.EncodeTransaction(
-        BaseTransaction with { Then = BaseTransaction.Then.Add(new Operation.DeleteRange(table, range.Start, range.End)) });
+    protected virtual byte[] OneByOne =>
+        EntryCodec.EncodeTransaction(
+            BaseTransaction with
+            {
+                Then = BaseTransaction.Then.Add(new Operation.DeleteRange(table, range.Start, range.End)),
+            }
+        );
 
     /// <inheritdoc/>
     public sealed override Plan Prepare(RequestContext request)
     {
         var store = request.Node.Store;
         var known = _usesOlderFormat ? null : Measure(store, table, range);
-        return Plan.Propose(known is not null || (!_usesOlderFormat && NeedsClearing(store))
-            ? EntryCodec.EncodeTransaction(new Clearing(BaseTransaction, table, range, known ?? default))
-            : OneByOne);
+        return Plan.Propose(
+            known is not null || (!_usesOlderFormat && NeedsClearing(store))
+                ? EntryCodec.EncodeTransaction(new Clearing(BaseTransaction, table, range, known ?? default))
+                : OneByOne
+        );
     }
 
     /// <summary>Whether even few rows must be removed together.</summary>
@@ -73,7 +80,9 @@ internal abstract class RangeRemoval(string table, KeyRange range) : Write
             }
 
             counted = new KnownSize(
-                rows.Position.Revision, first.Rows <= MaxRowsOneByOne ? first : rows.SizeOf(table, range));
+                rows.Position.Revision,
+                first.Rows <= MaxRowsOneByOne ? first : rows.SizeOf(table, range)
+            );
         }
 
         // Counting took a while. Add what was written meanwhile here, rather than during apply, where other writes

@@ -30,7 +30,8 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
     public RowForm Form => _form;
 
     /// <summary>The first slice.</summary>
-    public Slice First => new(_query.Rest, _query.Limit ?? long.MaxValue, LastKey: default, HasMore: false, IsEnd: false);
+    public Slice First =>
+        new(_query.Rest, _query.Limit ?? long.MaxValue, LastKey: default, HasMore: false, IsEnd: false);
 
     /// <summary>Starts the scan with a view that was taken after the read gate opened.</summary>
     /// <returns>Why the rows can't be read; null when they can.</returns>
@@ -53,7 +54,7 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
     public async ValueTask<long> CountAsync(RequestContext request, IRowReader view, long revision)
     {
         var pace = request.BeginRead();
-var count = 0L;
+        var count = 0L;
         using (view)
         {
             if (_filter is null && view.CountFromIndex(_query.Table, _query.Range, revision) is { } all)
@@ -73,8 +74,7 @@ var count = 0L;
 
                     step = view.Count(_query.Table, ref rest, revision, RowsPerStep);
                     count += step;
-                }
-                while (step == RowsPerStep);
+                } while (step == RowsPerStep);
             }
             else
             {
@@ -98,7 +98,13 @@ var count = 0L;
     /// Finds the token of the next page before this page is written. A response of JSON lines can carry it only in a
     /// header, which is sent first.
     /// </summary>
-    public async ValueTask<string?> FindEndOfPageAsync(RequestContext request, Pace pace, IRowReader view, long revision, int limit)
+    public async ValueTask<string?> FindEndOfPageAsync(
+        RequestContext request,
+        Pace pace,
+        IRowReader view,
+        long revision,
+        int limit
+    )
     {
         var last = ReadOnlyMemory<byte>.Empty;
         foreach (var row in view.Range(_query.Table, _query.Rest, revision, _query.Descending))
@@ -125,12 +131,19 @@ var count = 0L;
     }
 
     /// <summary>Writes one slice of rows from a view, and returns where the next slice starts.</summary>
-    public async ValueTask<Slice> WriteSliceAsync(RequestContext request, Pace pace, RangeWriter rows, IRowReader view, long revision, Slice slice)
+    public async ValueTask<Slice> WriteSliceAsync(
+        RequestContext request,
+        Pace pace,
+        RangeWriter rows,
+        IRowReader view,
+        long revision,
+        Slice slice
+    )
     {
         var end = rows.Written + SliceBytes;
         var left = slice.Left;
-var last = slice.LastKey;
-var read = 0L;
+        var last = slice.LastKey;
+        var read = 0L;
         foreach (var row in view.Range(_query.Table, slice.Range, revision, _query.Descending))
         {
             if (pace.ShouldYield)
@@ -148,8 +161,14 @@ var read = 0L;
             if (matches && !rows.Write(row))
             {
                 var rest = _query.Descending
-                    ? slice.Range with { End = (byte[])[.. row.Key.Span, 0] }
-                    : slice.Range with { Start = row.Key.ToArray() };
+                    ? slice.Range with
+                    {
+                        End = (byte[])[.. row.Key.Span, 0],
+                    }
+                    : slice.Range with
+                    {
+                        Start = row.Key.ToArray(),
+                    };
                 return new Slice(rest, left, last.ToArray(), HasMore: false, IsEnd: false);
             }
 
@@ -161,11 +180,20 @@ var read = 0L;
 
             if (rows.Written >= end || read >= SliceBytesRead)
             {
-                return new Slice(_query.Continue(row.Key.ToArray()), left, last.ToArray(), HasMore: false, IsEnd: false);
+                return new Slice(
+                    _query.Continue(row.Key.ToArray()),
+                    left,
+                    last.ToArray(),
+                    HasMore: false,
+                    IsEnd: false
+                );
             }
         }
 
-        return slice with { IsEnd = true };
+        return slice with
+        {
+            IsEnd = true,
+        };
     }
 
     /// <summary>Takes the view for the next slice; null when the revision was compacted meanwhile.</summary>
@@ -208,5 +236,11 @@ var read = 0L;
     private bool Matches(Row row) => _filter is null || _filter.Accepts(_form.ValueOf(row));
 
     /// <summary>The progress of the response: the remaining keys, and how many more rows may be written.</summary>
-    public readonly record struct Slice(KeyRange Range, long Left, ReadOnlyMemory<byte> LastKey, bool HasMore, bool IsEnd);
+    public readonly record struct Slice(
+        KeyRange Range,
+        long Left,
+        ReadOnlyMemory<byte> LastKey,
+        bool HasMore,
+        bool IsEnd
+    );
 }

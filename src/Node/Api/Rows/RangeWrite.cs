@@ -10,17 +10,28 @@ internal sealed class RangeWrite(string table, KeyRange range) : RangeRemoval(ta
     private SharedRangeSteps? _steps;
 
     /// <summary>A user-defined table must exist.</summary>
-    protected override Transaction BaseTransaction => TableName == TableNames.KeyValue
-        ? new Transaction([], [], [], [])
-        : new Transaction(
-            [],
-            [Condition.OnNumber(SystemTables.Tables, Encoding.UTF8.GetBytes(TableName), ConditionSubject.Exists, Comparison.Equal, 1)],
-            [],
-            []);
+    protected override Transaction BaseTransaction =>
+        TableName == TableNames.KeyValue
+            ? new Transaction([], [], [], [])
+            : new Transaction(
+                [],
+                [
+                    Condition.OnNumber(
+                        SystemTables.Tables,
+                        Encoding.UTF8.GetBytes(TableName),
+                        ConditionSubject.Exists,
+                        Comparison.Equal,
+                        1
+                    ),
+                ],
+                [],
+                []
+            );
 
-    protected override byte[] OneByOne => TableName == TableNames.KeyValue
-        ? EntryCodec.EncodeTransaction(new Command.DeleteRange(TableName, Range.Start, Range.End))
-        : base.OneByOne;
+    protected override byte[] OneByOne =>
+        TableName == TableNames.KeyValue
+            ? EntryCodec.EncodeTransaction(new Command.DeleteRange(TableName, Range.Start, Range.End))
+            : base.OneByOne;
 
     /// <inheritdoc/>
     public override Problem? Authorize(RequestContext request, Caller caller) =>
@@ -35,16 +46,23 @@ internal sealed class RangeWrite(string table, KeyRange range) : RangeRemoval(ta
             : base.DecideAsync(request, key, deadline);
     }
 
-    public override Result Conclude(RequestContext request, Outcome outcome) => outcome switch
-    {
-        Outcome.Deleted deleted => new Result.RangeDeleted(deleted.Revision, deleted.Count),
-        Outcome.Transacted { Succeeded: false } none =>
-            new Result.Refused(TableChecks.Absent(TableName) with { Revision = none.Revision }),
-        // The table was created without a leader while this request was on its way, so its rows are not in the log.
-        Outcome.Transacted { Results: [OperationResult.RangeDeleted { Count: 0 }] } when RequestRouter.Leaderless(request.Node, TableName) is { } leaderless =>
-            new Result.Refused(ReplicaRejections.NoRangeDelete(leaderless)),
-        Outcome.Transacted { Results: [OperationResult.RangeDeleted deleted] } transacted =>
-            new Result.RangeDeleted(transacted.Revision, deleted.Count + (_steps?.Removed ?? 0)),
-        _ => throw new InvariantException($"no answer for {outcome}"),
-    };
+    public override Result Conclude(RequestContext request, Outcome outcome) =>
+        outcome switch
+        {
+            Outcome.Deleted deleted => new Result.RangeDeleted(deleted.Revision, deleted.Count),
+            Outcome.Transacted { Succeeded: false } none => new Result.Refused(
+                TableChecks.Absent(TableName) with
+                {
+                    Revision = none.Revision,
+                }
+            ),
+            // The table was created without a leader while this request was on its way, so its rows are not in the log.
+            Outcome.Transacted { Results: [OperationResult.RangeDeleted { Count: 0 }] }
+                when RequestRouter.Leaderless(request.Node, TableName) is { } leaderless => new Result.Refused(
+                ReplicaRejections.NoRangeDelete(leaderless)
+            ),
+            Outcome.Transacted { Results: [OperationResult.RangeDeleted deleted] } transacted =>
+                new Result.RangeDeleted(transacted.Revision, deleted.Count + (_steps?.Removed ?? 0)),
+            _ => throw new InvariantException($"no answer for {outcome}"),
+        };
 }

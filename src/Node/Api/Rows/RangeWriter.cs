@@ -8,7 +8,12 @@ namespace RaftCluster.Node.Api;
 
 /// <summary>Writes rows into a response, as one JSON object with a list, or as one object per line.</summary>
 internal sealed class RangeWriter(
-    IBufferWriter<byte> output, bool lines, bool keysOnly, RowForm form, ResponseSlice share) : IDisposable
+    IBufferWriter<byte> output,
+    bool lines,
+    bool keysOnly,
+    RowForm form,
+    ResponseSlice share
+) : IDisposable
 {
     /// <summary>The approximate size of an item without its key and value.</summary>
     private const int ItemBytes = 100;
@@ -27,7 +32,9 @@ internal sealed class RangeWriter(
     /// <summary>How many bytes were written.</summary>
     public long Written => _flushed + _json.BytesCommitted + _json.BytesPending + _pendingBytes;
 
-    /// <summary>The leases of the rows that are buffered until <see cref="WritePending"/>; null when none are.</summary>
+    /// <summary>
+    /// The leases of the rows that are buffered until <see cref="WritePending"/>; null when none are.
+    /// </summary>
     public IEnumerable<long>? Leases => _pending?.Select(static row => row.Lease).Where(static lease => lease > 0);
 
     /// <summary>Begins the response.</summary>
@@ -49,7 +56,8 @@ internal sealed class RangeWriter(
     {
         // The table's defaults can make a short row long.
         row = ItemWriter.Format(row, form, keysOnly);
-        var maxBytes = (ResponseSlice.MaxEscapedBytes * (ItemBytes + row.Key.Length + (row.ContentType?.Length ?? 0L)))
+        var maxBytes =
+            (ResponseSlice.MaxEscapedBytes * (ItemBytes + row.Key.Length + (row.ContentType?.Length ?? 0L)))
             + ((form.IsJson ? 1L : ResponseSlice.MaxEscapedBytes) * row.Value.Length);
         if (!share.TryAdd(Written - _sliceStart - _pendingBytes + _pendingMaxBytes, maxBytes))
         {
@@ -78,8 +86,8 @@ internal sealed class RangeWriter(
         }
 
         _pending = null;
-_pendingBytes = 0;
-_pendingMaxBytes = 0;
+        _pendingBytes = 0;
+        _pendingMaxBytes = 0;
     }
 
     /// <summary>Ends the response.</summary>

@@ -39,6 +39,9 @@ internal static class RowLimits
         return row.Length <= MaxImportedRow
             ? null
             : new Problem(
-                ProblemCode.TooLarge, $"an imported row may have {MaxImportedRow} bytes, not {row.Length}", "body");
+                ProblemCode.TooLarge,
+                $"an imported row may have {MaxImportedRow} bytes, not {row.Length}",
+                "body"
+            );
     }
 }

@@ -15,7 +15,10 @@ internal sealed class RowPatch(string table, byte[] rowKey, JsonElement json) : 
     /// A short patch of a long row is slow to apply, so its work is measured, and it is throttled like a large write.
     /// </summary>
     public override async ValueTask<Decision> DecideAsync(
-        RequestContext request, IdempotencyOptions? key, Deadline deadline)
+        RequestContext request,
+        IdempotencyOptions? key,
+        Deadline deadline
+    )
     {
         var patch = Transaction.Of(new Operation.Patch(TableName, rowKey, default, MustExist: true));
         _ = await WriteWorkLimits.CheckAsync(request, [patch], deadline);
@@ -27,10 +30,13 @@ internal sealed class RowPatch(string table, byte[] rowKey, JsonElement json) : 
     {
         if (json.ValueKind == JsonValueKind.Array && TableNames.HasObjects(found.Name))
         {
-            return Plan.Reject(Problem.Malformed(
-                "body",
-                $"body is a list of steps, which needs a merged table without a leader, and {found.Name} has a leader: "
-                + "send a merge patch, which is an object, or a transaction with add"));
+            return Plan.Reject(
+                Problem.Malformed(
+                    "body",
+                    $"body is a list of steps, which needs a merged table without a leader, and {found.Name} has a leader: "
+                        + "send a merge patch, which is an object, or a transaction with add"
+                )
+            );
         }
 
         var patch = new Operation.Patch(found.Name, rowKey, default, MustExist: true);
@@ -46,13 +52,15 @@ internal sealed class RowPatch(string table, byte[] rowKey, JsonElement json) : 
     }
 
     /// <inheritdoc/>
-    public override Result Conclude(RequestContext request, Outcome outcome) => outcome switch
-    {
-        Outcome.Transacted { Succeeded: true, Results: [OperationResult.Patched { Found: true } patched] } done =>
-            new Result.Written(done.Revision, patched.Version),
-        Outcome.Transacted { Succeeded: true } absent => new Result.Refused(Rejections.Absent(absent.Revision)),
-        Outcome.Transacted { Succeeded: false } rejected =>
-            new Result.Refused(Rejections.Precondition(request.Options, rejected.Revision, RowRevisionOf(rejected))),
-        _ => throw new InvariantException($"no answer for {outcome}"),
-    };
+    public override Result Conclude(RequestContext request, Outcome outcome) =>
+        outcome switch
+        {
+            Outcome.Transacted { Succeeded: true, Results: [OperationResult.Patched { Found: true } patched] } done =>
+                new Result.Written(done.Revision, patched.Version),
+            Outcome.Transacted { Succeeded: true } absent => new Result.Refused(Rejections.Absent(absent.Revision)),
+            Outcome.Transacted { Succeeded: false } rejected => new Result.Refused(
+                Rejections.Precondition(request.Options, rejected.Revision, RowRevisionOf(rejected))
+            ),
+            _ => throw new InvariantException($"no answer for {outcome}"),
+        };
 }

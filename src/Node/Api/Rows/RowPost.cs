@@ -27,7 +27,12 @@ internal sealed class RowPost(string table, JsonElement json, LeaseChoice lease)
         var key = isRevision ? [] : Encoding.ASCII.GetBytes(moment.NewUuid());
         return CheckLength(request, row) is { } tooLong
             ? Plan.Reject(tooLong)
-            : Propose(found, key, [], new Operation.Put(found.Name, key, row, SystemTables.ContentType, lease, isRevision));
+            : Propose(
+                found,
+                key,
+                [],
+                new Operation.Put(found.Name, key, row, SystemTables.ContentType, lease, isRevision)
+            );
     }
 
     /// <inheritdoc/>
@@ -37,9 +42,16 @@ internal sealed class RowPost(string table, JsonElement json, LeaseChoice lease)
     public override string? FieldOf(Outcome.Failed failed) => Rejections.LeaseField(failed);
 
     /// <summary>The result, with the generated key.</summary>
-    public static Result Inserted(string table, Outcome outcome) => outcome is Outcome.Transacted { Results: [OperationResult.Written written] }
-        ? new Result.Inserted(table, Encoding.ASCII.GetString(written.Key.Span), outcome.Revision, written.Version, written.Lease)
-        : throw new InvariantException($"no answer for {outcome}");
+    public static Result Inserted(string table, Outcome outcome) =>
+        outcome is Outcome.Transacted { Results: [OperationResult.Written written] }
+            ? new Result.Inserted(
+                table,
+                Encoding.ASCII.GetString(written.Key.Span),
+                outcome.Revision,
+                written.Version,
+                written.Lease
+            )
+            : throw new InvariantException($"no answer for {outcome}");
 }
 
 /// <summary>Inserts arbitrary bytes under a UUID that the leader generates.</summary>

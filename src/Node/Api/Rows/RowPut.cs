@@ -35,14 +35,16 @@ internal sealed class RowPut(string table, byte[] key, JsonElement json, LeaseCh
         }
 
         // If the keys are revisions, a put may create a row only when it imports it.
-        var mustExist = found.Definition.Key == TableKey.Revision && !IsImport
-            ? Condition.From(found.Name, key, Precondition.Exists)
-            : null;
+        var mustExist =
+            found.Definition.Key == TableKey.Revision && !IsImport
+                ? Condition.From(found.Name, key, Precondition.Exists)
+                : null;
         return Propose(
             found,
             key,
             [mustExist, Condition.From(found.Name, key, request.Options.When)],
-            new Operation.Put(found.Name, key, row, SystemTables.ContentType, lease));
+            new Operation.Put(found.Name, key, row, SystemTables.ContentType, lease)
+        );
     }
 
     /// <inheritdoc/>
@@ -54,12 +56,17 @@ internal sealed class RowPut(string table, byte[] key, JsonElement json, LeaseCh
                 return new Result.Written(put.Revision, written.Version, written.Lease);
             case Outcome.Transacted { Succeeded: false } rejected:
                 var currentRevision = RowRevisionOf(rejected);
-                return new Result.Refused(request.Options.When.Accepts(currentRevision)
-                    ? new Problem(ProblemCode.Absent, "there is no row of this key, and the table makes its keys itself: POST the row")
-                    {
-                        Revision = rejected.Revision,
-                    }
-                    : Rejections.Precondition(request.Options, rejected.Revision, currentRevision));
+                return new Result.Refused(
+                    request.Options.When.Accepts(currentRevision)
+                        ? new Problem(
+                            ProblemCode.Absent,
+                            "there is no row of this key, and the table makes its keys itself: POST the row"
+                        )
+                        {
+                            Revision = rejected.Revision,
+                        }
+                        : Rejections.Precondition(request.Options, rejected.Revision, currentRevision)
+                );
             default:
                 throw new InvariantException($"no answer for {outcome}");
         }
@@ -79,13 +86,17 @@ internal sealed class RowPut(string table, byte[] key, JsonElement json, LeaseCh
         }
 
         var current = request.Node.Store.Applied.Revision;
-        var isPast = key.Length == RevisionDigits
+        var isPast =
+            key.Length == RevisionDigits
             && long.TryParse(key, NumberStyles.None, CultureInfo.InvariantCulture, out var revision)
             && revision <= current;
-        return isPast ? null : new Problem(
-            ProblemCode.Conflict,
-            $"the keys of {found.Name} are revisions, and this one is none up to {current}, so a later insert could "
-            + "replace the row; nothing was done. Import the rows into a table whose keys are given",
-            "key");
+        return isPast
+            ? null
+            : new Problem(
+                ProblemCode.Conflict,
+                $"the keys of {found.Name} are revisions, and this one is none up to {current}, so a later insert could "
+                    + "replace the row; nothing was done. Import the rows into a table whose keys are given",
+                "key"
+            );
     }
 }

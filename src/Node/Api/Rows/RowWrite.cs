@@ -25,13 +25,15 @@ internal sealed class RowWrite(byte[] key, byte[] transaction) : Write
         request.Node.WriteMemoryLimits.TransactionIfForwardable(request, transaction);
 
     /// <inheritdoc/>
-    public override Result Conclude(RequestContext request, Outcome outcome) => outcome switch
-    {
-        Outcome.Written written => new Result.Written(written.Revision, written.Version),
-        Outcome.Deleted deleted => new Result.Deleted(deleted.Revision),
-        Outcome.Absent absent => new Result.Refused(Rejections.Absent(absent.Revision)),
-        Outcome.Refused rejected =>
-            new Result.Refused(Rejections.Precondition(request.Options, rejected.Revision, rejected.RowRevision)),
-        _ => throw new InvariantException($"no answer for {outcome}"),
-    };
+    public override Result Conclude(RequestContext request, Outcome outcome) =>
+        outcome switch
+        {
+            Outcome.Written written => new Result.Written(written.Revision, written.Version),
+            Outcome.Deleted deleted => new Result.Deleted(deleted.Revision),
+            Outcome.Absent absent => new Result.Refused(Rejections.Absent(absent.Revision)),
+            Outcome.Refused rejected => new Result.Refused(
+                Rejections.Precondition(request.Options, rejected.Revision, rejected.RowRevision)
+            ),
+            _ => throw new InvariantException($"no answer for {outcome}"),
+        };
 }

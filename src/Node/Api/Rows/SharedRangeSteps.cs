@@ -66,11 +66,12 @@ internal sealed class SharedRangeSteps(string table, KeyRange range)
         }
     }
 
-    private Problem Stopped(Problem why) => why with
-    {
-        Outcome = ProblemOutcome.Unknown,
-        Detail = $"the range is removed in steps, and {Removed} rows are gone. The next step failed: {why.Detail}",
-    };
+    private Problem Stopped(Problem why) =>
+        why with
+        {
+            Outcome = ProblemOutcome.Unknown,
+            Detail = $"the range is removed in steps, and {Removed} rows are gone. The next step failed: {why.Detail}",
+        };
 
     /// <summary>
     /// The first key after the rows that reach the given size; null when the range is no larger than that.

@@ -24,13 +24,16 @@ internal sealed class TableRowDelete(string table, RowWrite delete) : Write
         caller.Require(Right.Write) ?? RequestAccess.CheckRow(request, caller, table, delete.Key);
 
     /// <inheritdoc/>
-    public override Plan Prepare(RequestContext request) => HasLeader(request) == false
-        ? Plan.Reject(TableChecks.NeedsLeader(table, "table") with { Retryable = true })
-        : delete.Prepare(request);
+    public override Plan Prepare(RequestContext request) =>
+        HasLeader(request) == false
+            ? Plan.Reject(TableChecks.NeedsLeader(table, "table") with { Retryable = true })
+            : delete.Prepare(request);
 
     /// <inheritdoc/>
     public override ReadOnlyMemory<byte> PrepareOnFollower(RequestContext request) =>
-        HasLeader(request) == true && request.Node.Sites?.IsNamed != false ? delete.PrepareOnFollower(request) : default;
+        HasLeader(request) == true && request.Node.Sites?.IsNamed != false
+            ? delete.PrepareOnFollower(request)
+            : default;
 
     /// <inheritdoc/>
     public override async ValueTask<bool> CanConcludeAsync(RequestContext request, Outcome outcome, Deadline deadline)
@@ -43,7 +46,10 @@ internal sealed class TableRowDelete(string table, RowWrite delete) : Write
         // The table that this node knows may have been dropped, and created again without a leader.
         if (request.Node.Store.Applied.Revision < outcome.Revision)
         {
-            using var catchUp = Deadline.Start(TimeSpan.FromTicks(Math.Min(_maxCatchUp.Ticks, deadline.Remaining.Ticks / 2)), request.Node.Time);
+            using var catchUp = Deadline.Start(
+                TimeSpan.FromTicks(Math.Min(_maxCatchUp.Ticks, deadline.Remaining.Ticks / 2)),
+                request.Node.Time
+            );
             if (await request.Node.Gate.ConfirmAsync(catchUp.Token) != ReadGateResult.Open)
             {
                 return false;
@@ -56,7 +62,9 @@ internal sealed class TableRowDelete(string table, RowWrite delete) : Write
     /// <inheritdoc/>
     public override Result Conclude(RequestContext request, Outcome outcome) =>
         // A new leader may have applied the definition only just before this entry.
-        FoundNoRow(outcome) && Prepare(request).Rejection is { } rejection ? new Result.Refused(rejection) : delete.Conclude(request, outcome);
+        FoundNoRow(outcome) && Prepare(request).Rejection is { } rejection
+            ? new Result.Refused(rejection)
+            : delete.Conclude(request, outcome);
 
     private static bool FoundNoRow(Outcome outcome) =>
         ((outcome as Outcome.Replayed)?.First ?? outcome) is Outcome.Absent or Outcome.Refused { RowRevision: 0 };
@@ -65,6 +73,8 @@ internal sealed class TableRowDelete(string table, RowWrite delete) : Write
     private bool? HasLeader(RequestContext request)
     {
         using var rows = request.Node.Store.Read();
-        return request.Node.Definitions.Find(rows, table, rows.Position.Revision) is { } found ? found.Definition.Leaderless is null : null;
+        return request.Node.Definitions.Find(rows, table, rows.Position.Revision) is { } found
+            ? found.Definition.Leaderless is null
+            : null;
     }
 }

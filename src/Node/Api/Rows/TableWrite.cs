@@ -38,7 +38,12 @@ internal abstract class TableWrite(string table) : Write
     /// Builds a transaction that requires an unchanged table definition, and applies one operation if the conditions
     /// hold. Otherwise it reads the row's revision, for the error.
     /// </summary>
-    protected static Plan Propose(Table found, ReadOnlyMemory<byte> key, ReadOnlySpan<Condition?> conditions, Operation operation)
+    protected static Plan Propose(
+        Table found,
+        ReadOnlyMemory<byte> key,
+        ReadOnlySpan<Condition?> conditions,
+        Operation operation
+    )
     {
         var when = new List<Condition>();
         foreach (var condition in conditions)
@@ -49,11 +54,18 @@ internal abstract class TableWrite(string table) : Write
             }
         }
 
-        return Plan.Propose(EntryCodec.EncodeTransaction(new Transaction(
-            found.Requirement is { } requirement ? [requirement] : [],
-            [.. when],
-            [operation],
-            when.Count == 0 ? [] : [new Operation.Range(found.Name, key, (byte[])[.. key.Span, 0], Limit: 1, KeysOnly: true)])));
+        return Plan.Propose(
+            EntryCodec.EncodeTransaction(
+                new Transaction(
+                    found.Requirement is { } requirement ? [requirement] : [],
+                    [.. when],
+                    [operation],
+                    when.Count == 0
+                        ? []
+                        : [new Operation.Range(found.Name, key, (byte[])[.. key.Span, 0], Limit: 1, KeysOnly: true)]
+                )
+            )
+        );
     }
 
     /// <summary>The revision of the row that failed the write's condition; 0 if the row did not exist.</summary>
@@ -63,10 +75,11 @@ internal abstract class TableWrite(string table) : Write
     /// <summary>Rejects a value that is too long in its stored form.</summary>
     public static Problem? CheckLength(RequestContext request, byte[] value) =>
         value.Length <= request.Node.Options.MaxValue
-        ? null
-        : new Problem(
-            ProblemCode.TooLarge,
-            $"the row has more than {request.Node.Options.MaxValue} bytes (--max-value): with all of its columns and "
-            + $"their defaults it has {value.Length}",
-            "body");
+            ? null
+            : new Problem(
+                ProblemCode.TooLarge,
+                $"the row has more than {request.Node.Options.MaxValue} bytes (--max-value): with all of its columns and "
+                    + $"their defaults it has {value.Length}",
+                "body"
+            );
 }

@@ -55,7 +55,9 @@ internal sealed record HomeKeys(IdempotencyOptions Marker, IReadOnlyList<string>
     {
         using var rows = node.Store.Read();
         return OutcomeKeys.Any(name =>
-            rows.FindStoredOutcome(Marker with { Key = name }) is { Outcome: not Outcome.Failed { Kind: FailureKind.NotHome } });
+            rows.FindStoredOutcome(Marker with { Key = name })
+                is { Outcome: not Outcome.Failed { Kind: FailureKind.NotHome } }
+        );
     }
 
     /// <summary>Finds the marker of an earlier attempt, or stores one if the write will go to another site.</summary>
@@ -63,19 +65,29 @@ internal sealed record HomeKeys(IdempotencyOptions Marker, IReadOnlyList<string>
     /// The revision of the earlier marker, or the error that ends the write. Both are null for a first attempt.
     /// </returns>
     public async ValueTask<(long? Earlier, Problem? Refusal)> FindOrStoreMarkerAsync(
-        RequestContext request, HomeRoute route, Deadline deadline)
+        RequestContext request,
+        HomeRoute route,
+        Deadline deadline
+    )
     {
         var outcome = Find(request.Node);
         if (outcome is null && route.Site is not null)
         {
             var marker = new Transaction([new TableRequirement(route.Table, route.DefinitionRevision)], [], [], []);
             outcome = await ProposeAsync(
-                request.Node, EntryCodec.EncodeFramed(Marker, [], EntryCodec.EncodeTransaction(marker)), deadline);
+                request.Node,
+                EntryCodec.EncodeFramed(Marker, [], EntryCodec.EncodeTransaction(marker)),
+                deadline
+            );
             if (outcome is null)
             {
-                return (null, new Problem(
-                    ProblemCode.NoLeader, "no leader responded in time; nothing was done")
-                { Retryable = true });
+                return (
+                    null,
+                    new Problem(ProblemCode.NoLeader, "no leader responded in time; nothing was done")
+                    {
+                        Retryable = true,
+                    }
+                );
             }
         }
 
@@ -83,8 +95,10 @@ internal sealed record HomeKeys(IdempotencyOptions Marker, IReadOnlyList<string>
         {
             Outcome.Replayed replayed => (replayed.First.Revision, null),
             Outcome.KeyReused => (null, Rejections.KeyReused(outcome.Revision)),
-            Outcome.Failed =>
-                (null, HomeWrite.HomeUnavailable($"the definition of {route.Table} has just changed; nothing was done")),
+            Outcome.Failed => (
+                null,
+                HomeWrite.HomeUnavailable($"the definition of {route.Table} has just changed; nothing was done")
+            ),
             _ => (null, null),
         };
     }
@@ -94,8 +108,8 @@ internal sealed record HomeKeys(IdempotencyOptions Marker, IReadOnlyList<string>
     {
         using var rows = node.Store.Read();
         var homes = new List<string?>();
-var sites = new List<string>();
-        for (var at = rows.Position.Revision; at >= since;)
+        var sites = new List<string>();
+        for (var at = rows.Position.Revision; at >= since; )
         {
             if (at < rows.OldestRevision)
             {
@@ -139,9 +153,17 @@ var sites = new List<string>();
         try
         {
             var leader = await node.Consensus.WaitForLeaderAsync(deadline.Token);
-            var proposal = leader.Id == node.Options.Node
-                ? await node.Consensus.ProposeAsync(marker, Durability.Quorum, deadline.Token)
-                : (await node.Consensus.ProposeToAsync(leader, [marker], deadline.RemainingForLeader, deadline.Token))?[0];
+            var proposal =
+                leader.Id == node.Options.Node
+                    ? await node.Consensus.ProposeAsync(marker, Durability.Quorum, deadline.Token)
+                    : (
+                        await node.Consensus.ProposeToAsync(
+                            leader,
+                            [marker],
+                            deadline.RemainingForLeader,
+                            deadline.Token
+                        )
+                    )?[0];
             return (proposal as Proposal.Done)?.Outcome;
         }
         catch (OperationCanceledException) when (deadline.IsExpired)

@@ -37,10 +37,12 @@ internal sealed class HomeWrite(RequestContext request, HomeRoute route, IHomeCh
     public static Problem HomeUnavailable(string why) => new(ProblemCode.NotHome, why) { Retryable = true };
 
     /// <summary>Rejects a lease of this cluster, which does not exist at the home.</summary>
-    public static Problem ForeignLease(SiteRow site) => Problem.Malformed(
-        "lease",
-        $"lease is of this cluster, and the row is written at the site {site.Name}: use ttl. To keep the row's ttl, "
-        + "send the lease and the If-Match of one read");
+    public static Problem ForeignLease(SiteRow site) =>
+        Problem.Malformed(
+            "lease",
+            $"lease is of this cluster, and the row is written at the site {site.Name}: use ttl. To keep the row's ttl, "
+                + "send the lease and the If-Match of one read"
+        );
 
     /// <summary>Serves a read that requires the row as its home has it.</summary>
     public async ValueTask ReadAsync()
@@ -77,16 +79,20 @@ internal sealed class HomeWrite(RequestContext request, HomeRoute route, IHomeCh
             return;
         }
 
-        var (earlier, rejection) = keys is null ? default : await keys.FindOrStoreMarkerAsync(request, _route, deadline);
+        var (earlier, rejection) = keys is null
+            ? default
+            : await keys.FindOrStoreMarkerAsync(request, _route, deadline);
         if (rejection is not null)
         {
             await request.RejectAsync(rejection);
         }
         else if (earlier is not { } since || !await TryFormerHomesAsync(since, deadline))
         {
-            await (_route.Site is { } site
-                ? WriteAtHomeAsync(site, isRetry: earlier is not null, deadline)
-                : RespondLocallyAsync());
+            await (
+                _route.Site is { } site
+                    ? WriteAtHomeAsync(site, isRetry: earlier is not null, deadline)
+                    : RespondLocallyAsync()
+            );
         }
     }
 
@@ -120,13 +126,13 @@ internal sealed class HomeWrite(RequestContext request, HomeRoute route, IHomeCh
     private async ValueTask WaitForCatchUpAsync(Deadline deadline)
     {
         var time = request.Node.Time;
-var started = request.Node.Time.GetTimestamp();
+        var started = request.Node.Time.GetTimestamp();
         while (_route.IsCatchingUp && time.GetElapsedTime(started) < _linkWait && deadline.Remaining > _linkWait / 4)
         {
             request.Node.Sites?.Wake();
             await Task.Delay(_pollInterval, time, request.Aborted);
-            _route = RequestRouter.HomeOf(request, _route.Table, _route.Key)
-                ?? new HomeRoute(_route.Table, _route.Key, 0);
+            _route =
+                RequestRouter.HomeOf(request, _route.Table, _route.Key) ?? new HomeRoute(_route.Table, _route.Key, 0);
         }
     }
 
@@ -137,7 +143,10 @@ var started = request.Node.Time.GetTimestamp();
     private async ValueTask ReadAtHomeAsync(SiteRow site, Deadline deadline)
     {
         var reply = await channel.SendAsync(site, Precondition.None, deadline);
-        using var timeout = Deadline.Start(deadline.Remaining < _linkWait ? deadline.Remaining : _linkWait, request.Node.Time);
+        using var timeout = Deadline.Start(
+            deadline.Remaining < _linkWait ? deadline.Remaining : _linkWait,
+            request.Node.Time
+        );
         if (reply.Outcome is HomeOutcome.Unsent or HomeOutcome.Unanswered)
         {
             await request.RejectAsync(NotDone(site, reply));
@@ -178,9 +187,14 @@ var started = request.Node.Time.GetTimestamp();
 
             // A site of an older version stores its rejection of this very query under the key.
             var mayBeFromThisQuery = reply.Outcome == HomeOutcome.Unmet && site.Format < PageFormats.Second;
-            if (reply.Outcome == HomeOutcome.KeyReused
-                || (reply.Outcome != HomeOutcome.NotHome && !mayBeFromThisQuery
-                    && (reply.IsReplayed || reply.WrittenRevision > 0)))
+            if (
+                reply.Outcome == HomeOutcome.KeyReused
+                || (
+                    reply.Outcome != HomeOutcome.NotHome
+                    && !mayBeFromThisQuery
+                    && (reply.IsReplayed || reply.WrittenRevision > 0)
+                )
+            )
             {
                 await ConcludeAsync(site, reply, before: null, deadline);
                 return true;
@@ -215,23 +229,32 @@ var started = request.Node.Time.GetTimestamp();
         // queried.
         var before = FindRow(_route.Key);
         var reply = await channel.SendAsync(site, rejection is null ? when : _impossibleCondition, deadline, lease);
-        await (rejection is not null && reply.Outcome == HomeOutcome.Unmet
-            ? request.RejectAsync(rejection)
-            : ConcludeAsync(site, reply, before, deadline));
+        await (
+            rejection is not null && reply.Outcome == HomeOutcome.Unmet
+                ? request.RejectAsync(rejection)
+                : ConcludeAsync(site, reply, before, deadline)
+        );
     }
 
     /// <summary>
     /// Translates the request's condition, whose entity tags are this cluster's revisions, to the home's revisions.
     /// Returns an error if it can't hold.
     /// </summary>
-    private async ValueTask<(Precondition When, Problem? Refusal)> TranslateConditionAsync(SiteRow site, Deadline deadline)
+    private async ValueTask<(Precondition When, Problem? Refusal)> TranslateConditionAsync(
+        SiteRow site,
+        Deadline deadline
+    )
     {
         // The client may have its tag from a node that is ahead of this one.
         if (await request.Node.Gate.ConfirmAsync(deadline.Token) != ReadGateResult.Open)
         {
-            return (default, new Problem(
-                ProblemCode.NoLeader, "no leader could be confirmed in time; nothing was done")
-            { Retryable = true });
+            return (
+                default,
+                new Problem(ProblemCode.NoLeader, "no leader could be confirmed in time; nothing was done")
+                {
+                    Retryable = true,
+                }
+            );
         }
 
         var (revision, tag, version) = FindVersion(_route.Key);
@@ -263,7 +286,10 @@ var started = request.Node.Time.GetTimestamp();
     /// that the row has here.
     /// </summary>
     private async ValueTask<(long Lease, Problem? Refusal)> TranslateLeaseAsync(
-        SiteRow site, Precondition when, Deadline deadline)
+        SiteRow site,
+        Precondition when,
+        Deadline deadline
+    )
     {
         var remote = await channel.QueryRowAsync(site, withVersion: false, deadline);
         if (remote.Outcome is not (HomeOutcome.Done or HomeOutcome.Absent))
@@ -271,7 +297,11 @@ var started = request.Node.Time.GetTimestamp();
             return (0, NotDone(site, remote));
         }
 
-        if (FindRow(_route.Key) is not { } row || !request.Options.When.Accepts(row.Revision) || !when.Accepts(remote.Tag))
+        if (
+            FindRow(_route.Key) is not { } row
+            || !request.Options.When.Accepts(row.Revision)
+            || !when.Accepts(remote.Tag)
+        )
         {
             return (0, ChangedAtHome(site));
         }
@@ -282,33 +312,49 @@ var started = request.Node.Time.GetTimestamp();
     private async ValueTask ConcludeAsync(SiteRow site, HomeReply reply, Row? before, Deadline deadline)
     {
         request.IsReplayed = reply.IsReplayed && request.Options.IsRetryable;
-        await (reply.Outcome switch
-        {
-            HomeOutcome.Unsent => request.RejectAsync(NotDone(site, reply)),
-            HomeOutcome.Unanswered => request.RejectAsync(
-                OutcomeUnknown($"the write was sent to the site {site.Name}, and no response came",
-                    request.Options.IsRetryable)),
-            HomeOutcome.KeyReused when HasTags && site.Format < PageFormats.Second => request.RejectAsync(
-                OutcomeUnknown($"the site {site.Name} knows the write's key, and its version can't report the outcome",
-                    isRetryable: false)),
-            HomeOutcome.Done => RespondWhenReplicatedAsync(site, reply, before, deadline),
-            _ => channel.RelayAsync(reply),
-        });
+        await (
+            reply.Outcome switch
+            {
+                HomeOutcome.Unsent => request.RejectAsync(NotDone(site, reply)),
+                HomeOutcome.Unanswered => request.RejectAsync(
+                    OutcomeUnknown(
+                        $"the write was sent to the site {site.Name}, and no response came",
+                        request.Options.IsRetryable
+                    )
+                ),
+                HomeOutcome.KeyReused when HasTags && site.Format < PageFormats.Second => request.RejectAsync(
+                    OutcomeUnknown(
+                        $"the site {site.Name} knows the write's key, and its version can't report the outcome",
+                        isRetryable: false
+                    )
+                ),
+                HomeOutcome.Done => RespondWhenReplicatedAsync(site, reply, before, deadline),
+                _ => channel.RelayAsync(reply),
+            }
+        );
     }
 
     private async ValueTask RespondWhenReplicatedAsync(SiteRow site, HomeReply reply, Row? before, Deadline deadline)
     {
-        if ((reply.WrittenRevision == 0
-            ? request.Node.Store.Applied.Revision
-            : await WaitForReplicationAsync(site, reply.WrittenRevision, deadline)) is not { } arrived)
+        if (
+            (
+                reply.WrittenRevision == 0
+                    ? request.Node.Store.Applied.Revision
+                    : await WaitForReplicationAsync(site, reply.WrittenRevision, deadline)
+            )
+            is not { } arrived
+        )
         {
             await request.RejectAsync(
-                new Problem(ProblemCode.DurabilityTimeout,
-                    $"the write is applied at the site {site.Name}, and has not come here yet")
+                new Problem(
+                    ProblemCode.DurabilityTimeout,
+                    $"the write is applied at the site {site.Name}, and has not come here yet"
+                )
                 {
                     Outcome = ProblemOutcome.Applied,
                     Retryable = request.Options.IsRetryable,
-                });
+                }
+            );
             return;
         }
 
@@ -320,7 +366,13 @@ var started = request.Node.Time.GetTimestamp();
     }
 
     /// <summary>Whether the row here is the one that this request wrote, and not that of a later writer.</summary>
-    private async ValueTask<bool> IsFromThisWriteAsync(SiteRow site, HomeReply written, Row row, Row? before, Deadline deadline)
+    private async ValueTask<bool> IsFromThisWriteAsync(
+        SiteRow site,
+        HomeReply written,
+        Row row,
+        Row? before,
+        Deadline deadline
+    )
     {
         if (_route.Key.Length == 0)
         {
@@ -337,8 +389,10 @@ var started = request.Node.Time.GetTimestamp();
         var remote = await channel.QueryRowAsync(site, withVersion: isFormer, deadline);
         return remote.Tag > 0
             && remote.Tag == written.Tag
-            && (!isFormer
-                || (FindVersion(_route.Key) is var here && here.Tag == row.Revision && here.Version == remote.Version));
+            && (
+                !isFormer
+                || (FindVersion(_route.Key) is var here && here.Tag == row.Revision && here.Version == remote.Version)
+            );
     }
 
     /// <summary>Waits until this site has replicated another site's changes up to a revision.</summary>
@@ -350,9 +404,11 @@ var started = request.Node.Time.GetTimestamp();
             long next;
             using (var rows = request.Node.Store.Read())
             {
-                if (SiteRow.Read(rows, site.Name) is { } now
+                if (
+                    SiteRow.Read(rows, site.Name) is { } now
                     && now.Position >= revision
-                    && now.Copied.Any(copy => copy.Table == _route.Table && copy.Here != 0))
+                    && now.Copied.Any(copy => copy.Table == _route.Table && copy.Here != 0)
+                )
                 {
                     return now.Revision;
                 }
@@ -367,7 +423,11 @@ var started = request.Node.Time.GetTimestamp();
     }
 
     private static Problem ChangedAtHome(SiteRow site) =>
-        new(ProblemCode.PreconditionFailed, $"the row was written at the site {site.Name} since; nothing changed", HeaderNames.IfMatch);
+        new(
+            ProblemCode.PreconditionFailed,
+            $"the row was written at the site {site.Name} since; nothing changed",
+            HeaderNames.IfMatch
+        );
 
     /// <summary>
     /// Returns this cluster's revision, the row's revision, and the version's id, which is the same at all sites.
@@ -376,10 +436,15 @@ var started = request.Node.Time.GetTimestamp();
     {
         using var rows = request.Node.Store.Read();
         var revision = rows.Position.Revision;
-        return key.Length > 0 && rows.Get(_route.Table, key, revision) is { } row
+        return
+            key.Length > 0
+            && rows.Get(_route.Table, key, revision) is { } row
             && request.Node.Definitions.Find(rows, _route.Table, revision) is { } table
-            ? (revision, row.Revision,
-                SharedConflicts.Read(rows, table, key, SiteNames.Read(rows, table.Name)).Versions[0].Id)
+            ? (
+                revision,
+                row.Revision,
+                SharedConflicts.Read(rows, table, key, SiteNames.Read(rows, table.Name)).Versions[0].Id
+            )
             : (revision, 0, null);
     }
 

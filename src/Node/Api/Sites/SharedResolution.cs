@@ -35,20 +35,42 @@ internal sealed class SharedResolution(string table, byte[] key, JsonElement? va
 
         if (ContextToken.Read(context, SharedRows.KeyOf(found.Name, key)) is not { } seen)
         {
-            return Plan.Reject(Problem.Malformed(HeaderNames.Resolve, $"{HeaderNames.Resolve} is no context of this row: ?conflicts=true shows it"));
+            return Plan.Reject(
+                Problem.Malformed(
+                    HeaderNames.Resolve,
+                    $"{HeaderNames.Resolve} is no context of this row: ?conflicts=true shows it"
+                )
+            );
         }
 
         if (found.Definition.Sites.IsEmpty)
         {
-            return Plan.Reject(new Problem(ProblemCode.TableConflict, $"{found.Name} is shared no longer; nothing was done", HeaderNames.Resolve));
+            return Plan.Reject(
+                new Problem(
+                    ProblemCode.TableConflict,
+                    $"{found.Name} is shared no longer; nothing was done",
+                    HeaderNames.Resolve
+                )
+            );
         }
 
         // The version gets its stamp when the entry is applied, because another write may be applied first.
-        return Plan.Propose(EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfLeaderless, new Transaction(
-            found.Requirement is { } requirement ? [requirement] : [],
-            Condition.From(found.Name, key, request.Options.When) is { } condition ? [condition] : [],
-            [new Operation.MergeRow(found.Name, SharedRecord.Resolve(key, seen, value is null ? (ReadOnlyMemory<byte>?)null : row).ToArray())],
-            [new Operation.Range(found.Name, key, (byte[])[.. key, 0], Limit: 1, KeysOnly: true)])));
+        return Plan.Propose(
+            EntryCodec.EncodeTransactionWithFormat(
+                EntryFormats.OfLeaderless,
+                new Transaction(
+                    found.Requirement is { } requirement ? [requirement] : [],
+                    Condition.From(found.Name, key, request.Options.When) is { } condition ? [condition] : [],
+                    [
+                        new Operation.MergeRow(
+                            found.Name,
+                            SharedRecord.Resolve(key, seen, value is null ? (ReadOnlyMemory<byte>?)null : row).ToArray()
+                        ),
+                    ],
+                    [new Operation.Range(found.Name, key, (byte[])[.. key, 0], Limit: 1, KeysOnly: true)]
+                )
+            )
+        );
     }
 
     /// <inheritdoc/>
@@ -57,8 +79,8 @@ internal sealed class SharedResolution(string table, byte[] key, JsonElement? va
         if (outcome is Outcome.Transacted { Succeeded: false, Results: [OperationResult.Ranged current] })
         {
             return new Result.Refused(
-                Rejections.Precondition(
-                    request.Options, outcome.Revision, current.Rows is [var row] ? row.Revision : 0));
+                Rejections.Precondition(request.Options, outcome.Revision, current.Rows is [var row] ? row.Revision : 0)
+            );
         }
 
         if (outcome is not Outcome.Transacted { Succeeded: true } done)

@@ -39,8 +39,9 @@ internal static class SharedTransactionSize
                 return new Problem(
                     ProblemCode.DiskFull,
                     $"the disks of the site {shared.Key} can accept a transaction of {ByteSize.Format(maximum)} with the "
-                    + "rows that it replaces, and this one is longer; nothing was done: split it, or give that site's "
-                    + "disks more space");
+                        + "rows that it replaces, and this one is longer; nothing was done: split it, or give that site's "
+                        + "disks more space"
+                );
             }
         }
 
@@ -48,7 +49,11 @@ internal static class SharedTransactionSize
     }
 
     private static bool Exceeds(
-        IRowReader rows, IEnumerable<Operation> branch, IEnumerable<string> tables, long maximum)
+        IRowReader rows,
+        IEnumerable<Operation> branch,
+        IEnumerable<string> tables,
+        long maximum
+    )
     {
         var writes = branch
             .SelectMany(static one => one.Touches(), static (one, keys) => (Operation: one, Keys: keys))
@@ -62,8 +67,10 @@ internal static class SharedTransactionSize
         }
 
         return writes
-            .DistinctBy(static write => (write.Keys.Table, Convert.ToHexString(write.Keys.Start.Span), write.Keys.End))
-            .Sum(write => WeightOf(rows, write.Operation, write.Keys)) > maximum;
+                .DistinctBy(static write =>
+                    (write.Keys.Table, Convert.ToHexString(write.Keys.Start.Span), write.Keys.End)
+                )
+                .Sum(write => WeightOf(rows, write.Operation, write.Keys)) > maximum;
     }
 
     /// <summary>

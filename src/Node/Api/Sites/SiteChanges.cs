@@ -15,7 +15,12 @@ namespace RaftCluster.Node.Api;
 /// The newest page format that it accepts, and the id of the table list that it already has.
 /// </param>
 internal sealed class SiteChanges(
-    RequestContext request, string name, ulong id, ulong? lineage, (byte Format, ulong? List) accepted)
+    RequestContext request,
+    string name,
+    ulong id,
+    ulong? lineage,
+    (byte Format, ulong? List) accepted
+)
 {
     /// <summary>
     /// The pause after writes that are irrelevant to the site, so that a busy cluster does not poll once per write.
@@ -30,12 +35,19 @@ internal sealed class SiteChanges(
     public async ValueTask CopyAsync(string table, long revision, byte[] after, bool isDigest)
     {
         SitePage? page = null;
-        var problem = (request.Node.Store.Applied.Revision < revision ? await ConfirmAsync() : null)
-            ?? (request.Node.Store.Applied.Revision < revision ? Problem.Malformed("at", "at is a revision that has happened") : null)
+        var problem =
+            (request.Node.Store.Applied.Revision < revision ? await ConfirmAsync() : null)
+            ?? (
+                request.Node.Store.Applied.Revision < revision
+                    ? Problem.Malformed("at", "at is a revision that has happened")
+                    : null
+            )
             ?? Read(changes => page = changes.Copy(table, revision, after, withLost: !isDigest));
-        await (page is null
-            ? request.RejectAsync(problem ?? TableChecks.Absent(table, "copy"))
-            : RespondAsync(isDigest ? page.ToDigest() : page));
+        await (
+            page is null
+                ? request.RejectAsync(problem ?? TableChecks.Absent(table, "copy"))
+                : RespondAsync(isDigest ? page.ToDigest() : page)
+        );
     }
 
     /// <summary>
@@ -44,17 +56,22 @@ internal sealed class SiteChanges(
     public async ValueTask FollowAsync(long from)
     {
         using var deadline = request.StartDeadline();
-        using var stop = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, request.Aborted, request.Node.Health.Ending);
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(
+            deadline.Token,
+            request.Aborted,
+            request.Node.Health.Ending
+        );
         var isLastPoll = request.Options.Wait == TimeSpan.Zero;
-var moved = false;
+        var moved = false;
         var first = from;
-var before = (HistoryMark?)null;
+        var before = (HistoryMark?)null;
         while (true)
         {
             // A node that is cut off from its cluster must not say that there is nothing new.
             SitePage page = null!;
-SitePageBuilder read = null!;
-            var problem = (isLastPoll ? await ConfirmAsync() : null)
+            SitePageBuilder read = null!;
+            var problem =
+                (isLastPoll ? await ConfirmAsync() : null)
                 ?? Read(changes => (page, read) = (changes.Follow(from), changes));
             if (problem is not null)
             {
@@ -73,21 +90,31 @@ SitePageBuilder read = null!;
 
             if (page.Head.Next > from)
             {
-                await Task.Delay(_pause, request.Node.Time, stop.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await Task.Delay(_pause, request.Node.Time, stop.Token)
+                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
 
             from = page.Head.Next;
-            isLastPoll = stop.IsCancellationRequested || await request.Node.Gate.WaitForRevisionAsync(from, stop.Token) != ReadGateResult.Open;
+            isLastPoll =
+                stop.IsCancellationRequested
+                || await request.Node.Gate.WaitForRevisionAsync(from, stop.Token) != ReadGateResult.Open;
         }
     }
 
     private async ValueTask<Problem?> ConfirmAsync()
     {
         using var limit = new CancellationTokenSource(_confirmationTimeout, request.Node.Time);
-        using var stop = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, request.Aborted, request.Node.Health.Ending);
+        using var stop = CancellationTokenSource.CreateLinkedTokenSource(
+            limit.Token,
+            request.Aborted,
+            request.Node.Health.Ending
+        );
         return await request.Node.Gate.ConfirmAsync(stop.Token) == ReadGateResult.Open
             ? null
-            : new Problem(ProblemCode.NotCaughtUp, "no leader confirms that this node has the newest changes") { Retryable = true };
+            : new Problem(ProblemCode.NotCaughtUp, "no leader confirms that this node has the newest changes")
+            {
+                Retryable = true,
+            };
     }
 
     private Problem? Read(Action<SitePageBuilder> read)
@@ -96,13 +123,22 @@ SitePageBuilder read = null!;
         if (OwnSite.Read(rows) is not { } localSite || SiteRow.Read(rows, name) is not { } site)
         {
             return OwnSite.Read(rows)?.Name == name
-                ? new Problem(ProblemCode.Conflict, $"this cluster is called {name} itself: each site needs a name of its own")
-                : SiteRemoval.Absent(name) with { Detail = $"it has no link to {name}: 'raftctl site add' links both directions" };
+                ? new Problem(
+                    ProblemCode.Conflict,
+                    $"this cluster is called {name} itself: each site needs a name of its own"
+                )
+                : SiteRemoval.Absent(name) with
+                {
+                    Detail = $"it has no link to {name}: 'raftctl site add' links both directions",
+                };
         }
 
         if (localSite.Cluster != request.Node.Options.ClusterId)
         {
-            return new Problem(ProblemCode.NotCaughtUp, "this site was restored, and has no new id yet") { Retryable = true };
+            return new Problem(ProblemCode.NotCaughtUp, "this site was restored, and has no new id yet")
+            {
+                Retryable = true,
+            };
         }
 
         if (site.IsSuspended)
@@ -113,19 +149,27 @@ SitePageBuilder read = null!;
         if (site.Id != 0 && (lineage ?? site.Lineage) != site.Lineage)
         {
             return new Problem(
-                ProblemCode.Conflict, $"{localSite.Name} knows another cluster as {name}. If that one is lost, run 'raftctl site remove {name}' at {localSite.Name} and link the two again");
+                ProblemCode.Conflict,
+                $"{localSite.Name} knows another cluster as {name}. If that one is lost, run 'raftctl site remove {name}' at {localSite.Name} and link the two again"
+            );
         }
 
-        read(new SitePageBuilder(
-            rows, request.Node.Definitions, localSite, site, id, request.Node.Consensus.Clock)
-        { Format = Format });
+        read(
+            new SitePageBuilder(rows, request.Node.Definitions, localSite, site, id, request.Node.Consensus.Clock)
+            {
+                Format = Format,
+            }
+        );
         return null;
     }
 
     private ValueTask RespondInChunksAsync(SitePage page, SitePageBuilder changes)
     {
         // The remaining chunks are read into the buffer of the first changes, so those are copied.
-        page = page with { Changes = page.Changes.ToArray() };
+        page = page with
+        {
+            Changes = page.Changes.ToArray(),
+        };
         var rest = changes.ReadRest(request.Node.Store);
         // A site of an older version must see in the first byte whether it can read the complete page.
         var isTooNew = Format < PageFormats.Second && rest.Any(_ => changes.NeedsFormat > Format);
@@ -134,11 +178,13 @@ SitePageBuilder read = null!;
 
     private ValueTask RespondAsync(SitePage page, IEnumerable<ReadOnlyMemory<byte>>? rest = null)
     {
-        var head = accepted.List is { } known && request.Node.Sites is { } sites
-            ? sites.SentTableLists.Shorten(name, known, page.Head)
-            : page.Head;
+        var head =
+            accepted.List is { } known && request.Node.Sites is { } sites
+                ? sites.SentTableLists.Shorten(name, known, page.Head)
+                : page.Head;
         head = Format >= PageFormats.Third ? head with { MaxWeight = DiskSpaceChecks.MaxMerge(request.Node) } : head;
         return request.RespondAsync(
-            new Result.SitePageRead(page with { Head = head, Format = Math.Max(page.Format, Format) }, rest));
+            new Result.SitePageRead(page with { Head = head, Format = Math.Max(page.Format, Format) }, rest)
+        );
     }
 }

@@ -8,7 +8,9 @@ namespace RaftCluster.Node.Api;
 internal static class SiteListing
 {
     public static ValueTask RunAsync(RequestContext request) =>
-        RequestAccess.CheckRight(request, Right.Monitor) is { } forbidden ? request.RejectAsync(forbidden) : ListAsync(request);
+        RequestAccess.CheckRight(request, Right.Monitor) is { } forbidden
+            ? request.RejectAsync(forbidden)
+            : ListAsync(request);
 
     /// <summary>Starts a comparison with a site, and then lists the sites.</summary>
     public static ValueTask CompareAsync(RequestContext request, string site) =>
@@ -17,26 +19,39 @@ internal static class SiteListing
             : ListAsync(request, site);
 
     private static ValueTask ListAsync(RequestContext request, string? compared = null) =>
-        LeaderPath.RunAsync(request, async (request, cancellation) =>
-    {
-            if (!request.Node.Sites!.IsNamed)
+        LeaderPath.RunAsync(
+            request,
+            async (request, cancellation) =>
             {
-                await request.Node.Sites.WaitForNameAsync(cancellation);
+                if (!request.Node.Sites!.IsNamed)
+                {
+                    await request.Node.Sites.WaitForNameAsync(cancellation);
+                }
+
+                using var rows = request.Node.Store.Read();
+                if (compared is not null && !request.Node.Sites!.Compare(rows, compared))
+                {
+                    return new Result.Refused(SiteRemoval.Absent(compared));
+                }
+
+                var localSite = OwnSite.Read(rows);
+                var sites = request.Node.Sites!.GetStatuses(rows);
+                var conflicts = request.Node.Store.Conflicts;
+                var unlinked = SitePageBuilder
+                    .SharedTables(rows, request.Node.Definitions)
+                    .SelectMany(static table => table.Definition.Sites)
+                    .Distinct()
+                    .Where(name => name != localSite?.Name && sites.TrueForAll(site => site.Row.Name != name))
+                    .ToList();
+                return new Result.SitesListed(
+                    rows.Position.Revision,
+                    localSite,
+                    sites,
+                    unlinked,
+                    conflicts.Open,
+                    conflicts.Lost.Values.Sum(),
+                    request.Node.Sites.Warnings.Find(rows)
+                );
             }
-
-        using var rows = request.Node.Store.Read();
-        if (compared is not null && !request.Node.Sites!.Compare(rows, compared))
-        {
-            return new Result.Refused(SiteRemoval.Absent(compared));
-        }
-
-        var localSite = OwnSite.Read(rows);
-var sites = request.Node.Sites!.GetStatuses(rows);
-var conflicts = request.Node.Store.Conflicts;
-        var unlinked = SitePageBuilder.SharedTables(rows, request.Node.Definitions).SelectMany(static table => table.Definition.Sites).Distinct()
-            .Where(name => name != localSite?.Name && sites.TrueForAll(site => site.Row.Name != name)).ToList();
-        return new Result.SitesListed(
-                rows.Position.Revision, localSite, sites, unlinked, conflicts.Open, conflicts.Lost.Values.Sum(),
-                request.Node.Sites.Warnings.Find(rows));
-    });
+        );
 }

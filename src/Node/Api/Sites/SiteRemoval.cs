@@ -7,21 +7,31 @@ namespace RaftCluster.Node.Api;
 /// <summary>The write that removes another site, and so ends the link to it.</summary>
 /// <param name="name">The site.</param>
 internal sealed class SiteRemoval(string name)
-    : PlainWrite(EntryCodec.EncodeTransaction(Transaction.Of(
-        new Operation.Delete(SystemTables.Sites, Encoding.UTF8.GetBytes(name)),
-        new Operation.Delete(SystemTables.Sites, SiteRow.KeyOfLeaderlessRow(name)),
-        StagedParts.Drop(name))))
+    : PlainWrite(
+        EntryCodec.EncodeTransaction(
+            Transaction.Of(
+                new Operation.Delete(SystemTables.Sites, Encoding.UTF8.GetBytes(name)),
+                new Operation.Delete(SystemTables.Sites, SiteRow.KeyOfLeaderlessRow(name)),
+                StagedParts.Drop(name)
+            )
+        )
+    )
 {
     /// <inheritdoc/>
-    public override Result Conclude(RequestContext request, Outcome outcome) => outcome switch
-    {
-        Outcome.Transacted { Results: [OperationResult.Deleted { Existed: true }, ..] } done => Removed(request, done),
-        Outcome.Transacted absent => new Result.Refused(Absent(name) with { Revision = absent.Revision }),
-        _ => throw new InvariantException($"no answer for {outcome}"),
-    };
+    public override Result Conclude(RequestContext request, Outcome outcome) =>
+        outcome switch
+        {
+            Outcome.Transacted { Results: [OperationResult.Deleted { Existed: true }, ..] } done => Removed(
+                request,
+                done
+            ),
+            Outcome.Transacted absent => new Result.Refused(Absent(name) with { Revision = absent.Revision }),
+            _ => throw new InvariantException($"no answer for {outcome}"),
+        };
 
     /// <summary>The error for an unknown site.</summary>
-    public static Problem Absent(string name) => new(ProblemCode.Absent, $"there is no site '{name}': 'raftctl site list' shows them", "name");
+    public static Problem Absent(string name) =>
+        new(ProblemCode.Absent, $"there is no site '{name}': 'raftctl site list' shows them", "name");
 
     private Result.Deleted Removed(RequestContext request, Outcome.Transacted done)
     {

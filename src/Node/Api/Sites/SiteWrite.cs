@@ -19,19 +19,39 @@ internal sealed class SiteWrite(string name, ImmutableArray<Uri> urls) : Write
         var known = others.FirstOrDefault(other => other.Name == name);
         if (urls.IsEmpty ? known is not null : localSite?.Name == name)
         {
-            return Plan.Reject(new Problem(ProblemCode.Conflict, urls.IsEmpty
-                ? $"{name} is another site already; nothing was done"
-                : $"{name} is this cluster's own name; nothing was done"));
+            return Plan.Reject(
+                new Problem(
+                    ProblemCode.Conflict,
+                    urls.IsEmpty
+                        ? $"{name} is another site already; nothing was done"
+                        : $"{name} is this cluster's own name; nothing was done"
+                )
+            );
         }
 
-        if (urls.IsEmpty && localSite is not null && localSite.Name != name && (!others.IsEmpty || SitePageBuilder.SharedTables(rows, request.Node.Definitions).Any()))
+        if (
+            urls.IsEmpty
+            && localSite is not null
+            && localSite.Name != name
+            && (!others.IsEmpty || SitePageBuilder.SharedTables(rows, request.Node.Definitions).Any())
+        )
         {
-            return Plan.Reject(new Problem(ProblemCode.Conflict, $"this site is known to others as {localSite.Name}: unshare its tables and remove them first; nothing was done"));
+            return Plan.Reject(
+                new Problem(
+                    ProblemCode.Conflict,
+                    $"this site is known to others as {localSite.Name}: unshare its tables and remove them first; nothing was done"
+                )
+            );
         }
 
         if (!urls.IsEmpty && known is null && others.Length >= MaxSites - 1)
         {
-            return Plan.Reject(new Problem(ProblemCode.Conflict, $"at most {MaxSites} sites are linked, this one among them; nothing was done"));
+            return Plan.Reject(
+                new Problem(
+                    ProblemCode.Conflict,
+                    $"at most {MaxSites} sites are linked, this one among them; nothing was done"
+                )
+            );
         }
 
         // The link may advance its position meanwhile. Rolling that back is harmless: applying a change twice has no
@@ -40,10 +60,12 @@ internal sealed class SiteWrite(string name, ImmutableArray<Uri> urls) : Write
             ? (OwnSite.For(name, request.Node.Options.ClusterId, localSite) with { SetBackTime = null }).ToPut()
             : ((known ?? new SiteRow(urls, 0, [])) with { Name = name, Urls = urls, IsSuspended = false }).ToPut();
         // Naming a restored cluster confirms that it is that site, so its links resume. It also clears old warnings.
-        var resumed = others.Where(other => urls.IsEmpty && (other.IsSuspended || other.GapTime is not null))
+        var resumed = others
+            .Where(other => urls.IsEmpty && (other.IsSuspended || other.GapTime is not null))
             .Select(static other => (other with { IsSuspended = false, GapTime = null }).ToPut());
         return Plan.Propose(
-            EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfLeaderless, Transaction.Of([put, .. resumed])));
+            EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfLeaderless, Transaction.Of([put, .. resumed]))
+        );
     }
 
     /// <inheritdoc/>

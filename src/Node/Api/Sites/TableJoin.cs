@@ -31,8 +31,11 @@ internal sealed class TableJoin(string site, string table) : Write
         }
 
         // A mistyped name must not leave a permission for a later table.
-        var isKnown = found is not null
-            || request.Node.Sites!.GetStatuses(rows).Exists(other => other.Link.AdvertisedTables.Any(remote => remote.Name == table));
+        var isKnown =
+            found is not null
+            || request
+                .Node.Sites!.GetStatuses(rows)
+                .Exists(other => other.Link.AdvertisedTables.Any(remote => remote.Name == table));
         if (localSite.Rules is null || !lineage.IsNew || !isKnown)
         {
             return Reject($"{table} does not wait to join another site's table");
@@ -49,14 +52,19 @@ internal sealed class TableJoin(string site, string table) : Write
     }
 
     /// <inheritdoc/>
-    public override Result Conclude(RequestContext request, Outcome outcome) => outcome switch
-    {
-        Outcome.Transacted { Succeeded: true, Results: [OperationResult.Written written] } done =>
-            new Result.Written(done.Revision, written.Version, Existed: true),
-        Outcome.Transacted => new Result.Refused(
-            new Problem(ProblemCode.Conflict, $"{table} has joined another site's table meanwhile; nothing was done")),
-        _ => throw new InvariantException($"no answer for {outcome}"),
-    };
+    public override Result Conclude(RequestContext request, Outcome outcome) =>
+        outcome switch
+        {
+            Outcome.Transacted { Succeeded: true, Results: [OperationResult.Written written] } done =>
+                new Result.Written(done.Revision, written.Version, Existed: true),
+            Outcome.Transacted => new Result.Refused(
+                new Problem(
+                    ProblemCode.Conflict,
+                    $"{table} has joined another site's table meanwhile; nothing was done"
+                )
+            ),
+            _ => throw new InvariantException($"no answer for {outcome}"),
+        };
 
     private static Plan Reject(string why) =>
         Plan.Reject(new Problem(ProblemCode.Conflict, $"{why}; nothing was done"));

@@ -25,10 +25,12 @@ internal static class TableChecks
     /// <summary>The error for a transaction, a batch or a lock that names a table without a leader.</summary>
     /// <param name="table">Its name.</param>
     /// <param name="field">Where the request names it.</param>
-    public static Problem NeedsLeader(string table, string field) => Problem.Malformed(
-        field,
-        $"{table} has no leader, which transactions, batches, locks and the change feed need: read and write its rows one by one at "
-        + $"/v1/tables/{table}/rows/KEY, or use a table with a leader; nothing was done");
+    public static Problem NeedsLeader(string table, string field) =>
+        Problem.Malformed(
+            field,
+            $"{table} has no leader, which transactions, batches, locks and the change feed need: read and write its rows one by one at "
+                + $"/v1/tables/{table}/rows/KEY, or use a table with a leader; nothing was done"
+        );
 
     /// <summary>The table's definition as this node has it; null for none.</summary>
     public static TableDefinition? Stored(RequestContext request, string table)
@@ -42,12 +44,20 @@ internal static class TableChecks
     {
         if (table == TableNames.KeyValue)
         {
-            return new Problem(ProblemCode.TableConflict, "kv is built in and can't be removed; a PUT of {} removes its quota", "table");
+            return new Problem(
+                ProblemCode.TableConflict,
+                "kv is built in and can't be removed; a PUT of {} removes its quota",
+                "table"
+            );
         }
 
         using var rows = request.Node.Store.Read();
         return request.Node.Definitions.Find(rows, table, rows.Position.Revision) is { Definition.Sites.IsEmpty: false }
-            ? new Problem(ProblemCode.TableConflict, $"{table} is shared, and its rows would go at all sites: 'raftctl table unshare {table}' first", "table")
+            ? new Problem(
+                ProblemCode.TableConflict,
+                $"{table} is shared, and its rows would go at all sites: 'raftctl table unshare {table}' first",
+                "table"
+            )
             : null;
     }
 }

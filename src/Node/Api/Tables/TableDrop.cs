@@ -20,7 +20,8 @@ internal sealed class TableDrop(string table, Precondition when) : RangeRemoval(
                 [],
                 Condition.From(SystemTables.Tables, key, when) is { } condition ? [condition] : [],
                 [new Operation.Delete(SystemTables.Tables, key)],
-                [new Operation.Range(SystemTables.Tables, key, (byte[])[.. key, 0], Limit: 1, KeysOnly: true)]);
+                [new Operation.Range(SystemTables.Tables, key, (byte[])[.. key, 0], Limit: 1, KeysOnly: true)]
+            );
         }
     }
 
@@ -30,7 +31,10 @@ internal sealed class TableDrop(string table, Precondition when) : RangeRemoval(
     /// </summary>
     public static ValueTask RunAsync(RequestContext request, string table, Precondition when)
     {
-        if (request.Options.Durability == Durability.Leader && RequestRouter.Leaderless(request.Node, table) is not null)
+        if (
+            request.Options.Durability == Durability.Leader
+            && RequestRouter.Leaderless(request.Node, table) is not null
+        )
         {
             request.Options.Durability = Durability.Quorum;
         }
@@ -39,15 +43,25 @@ internal sealed class TableDrop(string table, Precondition when) : RangeRemoval(
     }
 
     /// <inheritdoc/>
-    public override Result Conclude(RequestContext request, Outcome outcome) => outcome switch
-    {
-        Outcome.Transacted { Succeeded: true, Results: [OperationResult.Deleted { Existed: true }, OperationResult.RangeDeleted rows] } done =>
-            AfterReplicasKnow(request, new Result.Dropped(done.Revision, rows.Count)),
-        Outcome.Transacted { Succeeded: true } absent =>
-            new Result.Refused(TableChecks.Absent(TableName) with { Revision = absent.Revision }),
-        Outcome.Transacted { Succeeded: false } rejected => new Result.Refused(TableRejection.Of(request, rejected)),
-        _ => throw new InvariantException($"no answer for {outcome}"),
-    };
+    public override Result Conclude(RequestContext request, Outcome outcome) =>
+        outcome switch
+        {
+            Outcome.Transacted
+            {
+                Succeeded: true,
+                Results: [OperationResult.Deleted { Existed: true }, OperationResult.RangeDeleted rows]
+            } done => AfterReplicasKnow(request, new Result.Dropped(done.Revision, rows.Count)),
+            Outcome.Transacted { Succeeded: true } absent => new Result.Refused(
+                TableChecks.Absent(TableName) with
+                {
+                    Revision = absent.Revision,
+                }
+            ),
+            Outcome.Transacted { Succeeded: false } rejected => new Result.Refused(
+                TableRejection.Of(request, rejected)
+            ),
+            _ => throw new InvariantException($"no answer for {outcome}"),
+        };
 
     /// <summary>
     /// Only a clearing removes the lost versions of conflicts, which must not appear in a later table of this name.
@@ -62,22 +76,35 @@ internal sealed class TableDrop(string table, Precondition when) : RangeRemoval(
     {
         using var rows = request.Node.Store.Read();
         var before = dropped.Revision - 1;
-        return before >= rows.OldestRevision && request.Node.Definitions.Find(rows, TableName, before) is { Definition.Leaderless: not null } old
-            ? new Result.Pending(AwaitReplicasAsync(request, old.Created, PlacementRows.Find(rows, old, before), dropped))
+        return
+            before >= rows.OldestRevision
+            && request.Node.Definitions.Find(rows, TableName, before) is { Definition.Leaderless: not null } old
+            ? new Result.Pending(
+                AwaitReplicasAsync(request, old.Created, PlacementRows.Find(rows, old, before), dropped)
+            )
             : dropped;
     }
 
     private static async Task<Result> AwaitReplicasAsync(
-        RequestContext request, long created, TableLayout? layout, Result.Dropped dropped)
+        RequestContext request,
+        long created,
+        TableLayout? layout,
+        Result.Dropped dropped
+    )
     {
         using var deadline = request.StartDeadline();
         var waitForAll = TimeSpan.FromTicks(Math.Min(_maxWaitForAllReplicas.Ticks, deadline.Remaining.Ticks / 2));
         return await request.Node.Leaderless!.Drops.WaitAsync(created, layout, waitForAll, deadline.Token)
             ? dropped
-            : new Result.Refused(new Problem(ProblemCode.DurabilityTimeout, "the table is dropped, but too few of its replicas know that yet")
-            {
-                Outcome = ProblemOutcome.Applied,
-                Revision = dropped.Revision,
-            });
+            : new Result.Refused(
+                new Problem(
+                    ProblemCode.DurabilityTimeout,
+                    "the table is dropped, but too few of its replicas know that yet"
+                )
+                {
+                    Outcome = ProblemOutcome.Applied,
+                    Revision = dropped.Revision,
+                }
+            );
     }
 }

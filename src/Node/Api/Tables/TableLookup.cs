@@ -14,18 +14,18 @@ internal sealed class TableLookup(string table) : Lookup
     protected override Result Find(RequestContext request, IRowReader view, long revision)
     {
         var found = request.Node.Definitions.FindWithQuota(view, table, revision);
-var newest = view.Position.Revision;
+        var newest = view.Position.Revision;
         if (Rejections.OfIfMatch(request.Options, found?.Revision ?? 0, newest) is { } rejected)
-{
-return new Result.Refused(rejected);
-}
+        {
+            return new Result.Refused(rejected);
+        }
 
-if (found is null)
-{
-return new Result.Refused(TableChecks.Absent(table) with { Revision = newest });
-}
+        if (found is null)
+        {
+            return new Result.Refused(TableChecks.Absent(table) with { Revision = newest });
+        }
 
-return new Result.TableFound(newest, found, found.IsBuiltIn ? SizeIn(view, table) : null);
+        return new Result.TableFound(newest, found, found.IsBuiltIn ? SizeIn(view, table) : null);
     }
 }
 
@@ -33,15 +33,21 @@ return new Result.TableFound(newest, found, found.IsBuiltIn ? SizeIn(view, table
 internal sealed class TableListing : Lookup
 {
     /// <inheritdoc/>
-    public override Problem? Authorize(RequestContext request, Caller caller) => RequestAccess.CheckRight(request, Right.Read);
+    public override Problem? Authorize(RequestContext request, Caller caller) =>
+        RequestAccess.CheckRight(request, Right.Read);
 
     /// <inheritdoc/>
     protected override Result Find(RequestContext request, IRowReader view, long revision)
     {
         var definitions = request.Node.Definitions;
-        var tables = definitions.All(view, revision)
+        var tables = definitions
+            .All(view, revision)
             .Where(static table => table.Name != TableNames.KeyValue)
             .Prepend(definitions.FindWithQuota(view, TableNames.KeyValue, revision)!);
-        return new Result.TablesListed(view.Position.Revision, revision, [.. tables.Select(table => (table, SizeIn(view, table.Name)))]);
+        return new Result.TablesListed(
+            view.Position.Revision,
+            revision,
+            [.. tables.Select(table => (table, SizeIn(view, table.Name)))]
+        );
     }
 }

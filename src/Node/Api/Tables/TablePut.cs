@@ -34,7 +34,10 @@ internal sealed class TablePut(string table, StatedDefinition specified, bool is
 
     /// <inheritdoc/>
     public override async ValueTask<Decision> DecideAsync(
-        RequestContext request, IdempotencyOptions? key, Deadline deadline)
+        RequestContext request,
+        IdempotencyOptions? key,
+        Deadline deadline
+    )
     {
         if (specified.Definition.Leaderless is { N: > 0 } requested && request.Node.Leaderless is { } node)
         {
@@ -43,7 +46,8 @@ internal sealed class TablePut(string table, StatedDefinition specified, bool is
             if (rejection is null && WantsPlacement(request, requested, node.Replicas))
             {
                 rejection = await request.Node.Consensus.AllowAsync(EntryFormats.OfPlacement, deadline.Token);
-                _mayPlace = rejection is null && request.Node.Store.Applied.Revision < StorageKeys.PlacedTableIdLimit / 4 * 3;
+                _mayPlace =
+                    rejection is null && request.Node.Store.Applied.Revision < StorageKeys.PlacedTableIdLimit / 4 * 3;
             }
 
             if (rejection is not (null or Proposal.TooNew))
@@ -67,18 +71,24 @@ internal sealed class TablePut(string table, StatedDefinition specified, bool is
         var found = request.Node.Definitions.FindWithQuota(rows, table, rows.Position.Revision);
         var when = request.Options.When;
         var requested = specified.Definition;
-        if (found is not null
+        if (
+            found is not null
             && KeepsSharing(request, found.Definition)
-            && SharingChange.Complete(found.Definition, ref requested) is { } sharingError)
+            && SharingChange.Complete(found.Definition, ref requested) is { } sharingError
+        )
         {
-            return Plan.Reject(new Problem(ProblemCode.TableConflict, $"{sharingError.Path} {sharingError.Detail}", sharingError.Path));
+            return Plan.Reject(
+                new Problem(ProblemCode.TableConflict, $"{sharingError.Path} {sharingError.Detail}", sharingError.Path)
+            );
         }
 
         var after = requested;
         // A failed precondition is reported in preference to a conflict that may result from it.
-        if (found is not null
+        if (
+            found is not null
             && when.Accepts(found.Revision)
-            && DefinitionChange.Decide(found.Definition, requested, out after) is { } fault)
+            && DefinitionChange.Decide(found.Definition, requested, out after) is { } fault
+        )
         {
             return Plan.Reject(new Problem(ProblemCode.TableConflict, $"{fault.Path} {fault.Detail}", fault.Path));
         }
@@ -90,33 +100,50 @@ internal sealed class TablePut(string table, StatedDefinition specified, bool is
 
         if (SharingChange.Decide(rows, found, isForced, ref after) is { } sharingConflict)
         {
-            return Plan.Reject(new Problem(ProblemCode.TableConflict, $"{sharingConflict.Path} {sharingConflict.Detail}", sharingConflict.Path));
+            return Plan.Reject(
+                new Problem(
+                    ProblemCode.TableConflict,
+                    $"{sharingConflict.Path} {sharingConflict.Detail}",
+                    sharingConflict.Path
+                )
+            );
         }
 
         after = SharingChange.KeepRules(rows, found?.Definition, after);
         _endsSharing = found is { Definition.Sites.IsEmpty: false } && after.Sites.IsEmpty;
-        _isPlacedAtVoters = found is null && after.Leaderless is { Partitions: > 0 }
-            && requested.Leaderless is { Partitions: 0 } requestedSettings && requestedSettings.N == request.Node.Leaderless?.Replicas;
+        _isPlacedAtVoters =
+            found is null
+            && after.Leaderless is { Partitions: > 0 }
+            && requested.Leaderless is { Partitions: 0 } requestedSettings
+            && requestedSettings.N == request.Node.Leaderless?.Replicas;
         _notes = DefinitionNotes.Of(specified, found?.Definition, after);
         var hidden = HiddenColumns.WarningsOf(rows, table, found?.Definition, after);
         _notes = _notes with { Warnings = _notes.Warnings.AddRange(hidden) };
         var stored = DefinitionWriter.Stored(after);
         var growth = Definitions.BytesOf(table, stored.Length) - (found?.Bytes ?? 0);
         var max = request.Node.Definitions.MaxBytes;
-        if (growth > 0 && !_endsSharing && when.Accepts(found?.Revision ?? 0)
-            && Definitions.BytesIn(rows) + growth > max)
+        if (
+            growth > 0
+            && !_endsSharing
+            && when.Accepts(found?.Revision ?? 0)
+            && Definitions.BytesIn(rows) + growth > max
+        )
         {
-            return Plan.Reject(new Problem(
-                ProblemCode.TooLarge,
-                $"the definitions of all tables would take more than {ByteSize.Format(max)}, which is 1/32 of the "
-                + "node's heap; nothing was done: drop tables, shorten defaults, or give the nodes more memory"));
+            return Plan.Reject(
+                new Problem(
+                    ProblemCode.TooLarge,
+                    $"the definitions of all tables would take more than {ByteSize.Format(max)}, which is 1/32 of the "
+                        + "node's heap; nothing was done: drop tables, shorten defaults, or give the nodes more memory"
+                )
+            );
         }
 
         var define = new Transaction(
             [new TableRequirement(table, found?.Revision ?? 0)],
             Condition.From(SystemTables.Tables, _key, when) is { } condition ? [condition] : [],
             [new Operation.Put(SystemTables.Tables, _key, stored, SystemTables.ContentType), .. layout],
-            [new Operation.Range(SystemTables.Tables, _key, (byte[])[.. _key, 0], Limit: 1, KeysOnly: true)]);
+            [new Operation.Range(SystemTables.Tables, _key, (byte[])[.. _key, 0], Limit: 1, KeysOnly: true)]
+        );
         if (after is { Leaderless: null, Sites.IsEmpty: true, Conflicts: ConflictRule.Merge })
         {
             return Plan.Propose(EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfUploads, define));
@@ -124,9 +151,11 @@ internal sealed class TablePut(string table, StatedDefinition specified, bool is
 
         // For a shared table or one without a leader, use a newer format. A node of an older version would treat it as
         // an ordinary table.
-        return Plan.Propose(after.Leaderless is null && after.Sites.IsEmpty && found?.Definition.Sites.IsEmpty != false
-            ? EntryCodec.EncodeTransaction(define)
-            : EntryCodec.EncodeTransactionWithFormat(FormatOf(after), define));
+        return Plan.Propose(
+            after.Leaderless is null && after.Sites.IsEmpty && found?.Definition.Sites.IsEmpty != false
+                ? EntryCodec.EncodeTransaction(define)
+                : EntryCodec.EncodeTransactionWithFormat(FormatOf(after), define)
+        );
     }
 
     /// <summary>
@@ -163,7 +192,12 @@ internal sealed class TablePut(string table, StatedDefinition specified, bool is
     /// <summary>
     /// Decides the numbers of replicas of a table without a leader, and chooses the first layout of a new placed table.
     /// </summary>
-    private Problem? DecidePlacement(RequestContext request, Table? found, ref TableDefinition definition, out Operation[] layout)
+    private Problem? DecidePlacement(
+        RequestContext request,
+        Table? found,
+        ref TableDefinition definition,
+        out Operation[] layout
+    )
     {
         layout = [];
         if (definition.Leaderless is not { } options)
@@ -173,7 +207,10 @@ internal sealed class TablePut(string table, StatedDefinition specified, bool is
 
         var node = request.Node.Leaderless;
         var size = new ClusterSize(
-            node?.Replicas ?? options.N ?? int.MaxValue, _mayPlace ? node!.Placement.MembersWithWeight : 0, _mayPlace);
+            node?.Replicas ?? options.N ?? int.MaxValue,
+            _mayPlace ? node!.Placement.MembersWithWeight : 0,
+            _mayPlace
+        );
         if (PlacedDefinition.Decide(found?.Definition.Leaderless, size, ref options) is { } fault)
         {
             return Problem.Malformed(fault.Path, $"{fault.Path} {fault.Detail}");
@@ -189,8 +226,11 @@ internal sealed class TablePut(string table, StatedDefinition specified, bool is
         {
             return new Problem(
                 ProblemCode.TooFewCopies,
-                $"too few members respond and have free space for {options.N} replicas; nothing was done")
-            { Retryable = true };
+                $"too few members respond and have free space for {options.N} replicas; nothing was done"
+            )
+            {
+                Retryable = true,
+            };
         }
 
         layout = [PlacementRows.Put(table, first)];
@@ -201,13 +241,19 @@ internal sealed class TablePut(string table, StatedDefinition specified, bool is
         Math.Max(LeaderlessDefinition.FormatOf(definition.Leaderless), SitesDefinition.EntryFormatOf(definition));
 
     /// <inheritdoc/>
-    public override Result Conclude(RequestContext request, Outcome outcome) => outcome switch
-    {
-        Outcome.Transacted { Succeeded: true, Results: [OperationResult.Written written, ..] } done =>
-            Defined(request, done.Revision, written.Version),
-        Outcome.Transacted { Succeeded: false } rejected => new Result.Refused(TableRejection.Of(request, rejected)),
-        _ => throw new InvariantException($"no answer for {outcome}"),
-    };
+    public override Result Conclude(RequestContext request, Outcome outcome) =>
+        outcome switch
+        {
+            Outcome.Transacted { Succeeded: true, Results: [OperationResult.Written written, ..] } done => Defined(
+                request,
+                done.Revision,
+                written.Version
+            ),
+            Outcome.Transacted { Succeeded: false } rejected => new Result.Refused(
+                TableRejection.Of(request, rejected)
+            ),
+            _ => throw new InvariantException($"no answer for {outcome}"),
+        };
 
     private Result.TableDefined Defined(RequestContext request, long revision, long version)
     {
@@ -231,7 +277,10 @@ internal static class TableRejection
         var currentRevision = rejected.Results is [OperationResult.Ranged { Rows: [var row] }] ? row.Revision : 0;
         return Rejections.Precondition(request.Options, rejected.Revision, currentRevision) with
         {
-            Detail = currentRevision > 0 ? $"the table is at revision {currentRevision}; nothing changed" : "the table is not defined; nothing changed",
+            Detail =
+                currentRevision > 0
+                    ? $"the table is at revision {currentRevision}; nothing changed"
+                    : "the table is not defined; nothing changed",
         };
     }
 }

@@ -86,15 +86,18 @@ internal sealed class AddInput(OperationHead head, Operation.Add parsed) : Opera
     {
         var at = definition.IndexOf(column);
         if (at < 0)
-{
-return definition.UnknownColumn(column) with { Path = "column" };
-}
+        {
+            return definition.UnknownColumn(column) with { Path = "column" };
+        }
 
-if (definition.Columns[at].Type is ColumnType.Number or ColumnType.Any)
-{
-return null;
-}
+        if (definition.Columns[at].Type is ColumnType.Number or ColumnType.Any)
+        {
+            return null;
+        }
 
-return new Fault("column", $"'{column}' is of type {definition.Columns[at].Type.Name()}: nothing can be added to it");
+        return new Fault(
+            "column",
+            $"'{column}' is of type {definition.Columns[at].Type.Name()}: nothing can be added to it"
+        );
     }
 }

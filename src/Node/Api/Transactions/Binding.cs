@@ -15,9 +15,10 @@ internal delegate Fault? Binding<T>(Table table, Moment moment, out T bound);
 internal static class Binding
 {
     /// <summary>A binding that always returns the same value.</summary>
-    public static Binding<T> Always<T>(T value) => (Table _, Moment _, out T bound) =>
-    {
-        bound = value;
-        return null;
-    };
+    public static Binding<T> Always<T>(T value) =>
+        (Table _, Moment _, out T bound) =>
+        {
+            bound = value;
+            return null;
+        };
 }

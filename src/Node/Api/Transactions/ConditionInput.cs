@@ -15,7 +15,16 @@ namespace RaftCluster.Node.Api;
 /// <param name="Bind">Builds the conditions to propose, once the table is known.</param>
 internal sealed record ConditionInput(string Path, string Table, byte[] Key, Binding<IReadOnlyList<Condition>> Bind)
 {
-    private static readonly string[] _subjects = ["revision", "version", "created", "exists", "value", "value64", "column"];
+    private static readonly string[] _subjects =
+    [
+        "revision",
+        "version",
+        "created",
+        "exists",
+        "value",
+        "value64",
+        "column",
+    ];
 
     /// <summary>Whether it compares a value of <c>kv</c> as a number.</summary>
     public bool ComparesAmount { get; private init; }
@@ -31,12 +40,19 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
         var key = reader.RequiredKey(table);
         var comparison = ReadComparison(reader);
         var subject = Subject(reader);
-        var comparesAmount = subject == "value" && !TableNames.HasObjects(table) && reader.Kind("value") == JsonValueKind.Number;
-        var bind = subject is null ? null
-            : comparesAmount ? Always(Condition.OnAmount(table, key, comparison, JsonText.Of(reader.Optional("value")!.Value)))
+        var comparesAmount =
+            subject == "value" && !TableNames.HasObjects(table) && reader.Kind("value") == JsonValueKind.Number;
+        var bind =
+            subject is null ? null
+            : comparesAmount
+                ? Always(Condition.OnAmount(table, key, comparison, JsonText.Of(reader.Optional("value")!.Value)))
             : Read(reader, subject, table, key, comparison);
         reader.End();
-        condition = new ConditionInput(path, table, key, bind!) { ComparesAmount = comparesAmount, ComparesHistory = subject is "revision" or "version" or "created" };
+        condition = new ConditionInput(path, table, key, bind!)
+        {
+            ComparesAmount = comparesAmount,
+            ComparesHistory = subject is "revision" or "version" or "created",
+        };
         return reader.Fault?.In(path);
     }
 
@@ -70,7 +86,8 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
             present.Count == 0 ? "" : present[1],
             present.Count == 0
                 ? $"specifies nothing to check: one of {string.Join(", ", _subjects)}"
-                : $"can't be combined with {present[0]}: a condition checks one thing");
+                : $"can't be combined with {present[0]}: a condition checks one thing"
+        );
         return null;
     }
 
@@ -90,7 +107,12 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
     }
 
     private static Binding<IReadOnlyList<Condition>> Read(
-        ObjectReader reader, string subject, string table, byte[] key, Comparison comparison)
+        ObjectReader reader,
+        string subject,
+        string table,
+        byte[] key,
+        Comparison comparison
+    )
     {
         switch (subject)
         {
@@ -100,7 +122,9 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
                     reader.Fail("op", "is eq or ne: a row is there or not");
                 }
 
-                return Always(Condition.OnNumber(table, key, ConditionSubject.Exists, comparison, reader.Flag(subject) ? 1 : 0));
+                return Always(
+                    Condition.OnNumber(table, key, ConditionSubject.Exists, comparison, reader.Flag(subject) ? 1 : 0)
+                );
             case "revision":
                 return OnNumber(reader, subject, ConditionSubject.Revision, table, key, comparison);
             case "version":
@@ -120,8 +144,13 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
         Binding.Always<IReadOnlyList<Condition>>([condition]);
 
     private static Binding<IReadOnlyList<Condition>> OnNumber(
-        ObjectReader reader, string name, ConditionSubject subject, string table, byte[] key, Comparison comparison) =>
-        Always(Condition.OnNumber(table, key, subject, comparison, reader.Integer(name, 0, long.MaxValue) ?? 0));
+        ObjectReader reader,
+        string name,
+        ConditionSubject subject,
+        string table,
+        byte[] key,
+        Comparison comparison
+    ) => Always(Condition.OnNumber(table, key, subject, comparison, reader.Integer(name, 0, long.MaxValue) ?? 0));
 
     private static Binding<IReadOnlyList<Condition>> OnColumn(ObjectReader reader, byte[] key, Comparison comparison)
     {
@@ -141,7 +170,10 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
         {
             bound = [Of(table, key, column, comparison, value!.Value)];
             return !table.Definition.IsFree && table.Definition.IndexOf(column) < 0
-                ? table.Definition.UnknownColumn(column) with { Path = "column" }
+                ? table.Definition.UnknownColumn(column) with
+                {
+                    Path = "column",
+                }
                 : CheckType(table.Definition, column, value.Value)?.In("value");
         };
     }
@@ -165,7 +197,10 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
             bound = [];
             if (table.Definition.IsFree)
             {
-                return new Fault("value", "can't be compared where rows have no columns: compare members one by one, with column");
+                return new Fault(
+                    "value",
+                    "can't be compared where rows have no columns: compare members one by one, with column"
+                );
             }
 
             var fault = RowInput.CheckObject(value) ?? CheckColumns(table.Definition, value);
@@ -178,9 +213,10 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
     {
         foreach (var member in row.EnumerateObject())
         {
-            var fault = definition.IndexOf(member.Name) < 0
-                ? definition.UnknownColumn(member.Name)
-                : CheckType(definition, member.Name, member.Value)?.In(JsonPaths.Member("", member.Name));
+            var fault =
+                definition.IndexOf(member.Name) < 0
+                    ? definition.UnknownColumn(member.Name)
+                    : CheckType(definition, member.Name, member.Value)?.In(JsonPaths.Member("", member.Name));
             if (fault is not null)
             {
                 return fault;
@@ -195,7 +231,15 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
         var conditions = new List<Condition> { Condition.From(table.Name, key, Precondition.Exists)! };
         foreach (var column in table.Definition.Columns)
         {
-            conditions.Add(Of(table, key, column.Name, Comparison.Equal, row.TryGetProperty(column.Name, out var value) ? value : default));
+            conditions.Add(
+                Of(
+                    table,
+                    key,
+                    column.Name,
+                    Comparison.Equal,
+                    row.TryGetProperty(column.Name, out var value) ? value : default
+                )
+            );
         }
 
         return conditions;
@@ -208,7 +252,8 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
             column,
             comparison,
             value.ValueKind == JsonValueKind.Undefined ? "null"u8.ToArray() : JsonText.Of(value),
-            table.Definition.EarlierOf(column));
+            table.Definition.EarlierOf(column)
+        );
 
     /// <summary>Rejects a comparison with a value of the wrong type, which is surely a mistake.</summary>
     private static Fault? CheckType(TableDefinition definition, string column, JsonElement value)

@@ -5,14 +5,19 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>The operation that merges JSON into a row: <c>{"op":"patch","key":"a","value":{…}}</c>.</summary>
-internal sealed class MergePatchInput(OperationHead head, Operation.Patch parsed, JsonElement value) : OperationInput(head)
+internal sealed class MergePatchInput(OperationHead head, Operation.Patch parsed, JsonElement value)
+    : OperationInput(head)
 {
     /// <inheritdoc/>
     public override Operation Parsed => parsed;
 
     /// <summary>Parses the operation's members.</summary>
     public static MergePatchInput Read(ObjectReader reader, OperationHead head) =>
-        new(head, new Operation.Patch(head.Table, reader.RequiredKey(head.Table), default, MustExist: false), reader.Required("value"));
+        new(
+            head,
+            new Operation.Patch(head.Table, reader.RequiredKey(head.Table), default, MustExist: false),
+            reader.Required("value")
+        );
 
     /// <inheritdoc/>
     public override Fault? Bind(Table table, Moment moment, out Operation bound)

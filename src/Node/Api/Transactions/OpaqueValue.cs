@@ -41,5 +41,9 @@ internal static class OpaqueValue
 
     /// <summary>The error for a value that exceeds the node's limit.</summary>
     public static Fault TooLong(int maxLength) =>
-        new("value", string.Create(CultureInfo.InvariantCulture, $"has more than {maxLength} bytes"), ValidationErrorKind.TooLong);
+        new(
+            "value",
+            string.Create(CultureInfo.InvariantCulture, $"has more than {maxLength} bytes"),
+            ValidationErrorKind.TooLong
+        );
 }

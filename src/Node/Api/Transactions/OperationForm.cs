@@ -7,7 +7,11 @@ namespace RaftCluster.Node.Api;
 /// <param name="Name">Its <c>op</c>.</param>
 /// <param name="Effect">What it does to rows.</param>
 /// <param name="Read">Parses the members that are specific to it.</param>
-internal sealed record OperationForm(string Name, OperationEffect Effect, Func<ObjectReader, OperationHead, OperationInput> Read)
+internal sealed record OperationForm(
+    string Name,
+    OperationEffect Effect,
+    Func<ObjectReader, OperationHead, OperationInput> Read
+)
 {
     /// <summary>All of them, in the order in which messages name them.</summary>
     public static readonly OperationForm[] All =
@@ -35,9 +39,12 @@ internal sealed record OperationForm(string Name, OperationEffect Effect, Func<O
         }
 
         var names = Array.ConvertAll(All, form => form.Name);
-        reader.Fail("op", name.Length == 0
-            ? $"is missing: one of {string.Join(", ", names)}"
-            : $"is one of {string.Join(", ", names)}{NearestName.Hint(name, names)}");
+        reader.Fail(
+            "op",
+            name.Length == 0
+                ? $"is missing: one of {string.Join(", ", names)}"
+                : $"is one of {string.Join(", ", names)}{NearestName.Hint(name, names)}"
+        );
         return null;
     }
 

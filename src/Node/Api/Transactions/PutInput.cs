@@ -27,7 +27,11 @@ internal sealed class PutInput(OperationHead head, Operation.Put parsed, JsonEle
         var key = reader.Key("key", head.Table);
         if (TableNames.HasObjects(head.Table))
         {
-            return new(head, new Operation.Put(head.Table, key, default, SystemTables.ContentType, lease), reader.Required("value"));
+            return new(
+                head,
+                new Operation.Put(head.Table, key, default, SystemTables.ContentType, lease),
+                reader.Required("value")
+            );
         }
 
         var value = OpaqueValue.Read(reader, head.MaxValueLength);
@@ -61,7 +65,12 @@ internal sealed class PutInput(OperationHead head, Operation.Put parsed, JsonEle
             return fault.In("value");
         }
 
-        bound = parsed with { Key = GeneratesKey && !isRevision ? NewKey(moment) : parsed.Key, Value = value, KeyIsRevision = isRevision };
+        bound = parsed with
+        {
+            Key = GeneratesKey && !isRevision ? NewKey(moment) : parsed.Key,
+            Value = value,
+            KeyIsRevision = isRevision,
+        };
         return value.Length <= Head.MaxValueLength ? null : OpaqueValue.TooLong(Head.MaxValueLength);
     }
 
@@ -99,7 +108,10 @@ internal sealed class PutInput(OperationHead head, Operation.Put parsed, JsonEle
 
         if (LeaseChecks.ReadRowTtl(ttl, out var milliseconds) is { } error)
         {
-            reader.Fail("ttl", error.Detail.StartsWith("ttl ", StringComparison.Ordinal) ? error.Detail[4..] : error.Detail);
+            reader.Fail(
+                "ttl",
+                error.Detail.StartsWith("ttl ", StringComparison.Ordinal) ? error.Detail[4..] : error.Detail
+            );
         }
 
         return new LeaseChoice(0, milliseconds);

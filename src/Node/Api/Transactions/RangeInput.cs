@@ -16,7 +16,7 @@ internal sealed class RangeInput(OperationHead head, Operation.Range parsed) : O
         var range = reader.Range(head.Table);
         var limit = (int)(reader.Integer("limit", 1, Operation.Range.MaximumLimit) ?? Operation.Range.MaximumLimit);
         var keys = reader.Flag("keys");
-var count = reader.Flag("count");
+        var count = reader.Flag("count");
         var order = reader.Text("order");
         if (order is not (null or "asc" or "desc"))
         {

@@ -49,7 +49,7 @@ internal sealed class ResponseRows
             ItemWriter.Write(json, row, form, keysOnly);
             json.Flush();
             written = written + json.BytesCommitted;
-_frameAt = at + 1;
+            _frameAt = at + 1;
             json.Reset();
         }
 

@@ -16,7 +16,10 @@ internal static class ResultWriter
     /// <param name="operations">The operations of the branch that was taken.</param>
     /// <param name="rows">Writes the rows that were read.</param>
     public static byte[] ToJson(
-        Outcome.Transacted transacted, ImmutableArray<OperationInput> operations, RowOutput rows) =>
+        Outcome.Transacted transacted,
+        ImmutableArray<OperationInput> operations,
+        RowOutput rows
+    ) =>
         JsonText.Write(json =>
         {
             json.WriteStartObject();
@@ -30,7 +33,11 @@ internal static class ResultWriter
     /// <param name="operations">The operations of the branch that was taken.</param>
     /// <param name="rows">Writes the rows that were read.</param>
     public static void WriteAll(
-        Utf8JsonWriter json, Outcome.Transacted transacted, ImmutableArray<OperationInput> operations, RowOutput rows)
+        Utf8JsonWriter json,
+        Outcome.Transacted transacted,
+        ImmutableArray<OperationInput> operations,
+        RowOutput rows
+    )
     {
         Invariant.Holds(transacted.Results.Length == operations.Length, "each operation has its result");
         json.WriteBoolean("succeeded", transacted.Succeeded);
@@ -58,7 +65,10 @@ internal static class ResultWriter
         }
 
         operation.WriteResult(
-            json, result, transacted.Revision,
-            static (_, table, _, _) => throw new InvariantException($"no rows of {table} are shown"));
+            json,
+            result,
+            transacted.Revision,
+            static (_, table, _, _) => throw new InvariantException($"no rows of {table} are shown")
+        );
     }
 }

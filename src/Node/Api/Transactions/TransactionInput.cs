@@ -11,7 +11,10 @@ namespace RaftCluster.Node.Api;
 /// binding it to its tables gives the <see cref="Transaction"/> that is proposed.
 /// </summary>
 internal sealed record TransactionInput(
-    ImmutableArray<ConditionInput> If, ImmutableArray<OperationInput> Then, ImmutableArray<OperationInput> Else)
+    ImmutableArray<ConditionInput> If,
+    ImmutableArray<OperationInput> Then,
+    ImmutableArray<OperationInput> Else
+)
 {
     /// <summary>
     /// The maximum size of a branch's rows, in bytes. Defaults can make them far longer than the body.
@@ -27,12 +30,17 @@ internal sealed record TransactionInput(
     /// <param name="maxValueLength">The maximum length of a value, in bytes.</param>
     /// <param name="transaction">The parsed result.</param>
     /// <param name="path">Its path in the request body; empty when it is the whole body.</param>
-    public static Fault? Read(ObjectReader reader, int maxValueLength, out TransactionInput transaction, string path = "")
+    public static Fault? Read(
+        ObjectReader reader,
+        int maxValueLength,
+        out TransactionInput transaction,
+        string path = ""
+    )
     {
         transaction = new TransactionInput([], [], []) { Path = path };
         var conditions = reader.Optional("if");
-var then = reader.Optional("then");
-var otherwise = reader.Optional("else");
+        var then = reader.Optional("then");
+        var otherwise = reader.Optional("else");
         reader.End();
         if (reader.Fault is { } fault)
         {
@@ -43,7 +51,8 @@ var otherwise = reader.Optional("else");
             OperationInput.Read(new ObjectReader(item), path, maxValueLength, out read);
         ImmutableArray<OperationInput> thens = [];
         ImmutableArray<OperationInput> elses = [];
-        fault = ReadList<ConditionInput>(transaction.PathOf("if"), conditions, ConditionInput.Read, out var ifs)
+        fault =
+            ReadList<ConditionInput>(transaction.PathOf("if"), conditions, ConditionInput.Read, out var ifs)
             ?? ReadList(transaction.PathOf("then"), then, operation, out thens)
             ?? ReadList(transaction.PathOf("else"), otherwise, operation, out elses);
         transaction = transaction with { If = ifs, Then = thens, Else = elses };
@@ -62,21 +71,24 @@ var otherwise = reader.Optional("else");
     public bool HasReads => Then.Any(static read => read.IsRead) || Else.Any(static read => read.IsRead);
 
     /// <summary>The keys that its conditions and either branch may read or write.</summary>
-    public IEnumerable<TouchedKeys> Touches() => If.Select(condition => TouchedKeys.Row(condition.Table, condition.Key, writes: false))
-        .Concat(Then.Concat(Else).SelectMany(operation => operation.Parsed.Touches()));
+    public IEnumerable<TouchedKeys> Touches() =>
+        If.Select(condition => TouchedKeys.Row(condition.Table, condition.Key, writes: false))
+            .Concat(Then.Concat(Else).SelectMany(operation => operation.Parsed.Touches()));
 
     /// <summary>The existing leases that it may put rows on.</summary>
     public IEnumerable<long> Leases() => Then.Concat(Else).Select(operation => operation.Lease.Id).Where(id => id > 0);
 
     /// <summary>Whether a condition or an operation is about the table of the tokens.</summary>
-    public bool NamesTokens() => If.Any(static condition => condition.Table == SystemTables.Tokens)
+    public bool NamesTokens() =>
+        If.Any(static condition => condition.Table == SystemTables.Tokens)
         || Then.Any(static operation => operation.Table == SystemTables.Tokens)
         || Else.Any(static operation => operation.Table == SystemTables.Tokens);
 
     /// <summary>The tables that it names, each once.</summary>
-    public IEnumerable<(string Table, string Place)> Tables() => If.Select(condition => (condition.Table, condition.Path))
-        .Concat(Then.Concat(Else).Select(operation => (operation.Table, operation.Path)))
-        .DistinctBy(named => named.Item1);
+    public IEnumerable<(string Table, string Place)> Tables() =>
+        If.Select(condition => (condition.Table, condition.Path))
+            .Concat(Then.Concat(Else).Select(operation => (operation.Table, operation.Path)))
+            .DistinctBy(named => named.Item1);
 
     /// <summary>Builds the transaction to propose, from the definitions of its tables.</summary>
     public Fault? Bind(IReadOnlyDictionary<string, Table> tables, Moment moment, out Transaction transaction)
@@ -95,7 +107,10 @@ var otherwise = reader.Optional("else");
 
         if (conditions.Count > Transaction.MaximumOperations)
         {
-            return new Fault(PathOf("if"), $"compares more than {Transaction.MaximumOperations} columns and other things");
+            return new Fault(
+                PathOf("if"),
+                $"compares more than {Transaction.MaximumOperations} columns and other things"
+            );
         }
 
         ImmutableArray<Operation> otherwise = [];
@@ -108,7 +123,8 @@ var otherwise = reader.Optional("else");
             [.. tables.Values.Select(table => table.Requirement).OfType<TableRequirement>()],
             conditions.DrainToImmutable(),
             then,
-            otherwise);
+            otherwise
+        );
         return null;
     }
 
@@ -116,7 +132,8 @@ var otherwise = reader.Optional("else");
         ImmutableArray<OperationInput> operations,
         IReadOnlyDictionary<string, Table> tables,
         Moment moment,
-        out ImmutableArray<Operation> bound)
+        out ImmutableArray<Operation> bound
+    )
     {
         var builder = ImmutableArray.CreateBuilder<Operation>(operations.Length);
         var bytes = 0L;
@@ -145,7 +162,10 @@ var otherwise = reader.Optional("else");
     /// <summary>
     /// Rejects two inserts into a table whose keys are revisions, because both rows would get the same key.
     /// </summary>
-    private static Fault? CheckRevisionKeys(ImmutableArray<OperationInput> operations, IReadOnlyDictionary<string, Table> tables)
+    private static Fault? CheckRevisionKeys(
+        ImmutableArray<OperationInput> operations,
+        IReadOnlyDictionary<string, Table> tables
+    )
     {
         var second = operations
             .Where(operation => operation.GeneratesKey && tables[operation.Table].Definition.Key == TableKey.Revision)
@@ -154,7 +174,10 @@ var otherwise = reader.Optional("else");
             .FirstOrDefault(operation => operation is not null);
         return second is null
             ? null
-            : new Fault($"{second.Path}.table", $"{second.Table} makes keys of revisions, and a transaction has one: it can make one row of it");
+            : new Fault(
+                $"{second.Path}.table",
+                $"{second.Table} makes keys of revisions, and a transaction has one: it can make one row of it"
+            );
     }
 
     private Fault? CheckLimits()
@@ -168,12 +191,15 @@ var otherwise = reader.Optional("else");
         {
             return new Fault(
                 PathOf(Then.Length >= Else.Length ? "then" : "else"),
-                $"makes the operations more than {Transaction.MaximumOperations}, those of both branches together");
+                $"makes the operations more than {Transaction.MaximumOperations}, those of both branches together"
+            );
         }
 
         var times = Then.Concat(Else).Where(operation => operation.Lease.TtlMs > 0).ToList();
         var other = times.Find(operation => operation.Lease.TtlMs != times[0].Lease.TtlMs);
-        return other is null ? null : new Fault($"{other.Path}.ttl", "is not that of the puts before: a transaction makes one lease");
+        return other is null
+            ? null
+            : new Fault($"{other.Path}.ttl", "is not that of the puts before: a transaction makes one lease");
     }
 
     private delegate Fault? ReadItem<T>(JsonElement json, string path, out T item);

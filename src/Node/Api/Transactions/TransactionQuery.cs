@@ -29,12 +29,19 @@ internal static class TransactionQuery
         }
 
         var read = new ReadTransaction(transaction, request.Options.Fences, rows);
-        return read.Steps().Any(
-            _ => read.RowsScanned > MaxStoredRows || read.Bytes > MaxStoredBytes || read.BytesFound > MaxBytesCompared);
+        return read.Steps()
+            .Any(_ =>
+                read.RowsScanned > MaxStoredRows || read.Bytes > MaxStoredBytes || read.BytesFound > MaxBytesCompared
+            );
     }
 
     /// <summary>Runs the transaction, and yields to other reads when it takes long.</summary>
-    public static async ValueTask<Result> RunAsync(RequestContext request, TransactionInput input, IRowReader view, Pace pace)
+    public static async ValueTask<Result> RunAsync(
+        RequestContext request,
+        TransactionInput input,
+        IRowReader view,
+        Pace pace
+    )
     {
         var bindError = TransactionWrite.Bind(request, input, view, out var transaction);
         if ((bindError ?? Rejections.OfWaitingRows(request.Node)) is { } problem)
@@ -54,6 +61,7 @@ internal static class TransactionQuery
         return read.Outcome is Outcome.Transacted transacted
             ? new Result.Transacted(input, transacted)
             : new Result.Refused(
-                Rejections.Of(read.Outcome, new TransactionWrite(input), request.Options, request.Caller)!);
+                Rejections.Of(read.Outcome, new TransactionWrite(input), request.Options, request.Caller)!
+            );
     }
 }

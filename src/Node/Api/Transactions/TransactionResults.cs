@@ -17,18 +17,23 @@ internal static class TransactionResults
         using var newest = view is null ? node.Store.Read() : null;
         var (rows, (input, outcome)) = (view ?? newest!, result);
         // The leader responds to a transaction that went through the log, and it tracks the leases' times itself.
-        var leaseTimes = result.LeaseTimes
+        var leaseTimes =
+            result.LeaseTimes
             ?? (LeasesOf(outcome) is { } leases ? LeaseTimes.GetIfLeader(node, leases, outcome.Revision) : null);
         var response = new ResponseRows();
         var operations = outcome.Succeeded ? input.Then : input.Else;
-        response.Frame = ResultWriter.ToJson(outcome, operations, (json, table, read, keysOnly) =>
-        {
-            var form = FormOf(node.Definitions, rows, table, outcome.Revision, leaseTimes);
-            foreach (var row in read)
+        response.Frame = ResultWriter.ToJson(
+            outcome,
+            operations,
+            (json, table, read, keysOnly) =>
             {
-                response.Add(json, row, form, keysOnly);
+                var form = FormOf(node.Definitions, rows, table, outcome.Revision, leaseTimes);
+                foreach (var row in read)
+                {
+                    response.Add(json, row, form, keysOnly);
+                }
             }
-        });
+        );
         return response;
     }
 
@@ -61,8 +66,12 @@ internal static class TransactionResults
     /// did. If that revision was compacted, rows are returned as they were stored.
     /// </summary>
     private static RowForm FormOf(
-        Definitions definitions, IRowReader rows, string table, long revision,
-        IReadOnlyDictionary<long, long>? leaseTimes)
+        Definitions definitions,
+        IRowReader rows,
+        string table,
+        long revision,
+        IReadOnlyDictionary<long, long>? leaseTimes
+    )
     {
         revision = Math.Min(revision, rows.Position.Revision);
         var found = revision >= rows.OldestRevision ? definitions.Find(rows, table, revision) : null;

@@ -15,11 +15,15 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
     public override bool RemovesMany => DeletesRange(input);
 
     /// <inheritdoc/>
-    public override Problem? Authorize(RequestContext request, Caller caller) => RequestAccess.CheckTransaction(request, input);
+    public override Problem? Authorize(RequestContext request, Caller caller) =>
+        RequestAccess.CheckTransaction(request, input);
 
     /// <inheritdoc/>
     public override async ValueTask<Decision> DecideAsync(
-        RequestContext request, IdempotencyOptions? key, Deadline deadline)
+        RequestContext request,
+        IdempotencyOptions? key,
+        Deadline deadline
+    )
     {
         if (await WriteWorkLimits.CheckInputsAsync(request, [input], deadline) is not { } problem)
         {
@@ -27,7 +31,8 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
         }
 
         // A retry still gets the outcome that is stored under its key.
-        return (key is null ? null : await Proposals.CatchUpAsync(request, key, deadline)) ?? new Decision(null, problem);
+        return (key is null ? null : await Proposals.CatchUpAsync(request, key, deadline))
+            ?? new Decision(null, problem);
     }
 
     /// <inheritdoc/>
@@ -40,7 +45,9 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
         }
 
         var clearing = _usesOlderFormat ? null : AsClearing(request, transaction);
-        return Plan.Propose(clearing is null ? EntryCodec.EncodeTransaction(transaction) : EntryCodec.EncodeTransaction(clearing));
+        return Plan.Propose(
+            clearing is null ? EntryCodec.EncodeTransaction(transaction) : EntryCodec.EncodeTransaction(clearing)
+        );
     }
 
     /// <inheritdoc/>
@@ -71,7 +78,10 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
     /// </summary>
     private static Clearing? AsClearing(RequestContext request, Transaction transaction)
     {
-        if (transaction.Then is not [.. var first, Operation.DeleteRange last] || !first.All(operation => operation is Operation.Get or Operation.Range))
+        if (
+            transaction.Then is not [.. var first, Operation.DeleteRange last]
+            || !first.All(operation => operation is Operation.Get or Operation.Range)
+        )
         {
             return null;
         }
@@ -94,7 +104,12 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
     /// <summary>
     /// Binds a transaction to its tables' definitions in a view of the rows, and to the current time.
     /// </summary>
-    public static Problem? Bind(RequestContext request, TransactionInput input, IRowReader rows, out Transaction transaction)
+    public static Problem? Bind(
+        RequestContext request,
+        TransactionInput input,
+        IRowReader rows,
+        out Transaction transaction
+    )
     {
         transaction = Transaction.Of();
         var tables = new Dictionary<string, Table>(StringComparer.Ordinal);
@@ -116,7 +131,8 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
         var fault = input.Bind(tables, request.CaptureMoment(), out transaction);
         if (tables.Values.Any(static table => !table.Definition.Sites.IsEmpty))
         {
-            fault ??= SharedLimits.CheckBranch(rows, tables, transaction.Then, SharedLimits.MaxItems)
+            fault ??=
+                SharedLimits.CheckBranch(rows, tables, transaction.Then, SharedLimits.MaxItems)
                 ?? SharedLimits.CheckBranch(rows, tables, transaction.Else, SharedLimits.MaxItems);
             if (fault is null)
             {
@@ -129,7 +145,10 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
 
     /// <inheritdoc/>
     public override Result Conclude(RequestContext request, Outcome outcome) =>
-        new Result.Transacted(input, outcome as Outcome.Transacted ?? throw new InvariantException($"no answer for {outcome}"));
+        new Result.Transacted(
+            input,
+            outcome as Outcome.Transacted ?? throw new InvariantException($"no answer for {outcome}")
+        );
 
     /// <inheritdoc/>
     public override string? FieldOf(Outcome.Failed failed) => FieldOf(failed, input);

@@ -64,17 +64,23 @@ internal sealed class AuditLog(string path, long maxSize, string node, TimeProvi
     /// <param name="writeDetails">Writes additional properties; null for none.</param>
     /// <exception cref="IOException">It can't be written.</exception>
     /// <exception cref="UnauthorizedAccessException">The file may not be written.</exception>
-    public ValueTask EndAsync(AuditEntry entry, string outcome, Action<Utf8JsonWriter>? writeDetails = null) => WriteAsync("outcome", entry, json =>
-    {
-        json.WriteString("outcome", outcome);
-        json.WriteNumber("tookMs", (long)time.GetElapsedTime(entry.StartedAt).TotalMilliseconds);
-        writeDetails?.Invoke(json);
-    });
+    public ValueTask EndAsync(AuditEntry entry, string outcome, Action<Utf8JsonWriter>? writeDetails = null) =>
+        WriteAsync(
+            "outcome",
+            entry,
+            json =>
+            {
+                json.WriteString("outcome", outcome);
+                json.WriteNumber("tookMs", (long)time.GetElapsedTime(entry.StartedAt).TotalMilliseconds);
+                writeDetails?.Invoke(json);
+            }
+        );
 
     /// <summary>Records a completed action in a single line.</summary>
     /// <exception cref="IOException">It can't be written.</exception>
     /// <exception cref="UnauthorizedAccessException">The file may not be written.</exception>
-    public ValueTask RecordAsync(AuditAction action) => WriteAsync("done", NewEntry(action), json => WriteAction(json, action));
+    public ValueTask RecordAsync(AuditAction action) =>
+        WriteAsync("done", NewEntry(action), json => WriteAction(json, action));
 
     /// <summary>The outcome of an action that took effect.</summary>
     public const string Applied = "applied";
@@ -112,7 +118,10 @@ internal sealed class AuditLog(string path, long maxSize, string node, TimeProvi
         using (var json = new Utf8JsonWriter(line, JsonText.Options))
         {
             json.WriteStartObject();
-            json.WriteString("time", time.GetUtcNow().UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss.fff'Z'", CultureInfo.InvariantCulture));
+            json.WriteString(
+                "time",
+                time.GetUtcNow().UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss.fff'Z'", CultureInfo.InvariantCulture)
+            );
             json.WriteString("phase", phase);
             json.WriteString("id", entry.Id);
             json.WriteString("node", node);
@@ -150,27 +159,33 @@ internal sealed record AuditAction(string Name, Action<Utf8JsonWriter> By, Actio
         new(name, static json => json.WriteString("node", "itself"), parameters);
 
     /// <summary>An action of the operating system user who runs this process.</summary>
-    public static AuditAction OfUser(string name, Action<Utf8JsonWriter> parameters) => new(
-        name,
-        static json =>
-        {
-            json.WriteString("user", Environment.UserName);
-            json.WriteNumber("pid", Environment.ProcessId);
-        },
-        parameters);
+    public static AuditAction OfUser(string name, Action<Utf8JsonWriter> parameters) =>
+        new(
+            name,
+            static json =>
+            {
+                json.WriteString("user", Environment.UserName);
+                json.WriteNumber("pid", Environment.ProcessId);
+            },
+            parameters
+        );
 
     /// <summary>The start of a node: how it is configured, without secrets.</summary>
-    public static AuditAction Start(NodeOptions options) => OfUser("node.start", json =>
-    {
-        json.WriteString("version", Product.Version);
-        json.WriteStartObject("options");
-        foreach (var (name, value) in options.SpecifiedValues)
-        {
-            json.WriteString(name, OptionRedaction.Redact(name, value));
-        }
+    public static AuditAction Start(NodeOptions options) =>
+        OfUser(
+            "node.start",
+            json =>
+            {
+                json.WriteString("version", Product.Version);
+                json.WriteStartObject("options");
+                foreach (var (name, value) in options.SpecifiedValues)
+                {
+                    json.WriteString(name, OptionRedaction.Redact(name, value));
+                }
 
-        json.WriteEndObject();
-    });
+                json.WriteEndObject();
+            }
+        );
 }
 
 /// <summary>An action whose start is recorded in the audit log.</summary>

@@ -9,11 +9,11 @@ namespace RaftCluster.Node.Core.Backups;
 /// <summary>A full backup and the increments on top of it, in order.</summary>
 internal sealed class BackupChain
 {
-    private BackupChain(ImmutableArray<string> files, ImmutableArray<BackupHeader> headers) 
-{
-Files = files;
-Headers = headers;
-}
+    private BackupChain(ImmutableArray<string> files, ImmutableArray<BackupHeader> headers)
+    {
+        Files = files;
+        Headers = headers;
+    }
 
     /// <summary>The files.</summary>
     public ImmutableArray<string> Files { get; }
@@ -39,7 +39,15 @@ Headers = headers;
         {
             using var reader = BackupReader.Open(file);
             var next = reader.Header;
-            if (FindOrderError(file, next, headers.Count == 0 ? null : (all[headers.Count - 1], headers[^1]), headers.FirstOrDefault()) is { } error)
+            if (
+                FindOrderError(
+                    file,
+                    next,
+                    headers.Count == 0 ? null : (all[headers.Count - 1], headers[^1]),
+                    headers.FirstOrDefault()
+                ) is
+                { } error
+            )
             {
                 throw new BackupException(error, ExitCode.Usage);
             }
@@ -73,13 +81,18 @@ Headers = headers;
     /// <param name="upTo">The revision to stop at; null for the last one there is.</param>
     /// <returns>The store's applied position.</returns>
     /// <exception cref="BackupException">A file is damaged, or does not match its header.</exception>
-    /// <exception cref="StorageException">The disk failed, or the files make no store that this version can use.</exception>
+    /// <exception cref="StorageException">
+    /// The disk failed, or the files make no store that this version can use.
+    /// </exception>
     /// <exception cref="IOException">The disk failed.</exception>
     public AppliedPosition Assemble(string folder, long? upTo)
     {
         if (upTo < Headers[0].Revision || upTo > Headers[^1].Revision)
         {
-            throw new BackupException($"revision {upTo} is not in them: they go from {Headers[0].Revision} to {Headers[^1].Revision}", ExitCode.Usage);
+            throw new BackupException(
+                $"revision {upTo} is not in them: they go from {Headers[0].Revision} to {Headers[^1].Revision}",
+                ExitCode.Usage
+            );
         }
 
         Unpack(folder);
@@ -103,7 +116,12 @@ Headers = headers;
     public int LastFileIndexFor(long? upTo) =>
         Math.Min(Files.Length - 1, Headers.TakeWhile(header => header.Revision < (upTo ?? long.MaxValue)).Count());
 
-    private static string? FindOrderError(string file, BackupHeader next, (string File, BackupHeader Header)? before, BackupHeader? first)
+    private static string? FindOrderError(
+        string file,
+        BackupHeader next,
+        (string File, BackupHeader Header)? before,
+        BackupHeader? first
+    )
     {
         if (before is not { } previous || first is null)
         {
@@ -163,7 +181,8 @@ Headers = headers;
         {
             throw new BackupException(
                 $"{Files[0]} holds rows that stand at revision {found.Revision} with state hash {found.StateHash}, and says revision "
-                    + $"{Headers[0].Revision} with {Headers[0].StateHash}");
+                    + $"{Headers[0].Revision} with {Headers[0].StateHash}"
+            );
         }
     }
 

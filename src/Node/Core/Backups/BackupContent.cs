@@ -16,7 +16,12 @@ internal static class BackupContent
     /// <param name="copies">The source of the rows of tables without a leader; null for none.</param>
     /// <returns>The SHA-256 of the whole backup.</returns>
     public static async Task<byte[]> WriteFullAsync(
-        BackupWriter writer, BackupHeader header, string folder, CancellationToken token, BackupReplicas? copies = null)
+        BackupWriter writer,
+        BackupHeader header,
+        string folder,
+        CancellationToken token,
+        BackupReplicas? copies = null
+    )
     {
         await writer.BeginAsync(header, token).ConfigureAwait(false);
         foreach (var file in header.Files.Where(file => file.Name != CopiesFile.Name))
@@ -40,7 +45,12 @@ internal static class BackupContent
     /// <param name="copies">The source of the rows of tables without a leader; null for none.</param>
     /// <returns>The SHA-256 of the whole backup.</returns>
     public static async Task<byte[]> WriteIncrementAsync(
-        BackupWriter writer, BackupHeader header, IRowReader view, CancellationToken token, BackupReplicas? copies = null)
+        BackupWriter writer,
+        BackupHeader header,
+        IRowReader view,
+        CancellationToken token,
+        BackupReplicas? copies = null
+    )
     {
         await writer.BeginAsync(header, token).ConfigureAwait(false);
         var encoder = new IncrementEncoder();
@@ -58,7 +68,10 @@ internal static class BackupContent
                     continue;
                 }
 
-                encoder.Add(new RecordedTransaction(changes.Revision, changes.Term, changes.Index, changes.Time), changes.Count);
+                encoder.Add(
+                    new RecordedTransaction(changes.Revision, changes.Term, changes.Index, changes.Time),
+                    changes.Count
+                );
                 while (changes.NextChange())
                 {
                     if (changes.Kind == ChangeOperation.Clear)

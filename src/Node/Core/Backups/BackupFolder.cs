@@ -11,11 +11,11 @@ internal sealed class BackupFolder
     private readonly string _folder;
     private readonly List<BackupFolderFile> _files;
 
-    private BackupFolder(string folder, List<BackupFolderFile> files) 
-{
-_folder = folder;
-_files = files;
-}
+    private BackupFolder(string folder, List<BackupFolderFile> files)
+    {
+        _folder = folder;
+        _files = files;
+    }
 
     /// <summary>The newest backup; null for none.</summary>
     public BackupFolderFile? Newest => _files.LastOrDefault();
@@ -28,10 +28,12 @@ _files = files;
         get
         {
             var chain = _files[Math.Max(0, _files.FindLastIndex(file => !file.Header.IsIncrement))..];
-            return chain.Count > 0 && !chain[0].Header.IsIncrement
+            return
+                chain.Count > 0
+                && !chain[0].Header.IsIncrement
                 && chain.Zip(chain.Skip(1)).All(pair => pair.Second.Header.Since <= pair.First.Header.Revision)
-                    ? chain
-                    : [];
+                ? chain
+                : [];
         }
     }
 
@@ -59,7 +61,11 @@ _files = files;
             {
                 LocalDisk.Instance.Delete(path);
             }
-            else if (path.EndsWith(BackupFormat.Suffix, StringComparison.Ordinal) && HeaderOf(path) is { } header && owner.Owns(header))
+            else if (
+                path.EndsWith(BackupFormat.Suffix, StringComparison.Ordinal)
+                && HeaderOf(path) is { } header
+                && owner.Owns(header)
+            )
             {
                 files.Add(new BackupFolderFile(path, header, new FileInfo(path).Length));
             }
@@ -67,7 +73,13 @@ _files = files;
 
         return new BackupFolder(
             folder,
-            [.. files.OrderBy(file => file.Header.CreatedAt).ThenBy(file => file.Header.Index).ThenBy(file => file.Path, StringComparer.Ordinal)]);
+            [
+                .. files
+                    .OrderBy(file => file.Header.CreatedAt)
+                    .ThenBy(file => file.Header.Index)
+                    .ThenBy(file => file.Path, StringComparer.Ordinal),
+            ]
+        );
     }
 
     /// <summary>Writes a backup under a temporary name, and renames it once it is synced.</summary>
@@ -152,5 +164,6 @@ internal sealed record BackupOwner(string Cluster, string ClusterId, int Epoch, 
     public string Prefix => $"{Cluster}-{Node}-e{Epoch}-";
 
     /// <summary>Whether a backup belongs to this owner.</summary>
-    public bool Owns(BackupHeader header) => header.ClusterId == ClusterId && header.Epoch == Epoch && header.Node == Node;
+    public bool Owns(BackupHeader header) =>
+        header.ClusterId == ClusterId && header.Epoch == Epoch && header.Node == Node;
 }

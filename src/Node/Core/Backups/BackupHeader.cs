@@ -62,7 +62,9 @@ internal sealed record BackupHeader
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public long CurrentTerm { get; init; }
 
-    /// <summary>The state version that its rows need; 0 for one below <see cref="FirstRecordedStateVersion"/>.</summary>
+    /// <summary>
+    /// The state version that its rows need; 0 for one below <see cref="FirstRecordedStateVersion"/>.
+    /// </summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public int StateVersion { get; init; }
 
@@ -106,12 +108,13 @@ internal sealed record BackupHeader
 
     /// <summary>The oldest format that can represent this backup.</summary>
     [JsonIgnore]
-    public int Format => this switch
-    {
-        { Leaderless.IsDefault: false } => BackupFormat.Version,
-        _ when !Files.IsDefaultOrEmpty && Files[^1].Name == CopiesFile.Name => BackupFormat.WithCopiesFile,
-        _ => BackupFormat.Plain,
-    };
+    public int Format =>
+        this switch
+        {
+            { Leaderless.IsDefault: false } => BackupFormat.Version,
+            _ when !Files.IsDefaultOrEmpty && Files[^1].Name == CopiesFile.Name => BackupFormat.WithCopiesFile,
+            _ => BackupFormat.Plain,
+        };
 
     /// <summary>Whether it is an increment.</summary>
     [JsonIgnore]
@@ -119,44 +122,68 @@ internal sealed record BackupHeader
 
     /// <summary>The applied position that the backup reaches.</summary>
     [JsonIgnore]
-    public AppliedPosition Position => new(
-        Index, Term, Revision, UInt128.Parse(StateHash, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture), Time);
+    public AppliedPosition Position =>
+        new(
+            Index,
+            Term,
+            Revision,
+            UInt128.Parse(StateHash, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture),
+            Time
+        );
 
     /// <summary>Returns the header with a position filled in.</summary>
-    public BackupHeader At(in AppliedPosition position, long oldestRevision) => this with
-    {
-        Revision = position.Revision,
-        OldestRevision = oldestRevision,
-        Index = position.Index,
-        Term = position.Term,
-        CurrentTerm = Math.Max(CurrentTerm, position.Term),
-        Time = position.Time,
-        StateHash = position.StateHash.ToString(),
-    };
+    public BackupHeader At(in AppliedPosition position, long oldestRevision) =>
+        this with
+        {
+            Revision = position.Revision,
+            OldestRevision = oldestRevision,
+            Index = position.Index,
+            Term = position.Term,
+            CurrentTerm = Math.Max(CurrentTerm, position.Term),
+            Time = position.Time,
+            StateHash = position.StateHash.ToString(),
+        };
 
     /// <summary>Serializes the header for the file.</summary>
-    public byte[] ToJson() => JsonSerializer.SerializeToUtf8Bytes(
-        StateVersion == 0 ? this : this with { CurrentTerm = 0, NodeTerm = CurrentTerm },
-        BackupJson.Default.BackupHeader);
+    public byte[] ToJson() =>
+        JsonSerializer.SerializeToUtf8Bytes(
+            StateVersion == 0 ? this : this with { CurrentTerm = 0, NodeTerm = CurrentTerm },
+            BackupJson.Default.BackupHeader
+        );
 
     /// <summary>Reads what <see cref="ToJson"/> wrote.</summary>
     /// <exception cref="JsonException">The header is invalid.</exception>
     public static BackupHeader Read(ReadOnlySpan<byte> json)
     {
-        var header = JsonSerializer.Deserialize(json, BackupJson.Default.BackupHeader) ?? throw new JsonException("it is null");
+        var header =
+            JsonSerializer.Deserialize(json, BackupJson.Default.BackupHeader) ?? throw new JsonException("it is null");
         header = header with { CurrentTerm = Math.Max(header.CurrentTerm, header.NodeTerm), NodeTerm = 0 };
         return header switch
         {
             { StateVersion: > EntryCodec.Format } => throw new JsonException(
-                $"rows of state version {header.StateVersion}; this version applies up to {EntryCodec.Format}"),
+                $"rows of state version {header.StateVersion}; this version applies up to {EntryCodec.Format}"
+            ),
             { Kind: not (Full or Increment) } => throw new JsonException($"a backup of kind '{header.Kind}'"),
             { IsIncrement: true, Since: null } => throw new JsonException("an increment without 'since'"),
-            { IsIncrement: false, Files.IsDefaultOrEmpty: true } => throw new JsonException("a full backup without files"),
-            { Revision: < 0 } or { Index: < 0 } or { Term: < 0 } or { Epoch: < 1 } or { Members.IsDefaultOrEmpty: true }
-                => throw new JsonException("a position, an epoch or members that no cluster has"),
-            _ when !UInt128.TryParse(header.StateHash, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out _)
-                => throw new JsonException("a state hash that is none"),
-            _ => header.Files.IsDefault || header.Files.FirstOrDefault(file => file.Length < 0 || !SnapshotManifest.IsPlain(file.Name)) is not { } file
+            { IsIncrement: false, Files.IsDefaultOrEmpty: true } => throw new JsonException(
+                "a full backup without files"
+            ),
+            { Revision: < 0 }
+            or { Index: < 0 }
+            or { Term: < 0 }
+            or { Epoch: < 1 }
+            or { Members.IsDefaultOrEmpty: true } => throw new JsonException(
+                "a position, an epoch or members that no cluster has"
+            ),
+            _ when !UInt128.TryParse(
+                    header.StateHash,
+                    NumberStyles.AllowHexSpecifier,
+                    CultureInfo.InvariantCulture,
+                    out _
+                ) => throw new JsonException("a state hash that is none"),
+            _ => header.Files.IsDefault
+            || header.Files.FirstOrDefault(file => file.Length < 0 || !SnapshotManifest.IsPlain(file.Name))
+                is not { } file
                 ? header
                 : throw new JsonException($"a file named '{file.Name}' of {file.Length} bytes"),
         };

@@ -17,11 +17,11 @@ internal sealed class BackupReader : IDisposable
     private int _files;
     private Stream? _copies;
 
-    private BackupReader(Stream source, string name) 
-{
-_source = source;
-_name = name;
-}
+    private BackupReader(Stream source, string name)
+    {
+        _source = source;
+        _name = name;
+    }
 
     /// <summary>The backup's header.</summary>
     public BackupHeader Header { get; private set; } = null!;
@@ -42,7 +42,14 @@ _name = name;
             throw new BackupException(wrong, ExitCode.DataFolder);
         }
 
-        var file = new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.Read, bufferSize: 1, FileOptions.SequentialScan);
+        var file = new FileStream(
+            path,
+            FileMode.Open,
+            FileAccess.Read,
+            FileShare.Read,
+            bufferSize: 1,
+            FileOptions.SequentialScan
+        );
         return Open(file, path);
     }
 
@@ -178,7 +185,9 @@ _name = name;
         var length = BinaryPrimitives.ReadInt32LittleEndian(start.AsSpan(12));
         if (format is < BackupFormat.Plain or > BackupFormat.Version)
         {
-            throw new BackupException($"{_name} is of format {format}; this version reads {BackupFormat.Plain} to {BackupFormat.Version}");
+            throw new BackupException(
+                $"{_name} is of format {format}; this version reads {BackupFormat.Plain} to {BackupFormat.Version}"
+            );
         }
 
         if (length is < 2 or > BackupFormat.MaximumHeader)
@@ -225,9 +234,11 @@ _name = name;
         var file = Header.Files[_files];
         Span<byte> head = stackalloc byte[1 + file.Name.Length + sizeof(long)];
         Read(head, file.Name);
-        if (head[0] != file.Name.Length
+        if (
+            head[0] != file.Name.Length
             || Encoding.ASCII.GetString(head.Slice(1, file.Name.Length)) != file.Name
-            || BinaryPrimitives.ReadInt64LittleEndian(head[(1 + file.Name.Length)..]) != file.Length)
+            || BinaryPrimitives.ReadInt64LittleEndian(head[(1 + file.Name.Length)..]) != file.Length
+        )
         {
             throw DamageError(at, $"another file than {file.Name} of {file.Length} bytes begins");
         }
@@ -235,7 +246,7 @@ _name = name;
         at = Offset;
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         using var target = open(file);
-        for (var left = file.Length; left > 0;)
+        for (var left = file.Length; left > 0; )
         {
             var chunk = _chunk.AsSpan(0, (int)Math.Min(ChunkBytes, left));
             Read(chunk, file.Name);

@@ -11,9 +11,16 @@ internal readonly record struct CopyBackupOptions(bool IsLocal = false, bool AsF
 internal sealed class BackupReplicas(IReplicaRows rows, CopiesFile? file) : IDisposable
 {
     /// <summary>Returns the header with this part added.</summary>
-    public BackupHeader AddTo(BackupHeader header) => file is null
-        ? header with { Leaderless = rows.Tables }
-        : header with { Files = header.Files.IsDefault ? [file.File] : header.Files.Add(file.File) };
+    public BackupHeader AddTo(BackupHeader header) =>
+        file is null
+            ? header with
+            {
+                Leaderless = rows.Tables,
+            }
+            : header with
+            {
+                Files = header.Files.IsDefault ? [file.File] : header.Files.Add(file.File),
+            };
 
     /// <summary>Writes the part.</summary>
     public ValueTask WriteAsync(BackupWriter writer, CancellationToken token) =>

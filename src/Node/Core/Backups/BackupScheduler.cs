@@ -29,23 +29,39 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
     private readonly CancellationTokenSource _stopping = new();
     private readonly Task _running;
 
-    private BackupScheduler(BackupSource source, BackupSchedule schedule, IConsensus consensus, AuditLog? audit, TimeProvider time, ILogger log)
+    private BackupScheduler(
+        BackupSource source,
+        BackupSchedule schedule,
+        IConsensus consensus,
+        AuditLog? audit,
+        TimeProvider time,
+        ILogger log
+    )
     {
         _source = source;
-_schedule = schedule;
-_consensus = consensus;
-_audit = audit;
-_time = time;
-_log = log;
+        _schedule = schedule;
+        _consensus = consensus;
+        _audit = audit;
+        _time = time;
+        _log = log;
         source.Report = new BackupReport(schedule.Folder, null, null, null);
         _running = BackgroundTasks.RunAsync(
-            "scheduled backups", OnFailure.Restart, stop => Task.Run(() => RunAsync(stop), stop), _stopping.Token);
+            "scheduled backups",
+            OnFailure.Restart,
+            stop => Task.Run(() => RunAsync(stop), stop),
+            _stopping.Token
+        );
     }
 
     /// <summary>Starts the task. Each backup is recorded in the audit log, unless that is null.</summary>
     public static BackupScheduler Start(
-        BackupSource source, BackupSchedule schedule, IConsensus consensus, AuditLog? audit, TimeProvider time, ILogger log) =>
-        new(source, schedule, consensus, audit, time, log);
+        BackupSource source,
+        BackupSchedule schedule,
+        IConsensus consensus,
+        AuditLog? audit,
+        TimeProvider time,
+        ILogger log
+    ) => new(source, schedule, consensus, audit, time, log);
 
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
@@ -79,7 +95,14 @@ _log = log;
 
             var made = await MakeAuditedAsync(folder, token).ConfigureAwait(false);
             var gone = folder.RemoveOld(_schedule.Keep);
-            LogMade(_log, made.Header.IsIncrement ? "an increment" : "a full backup", made.Path, made.Header.Revision, made.Bytes, gone);
+            LogMade(
+                _log,
+                made.Header.IsIncrement ? "an increment" : "a full backup",
+                made.Path,
+                made.Header.Revision,
+                made.Bytes,
+                gone
+            );
             UpdateReport(made);
             return TimeUntilNext(made);
         }
@@ -108,7 +131,8 @@ _log = log;
             return await MakeAsync(folder, token).ConfigureAwait(false);
         }
 
-        var entry = await _audit.BeginAsync(AuditAction.OfNode("backup.scheduled", json => json.WriteString("folder", _schedule.Folder)))
+        var entry = await _audit
+            .BeginAsync(AuditAction.OfNode("backup.scheduled", json => json.WriteString("folder", _schedule.Folder)))
             .ConfigureAwait(false);
         BackupFolderFile made;
         try
@@ -117,15 +141,23 @@ _log = log;
         }
         catch (Exception failed) when (failed is not OperationCanceledException)
         {
-            await _audit.EndAsync(entry, AuditLog.NotApplied, json => json.WriteString("error", OneLine.Of(failed))).ConfigureAwait(false);
+            await _audit
+                .EndAsync(entry, AuditLog.NotApplied, json => json.WriteString("error", OneLine.Of(failed)))
+                .ConfigureAwait(false);
             throw;
         }
 
-        await _audit.EndAsync(entry, AuditLog.Applied, json =>
-        {
-            json.WriteString("file", made.Path);
-            json.WriteNumber("revision", made.Header.Revision);
-        }).ConfigureAwait(false);
+        await _audit
+            .EndAsync(
+                entry,
+                AuditLog.Applied,
+                json =>
+                {
+                    json.WriteString("file", made.Path);
+                    json.WriteNumber("revision", made.Header.Revision);
+                }
+            )
+            .ConfigureAwait(false);
         return made;
     }
 
@@ -171,7 +203,8 @@ _log = log;
             if (readIndex is null)
             {
                 throw new IOException(
-                    "no leader could be confirmed, so it is unknown whether this replica has all that was acknowledged");
+                    "no leader could be confirmed, so it is unknown whether this replica has all that was acknowledged"
+                );
             }
         }
         catch (OperationCanceledException) when (!token.IsCancellationRequested)
@@ -193,10 +226,19 @@ _log = log;
         return age < TimeSpan.Zero || age >= _schedule.Every ? TimeSpan.Zero : _schedule.Every - age;
     }
 
-    private void UpdateReport(BackupFolderFile? newest) => _source.Report = new BackupReport(
-        _schedule.Folder, newest, newest is null ? null : newest.Header.CreatedAt + _schedule.Every, Error: null);
+    private void UpdateReport(BackupFolderFile? newest) =>
+        _source.Report = new BackupReport(
+            _schedule.Folder,
+            newest,
+            newest is null ? null : newest.Header.CreatedAt + _schedule.Every,
+            Error: null
+        );
 
-    [LoggerMessage(1701, LogLevel.Information, "made {Kind}, {File}: up to revision {Revision}, {Bytes} bytes; {Gone} old ones were removed")]
+    [LoggerMessage(
+        1701,
+        LogLevel.Information,
+        "made {Kind}, {File}: up to revision {Revision}, {Bytes} bytes; {Gone} old ones were removed"
+    )]
     private static partial void LogMade(ILogger log, string kind, string file, long revision, long bytes, int gone);
 
     [LoggerMessage(1702, LogLevel.Error, "the backup into {Folder} FAILED, and is tried again in {Pause}: {Reason}")]

@@ -14,8 +14,13 @@ namespace RaftCluster.Node.Core.Backups;
 /// run at once.
 /// </summary>
 public sealed class BackupSource(
-    NodeOptions options, History history, IClusterStatus consensus, IStateMachine store, IRowSnapshots snapshots,
-    TimeProvider time) : IDisposable
+    NodeOptions options,
+    History history,
+    IClusterStatus consensus,
+    IStateMachine store,
+    IRowSnapshots snapshots,
+    TimeProvider time
+) : IDisposable
 {
     /// <summary>The maximum number of concurrent backups.</summary>
     public const int MaxConcurrent = 2;
@@ -29,8 +34,13 @@ public sealed class BackupSource(
     internal Func<bool, CancellationToken, Task<IReplicaRows?>>? GatherCopies { get; set; }
 
     /// <summary>The node and history that these backups belong to.</summary>
-    internal BackupOwner Owner => new(
-        options.Cluster, history.ClusterId.ToString("x16", CultureInfo.InvariantCulture), history.Epoch, options.Node);
+    internal BackupOwner Owner =>
+        new(
+            options.Cluster,
+            history.ClusterId.ToString("x16", CultureInfo.InvariantCulture),
+            history.Epoch,
+            options.Node
+        );
 
     /// <summary>
     /// Acquires a backup slot; false if all are in use. On success the caller must call <see cref="Leave"/>.
@@ -48,7 +58,10 @@ public sealed class BackupSource(
 
     /// <summary>Takes a checkpoint, and prepares a full backup of it.</summary>
     /// <exception cref="StorageException">The checkpoint failed.</exception>
-    internal async Task<PreparedBackup> PrepareFullAsync(CancellationToken token, CopyBackupOptions replicaOptions = default)
+    internal async Task<PreparedBackup> PrepareFullAsync(
+        CancellationToken token,
+        CopyBackupOptions replicaOptions = default
+    )
     {
         var copy = await snapshots.TakeCopyAsync(token).ConfigureAwait(false);
         BackupReplicas? leaderlessRows = null;
@@ -61,7 +74,11 @@ public sealed class BackupSource(
             };
             header = leaderlessRows?.AddTo(header) ?? header;
             return new PreparedBackup(
-                header, snapshots.CopyRate, new BackupResources(copy, leaderlessRows), (writer, stop) => BackupContent.WriteFullAsync(writer, header, copy.Folder, stop, leaderlessRows));
+                header,
+                snapshots.CopyRate,
+                new BackupResources(copy, leaderlessRows),
+                (writer, stop) => BackupContent.WriteFullAsync(writer, header, copy.Folder, stop, leaderlessRows)
+            );
         }
         catch
         {
@@ -77,7 +94,11 @@ public sealed class BackupSource(
     /// The rows of tables without a leader, from <see cref="CopiesAsync"/>. This method takes ownership of them.
     /// </param>
     /// <param name="rejection">Why no increment is possible, if the result is null.</param>
-    internal PreparedBackup? PrepareIncrement(long since, BackupReplicas? leaderlessRows, out IncrementRefusal? rejection)
+    internal PreparedBackup? PrepareIncrement(
+        long since,
+        BackupReplicas? leaderlessRows,
+        out IncrementRefusal? rejection
+    )
     {
         var view = store.Read();
         rejection = null;
@@ -100,7 +121,11 @@ public sealed class BackupSource(
         var header = Header(BackupHeader.Increment).At(view.Position, view.OldestRevision) with { Since = since };
         header = leaderlessRows?.AddTo(header) ?? header;
         return new PreparedBackup(
-            header, snapshots.CopyRate, new BackupResources(view, leaderlessRows), (writer, stop) => BackupContent.WriteIncrementAsync(writer, header, view, stop, leaderlessRows));
+            header,
+            snapshots.CopyRate,
+            new BackupResources(view, leaderlessRows),
+            (writer, stop) => BackupContent.WriteIncrementAsync(writer, header, view, stop, leaderlessRows)
+        );
     }
 
     /// <summary>
@@ -108,7 +133,10 @@ public sealed class BackupSource(
     /// history.
     /// </summary>
     /// <returns>Null when there are no such tables.</returns>
-    internal async Task<BackupReplicas?> CopiesAsync(CancellationToken token, CopyBackupOptions replicaOptions = default) =>
+    internal async Task<BackupReplicas?> CopiesAsync(
+        CancellationToken token,
+        CopyBackupOptions replicaOptions = default
+    ) =>
         GatherCopies is not null && await GatherCopies(replicaOptions.IsLocal, token).ConfigureAwait(false) is { } rows
             ? new BackupReplicas(rows, replicaOptions.AsFile ? await rows.SaveAsync(token).ConfigureAwait(false) : null)
             : null;
@@ -149,7 +177,11 @@ public sealed class BackupSource(
             Members =
             [
                 .. status.Members.Select(member => new BackupMember(
-                    member.Member.Id, MemberWords.Of(member.Configured.Role), Addresses.Format(member.Member.Url), member.Member.Peer.ToString())),
+                    member.Member.Id,
+                    MemberWords.Of(member.Configured.Role),
+                    Addresses.Format(member.Member.Url),
+                    member.Member.Peer.ToString()
+                )),
             ],
         };
     }

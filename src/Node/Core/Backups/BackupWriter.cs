@@ -40,15 +40,17 @@ internal sealed class BackupWriter(Stream target, TokenBucket? rate = null) : ID
         var name = Encoding.ASCII.GetBytes(file.Name);
         var head = new byte[2 + name.Length + sizeof(long)];
         head[0] = BackupFormat.File;
-head[1] = (byte)name.Length;
+        head[1] = (byte)name.Length;
         name.CopyTo(head, 2);
         BinaryPrimitives.WriteInt64LittleEndian(head.AsSpan(2 + name.Length), file.Length);
         await WriteAsync(head, token).ConfigureAwait(false);
         using var handle = File.OpenHandle(path);
-        for (var at = 0L; at < file.Length;)
+        for (var at = 0L; at < file.Length; )
         {
             var length = (int)Math.Min(ChunkBytes, file.Length - at);
-            var read = await RandomAccess.ReadAsync(handle, _chunk.AsMemory(0, length), at, token).ConfigureAwait(false);
+            var read = await RandomAccess
+                .ReadAsync(handle, _chunk.AsMemory(0, length), at, token)
+                .ConfigureAwait(false);
             if (read == 0)
             {
                 throw new IOException($"{path} ends at byte {at}, before its length of {file.Length}");
@@ -88,7 +90,8 @@ head[1] = (byte)name.Length;
         await WriteAsync(head, token).ConfigureAwait(false);
         for (var at = 0; at < piece.Length; at += ChunkBytes)
         {
-            await WritePartBytesAsync(piece.Slice(at, Math.Min(ChunkBytes, piece.Length - at)), token).ConfigureAwait(false);
+            await WritePartBytesAsync(piece.Slice(at, Math.Min(ChunkBytes, piece.Length - at)), token)
+                .ConfigureAwait(false);
         }
 
         await WriteAsync(_partHash.GetHashAndReset(), token).ConfigureAwait(false);

@@ -152,7 +152,10 @@ internal sealed class IncrementEncoder
 
     private void Key(ReadOnlySpan<byte> key)
     {
-        BinaryPrimitives.WriteUInt16LittleEndian(_buffer.GetSpan(sizeof(ushort)), (ushort)Math.Min(key.Length, ushort.MaxValue));
+        BinaryPrimitives.WriteUInt16LittleEndian(
+            _buffer.GetSpan(sizeof(ushort)),
+            (ushort)Math.Min(key.Length, ushort.MaxValue)
+        );
         _buffer.Advance(sizeof(ushort));
         if (key.Length >= ushort.MaxValue)
         {

@@ -22,7 +22,7 @@ internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target
     {
         var header = source.Header;
         var reached = header.Since!.Value;
-var isWithinTarget = true;
+        var isWithinTarget = true;
         while (true)
         {
             switch (Byte())
@@ -36,7 +36,10 @@ var isWithinTarget = true;
 
                     reached++;
                     isWithinTarget &= reached <= upTo;
-                    Transaction(transaction, applies: isWithinTarget && target is not null && reached > target.Position.Revision);
+                    Transaction(
+                        transaction,
+                        applies: isWithinTarget && target is not null && reached > target.Position.Revision
+                    );
                     break;
                 case IncrementEncoder.Outcome:
                     var outcome = new KeptOutcomeRecord(Int64(), Key(), Bytes(UInt32()));
@@ -44,8 +47,8 @@ var isWithinTarget = true;
                     break;
                 case IncrementEncoder.Progress:
                     var part = (ProgressPart)Byte();
-var name = Key();
-var record = Bytes(UInt32());
+                    var name = Key();
+                    var record = Bytes(UInt32());
                     target?.StoreProgress(name, part, ProgressRecord.Read(record), isAtEnd: isWithinTarget);
                     break;
                 case IncrementEncoder.FirstOutcome:
@@ -95,18 +98,25 @@ var record = Bytes(UInt32());
         {
             var operation = (ChangeOperation)Byte();
             var table = Bytes(Byte());
-var key = Key();
+            var key = Key();
             switch (operation)
             {
                 case ChangeOperation.Insert or ChangeOperation.Update:
                     var created = Int64();
-var version = Int64();
-var lease = Int64();
+                    var version = Int64();
+                    var lease = Int64();
                     var contentType = Bytes(Byte());
-var value = Bytes(UInt32());
+                    var value = Bytes(UInt32());
                     if (applies)
                     {
-                        target!.Write(operation, table, key, new RecordedVersion(created, version, lease), contentType, value);
+                        target!.Write(
+                            operation,
+                            table,
+                            key,
+                            new RecordedVersion(created, version, lease),
+                            contentType,
+                            value
+                        );
                     }
 
                     break;
@@ -119,7 +129,7 @@ var value = Bytes(UInt32());
                     break;
                 case ChangeOperation.Clear:
                     var end = Key();
-var size = new TableSize(Int64(), Int64());
+                    var size = new TableSize(Int64(), Int64());
                     if (applies)
                     {
                         target!.Clear(table, new KeyRange(key, end), size);
@@ -137,7 +147,8 @@ var size = new TableSize(Int64(), Int64());
         }
     }
 
-    private BackupException Malformed(string what) => source.DamageError(source.Offset, $"before it an increment holds {what}");
+    private BackupException Malformed(string what) =>
+        source.DamageError(source.Offset, $"before it an increment holds {what}");
 
     private byte Byte()
     {
@@ -150,7 +161,11 @@ var size = new TableSize(Int64(), Int64());
     {
         Span<byte> length = stackalloc byte[sizeof(ushort)];
         Fill(length);
-        return Bytes(BinaryPrimitives.ReadUInt16LittleEndian(length) is < ushort.MaxValue and var shortLength ? shortLength : UInt32());
+        return Bytes(
+            BinaryPrimitives.ReadUInt16LittleEndian(length) is < ushort.MaxValue and var shortLength
+                ? shortLength
+                : UInt32()
+        );
     }
 
     private long UInt32()

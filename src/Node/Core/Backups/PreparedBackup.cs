@@ -5,9 +5,11 @@ namespace RaftCluster.Node.Core.Backups;
 
 /// <summary>A backup that is ready to be written. It retains its checkpoint or view until it is disposed.</summary>
 internal sealed class PreparedBackup(
-    BackupHeader header, TokenBucket? rate, IDisposable resources,
-    Func<BackupWriter, CancellationToken, Task<byte[]>> write)
-        : IDisposable
+    BackupHeader header,
+    TokenBucket? rate,
+    IDisposable resources,
+    Func<BackupWriter, CancellationToken, Task<byte[]>> write
+) : IDisposable
 {
     /// <summary>The backup's header.</summary>
     public BackupHeader Header => header;
@@ -30,8 +32,10 @@ internal sealed class PreparedBackup(
     /// <summary>
     /// A name that sorts by epoch, time and revision, and distinguishes an increment from a full backup.
     /// </summary>
-    public static string NameOf(BackupHeader header) => string.Create(
-        CultureInfo.InvariantCulture,
-        $"{header.Cluster}-{header.Node}-e{header.Epoch}-{header.CreatedAt.UtcDateTime:yyyyMMdd'T'HHmmssfff'Z'}-r{header.Revision}"
-            + $"{(header.IsIncrement ? $"-since{header.Since}" : "")}{BackupFormat.Suffix}");
+    public static string NameOf(BackupHeader header) =>
+        string.Create(
+            CultureInfo.InvariantCulture,
+            $"{header.Cluster}-{header.Node}-e{header.Epoch}-{header.CreatedAt.UtcDateTime:yyyyMMdd'T'HHmmssfff'Z'}-r{header.Revision}"
+                + $"{(header.IsIncrement ? $"-since{header.Since}" : "")}{BackupFormat.Suffix}"
+        );
 }

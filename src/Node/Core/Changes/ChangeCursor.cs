@@ -49,8 +49,8 @@ internal sealed class ChangeCursor : IDisposable
     public ChangeCursor(ChangeHub hub, ChangeFilter filter, long next, bool takesEvents = false, Action? wake = null)
     {
         _hub = hub;
-Keys = KeyRange.Prefix(filter.Prefix);
-Next = next;
+        Keys = KeyRange.Prefix(filter.Prefix);
+        Next = next;
         _subscriber = new Subscriber(filter, wake) { ReadsRows = !takesEvents };
     }
 
@@ -91,7 +91,7 @@ Next = next;
     public ValueTask<FeedStep> ReadAsync(IChangeReceiver receiver, CancellationToken cancellation)
     {
         _isAtEnd = false;
-_scanBudget = MaxScanCost;
+        _scanBudget = MaxScanCost;
         return IsLive ? new(ReadMarked(receiver)) : ReadBehindAsync(receiver, cancellation);
     }
 
@@ -100,7 +100,7 @@ _scanBudget = MaxScanCost;
     {
         LeaveHub();
         Next = next;
-_resumeAt = default;
+        _resumeAt = default;
     }
 
     /// <summary>Waits until there may be more, or until <see cref="Wake"/>.</summary>
@@ -120,9 +120,9 @@ _resumeAt = default;
     {
         _hub.Unsubscribe(_subscriber);
         _hasJoined = false;
-IsLive = false;
-_hasRemainder = false;
-_isAtEnd = false;
+        IsLive = false;
+        _hasRemainder = false;
+        _isAtEnd = false;
     }
 
     private async ValueTask<FeedStep> ReadBehindAsync(IChangeReceiver receiver, CancellationToken cancellation)
@@ -177,14 +177,16 @@ _isAtEnd = false;
         if (_hasRemainder)
         {
             first = Next;
-_hasRemainder = false;
+            _hasRemainder = false;
             _marked.Clear();
         }
 
         if (first > 0)
         {
             Next = first;
-            var step = receiver is IEventReceiver events ? YieldEvents(events, reached) : YieldChanges(receiver, reached);
+            var step = receiver is IEventReceiver events
+                ? YieldEvents(events, reached)
+                : YieldChanges(receiver, reached);
             if (step != FeedStep.AtEnd)
             {
                 return step;
@@ -200,7 +202,7 @@ _hasRemainder = false;
     private FeedStep YieldEvents(IEventReceiver receiver, long reached)
     {
         var first = Next;
-var count = _marked.Count > 0 ? _marked.Count : reached - Next + 1;
+        var count = _marked.Count > 0 ? _marked.Count : reached - Next + 1;
         for (var at = 0L; at < count; at++)
         {
             Next = _marked.Count > 0 ? _marked[(int)at] : first + at;
@@ -334,11 +336,12 @@ var count = _marked.Count > 0 ? _marked.Count : reached - Next + 1;
         while (iterator.NextChange())
         {
             Position++;
-            var takesMore = !_subscriber.Filter.Wants(iterator.Kind, iterator.Table, iterator.Key) || receiver.Receive(iterator);
+            var takesMore =
+                !_subscriber.Filter.Wants(iterator.Kind, iterator.Table, iterator.Key) || receiver.Receive(iterator);
             if (!takesMore && receiver.LacksMemory)
             {
                 _resumeAt = resumeAt;
-Position = Position - 1;
+                Position = Position - 1;
                 return false;
             }
 

@@ -17,7 +17,12 @@ internal sealed class ChangeFilter
     /// accident.
     /// </summary>
     private static readonly byte[][] _ofSites = NamesOf(
-        SystemTables.Versions, SystemTables.Sites, SystemTables.Conflicts, SystemTables.Lineages, SystemTables.Staged);
+        SystemTables.Versions,
+        SystemTables.Sites,
+        SystemTables.Conflicts,
+        SystemTables.Lineages,
+        SystemTables.Staged
+    );
 
     private readonly byte _operations;
 
@@ -59,8 +64,8 @@ internal sealed class ChangeFilter
     public bool Wants(ChangeOperation operation) => (_operations & BitOf(operation)) != 0;
 
     /// <summary>Whether a system table is left out of "every table".</summary>
-    private bool IsHidden(ReadOnlySpan<byte> table) => IsAmong(table, _ofSubscriptions)
-        || (Prefix.Length > 0 && IsAmong(table, _ofSites));
+    private bool IsHidden(ReadOnlySpan<byte> table) =>
+        IsAmong(table, _ofSubscriptions) || (Prefix.Length > 0 && IsAmong(table, _ofSites));
 
     private static bool IsAmong(ReadOnlySpan<byte> table, byte[][] names)
     {

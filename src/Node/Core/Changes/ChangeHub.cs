@@ -47,17 +47,21 @@ internal sealed partial class ChangeHub : IAsyncDisposable
     public ChangeHub(IConsensus consensus, IStateMachine store, FeedLimits limits, TimeProvider time, string mark = "")
     {
         _consensus = consensus;
-Store = store;
-Limits = limits;
-Time = time;
-Mark = mark;
+        Store = store;
+        Limits = limits;
+        Time = time;
+        Mark = mark;
         _renderer = new RenderedEvent.Renderer(mark, Tables);
         Recent = new RecentEvents(limits.RecentBytes);
         Dropped = new DroppedHistory(this);
 
         // After an exception its buffer may miss changes, and nothing more may be served from it.
         _running = BackgroundTasks.RunAsync(
-            "change feed", OnFailure.EndNode, _ => Task.Run(RunAsync, CancellationToken.None), _stop.Token);
+            "change feed",
+            OnFailure.EndNode,
+            _ => Task.Run(RunAsync, CancellationToken.None),
+            _stop.Token
+        );
     }
 
     /// <summary>The rows and the change log.</summary>
@@ -168,7 +172,7 @@ Mark = mark;
         try
         {
             var coalescing = new CoalescingDelay();
-var ended = Time.GetTimestamp();
+            var ended = Time.GetTimestamp();
             while (true)
             {
                 await WaitForReaderAsync().WaitAsync(_stop.Token);
@@ -183,7 +187,9 @@ var ended = Time.GetTimestamp();
 
                 // Do not pause while there is more to read, because that would delay the readers that keep up.
                 WakeTouched();
-                var delay = hasMore ? TimeSpan.Zero : coalescing.Next(Time.GetElapsedTime(started), Time.GetElapsedTime(ended, started));
+                var delay = hasMore
+                    ? TimeSpan.Zero
+                    : coalescing.Next(Time.GetElapsedTime(started), Time.GetElapsedTime(ended, started));
                 ended = Time.GetTimestamp();
                 if (delay > TimeSpan.Zero)
                 {

@@ -11,8 +11,8 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Core.Changes;
 
 /// <summary>
-/// Writes an event's data, <c>{"revision":…,"changes":[…]}</c>, piece by piece, so that none has to be in memory as a whole.
-/// It never holds a line break. For one thread.
+/// Writes an event's data, <c>{"revision":…,"changes":[…]}</c>, piece by piece, so that none has to be in memory as a
+/// whole. It never holds a line break. For one thread.
 /// </summary>
 internal sealed class ChangeJson : IDisposable
 {
@@ -26,7 +26,9 @@ internal sealed class ChangeJson : IDisposable
     private const int FrameLength = 1024;
 
     private readonly Utf8JsonWriter _json = new(
-        Stream.Null, new JsonWriterOptions { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping, SkipValidation = true });
+        Stream.Null,
+        new JsonWriterOptions { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping, SkipValidation = true }
+    );
 
     /// <summary>Writes what comes before the changes.</summary>
     public static void WriteHead(IBufferWriter<byte> output, long revision, long term, long index, long time)
@@ -37,7 +39,8 @@ internal sealed class ChangeJson : IDisposable
             buffer,
             CultureInfo.InvariantCulture,
             $"{{\"revision\":{revision},\"term\":{term},\"index\":{index},\"at\":\"{at:yyyy-MM-ddTHH:mm:ss.fffZ}\",\"changes\":[",
-            out var written);
+            out var written
+        );
         Invariant.Holds(fits, "four numbers fit into the room for them");
         output.Advance(written);
     }
@@ -59,7 +62,8 @@ internal sealed class ChangeJson : IDisposable
         ReadOnlySpan<byte> table,
         ReadOnlySpan<byte> key,
         (Row? Before, Row? After) versions,
-        string? site)
+        string? site
+    )
     {
         var (before, after) = versions;
         Begin(output, operation, table, key);
@@ -92,15 +96,21 @@ internal sealed class ChangeJson : IDisposable
     private static long LengthOf(Row? row) =>
         row is null ? 0 : (2L * row.Key.Length) + row.Value.Length + (row.ContentType?.Length ?? 0);
 
-    private static ReadOnlySpan<byte> NameOf(ChangeOperation operation) => operation switch
-    {
-        ChangeOperation.Insert => "insert"u8,
-        ChangeOperation.Update => "update"u8,
-        ChangeOperation.Delete => "delete"u8,
-        _ => throw new InvariantException($"no name for {operation}"),
-    };
+    private static ReadOnlySpan<byte> NameOf(ChangeOperation operation) =>
+        operation switch
+        {
+            ChangeOperation.Insert => "insert"u8,
+            ChangeOperation.Update => "update"u8,
+            ChangeOperation.Delete => "delete"u8,
+            _ => throw new InvariantException($"no name for {operation}"),
+        };
 
-    private void Begin(IBufferWriter<byte> output, ReadOnlySpan<byte> operation, ReadOnlySpan<byte> table, ReadOnlySpan<byte> key)
+    private void Begin(
+        IBufferWriter<byte> output,
+        ReadOnlySpan<byte> operation,
+        ReadOnlySpan<byte> table,
+        ReadOnlySpan<byte> key
+    )
     {
         _json.Reset(output);
         _json.WriteStartObject();

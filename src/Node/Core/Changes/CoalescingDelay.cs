@@ -38,8 +38,10 @@ internal sealed class CoalescingDelay
     public TimeSpan Next(TimeSpan took, TimeSpan idle)
     {
         var shorter = took < _tookBefore ? took : _tookBefore;
-_tookBefore = took;
-        _owed = TimeSpan.FromTicks(Math.Clamp((_owed - idle + (shorter * PauseFactor)).Ticks, -_maxCredit.Ticks, MaxPause.Ticks));
+        _tookBefore = took;
+        _owed = TimeSpan.FromTicks(
+            Math.Clamp((_owed - idle + (shorter * PauseFactor)).Ticks, -_maxCredit.Ticks, MaxPause.Ticks)
+        );
         return _owed < _minPause ? TimeSpan.Zero : _owed;
     }
 }

@@ -36,11 +36,11 @@ internal sealed class DebeziumEvents(ChangeFilter filter, DebeziumJson envelope,
     public bool IsFull => _output.Written >= _end;
 
     /// <inheritdoc/>
-    public void Begin(IFeedOutput output) 
-{
-_output = output;
-_end = output.Written + FeedEvents.SliceBytes;
-}
+    public void Begin(IFeedOutput output)
+    {
+        _output = output;
+        _end = output.Written + FeedEvents.SliceBytes;
+    }
 
     /// <inheritdoc/>
     public bool Receive(IChangeIterator change)
@@ -60,8 +60,8 @@ _end = output.Written + FeedEvents.SliceBytes;
 
         _json.WriteChange(_change, change, (before, after));
         _waiting = (change.Revision, change.Time);
-_isCut = false;
-_output.PendingBytes = _change.WrittenCount;
+        _isCut = false;
+        _output.PendingBytes = _change.WrittenCount;
         return !IsFull;
     }
 
@@ -93,11 +93,11 @@ _output.PendingBytes = _change.WrittenCount;
 
         var fields = EventFields.Read(_change.WrittenSpan);
         fields.Revision = revision;
-fields.Milliseconds = time / 1000;
+        fields.Milliseconds = time / 1000;
         envelope.Write(_output.BeginEvent(isLast ? revision : 0), fields);
         _output.EndEvent();
         _waiting = null;
-_output.PendingBytes = 0;
+        _output.PendingBytes = 0;
         _change = _change.Capacity > MaxRetainedCapacity ? new() : _change;
         _change.ResetWrittenCount();
     }

@@ -12,7 +12,8 @@ internal sealed class DebeziumJson(string cluster)
 {
     private readonly byte[] _source = Encoding.UTF8.GetBytes(
         $",\"source\":{{\"version\":\"{Product.Version}\",\"connector\":\"raftcluster\","
-        + $"\"name\":\"{JsonEncodedText.Encode(cluster)}\",\"db\":\"{JsonEncodedText.Encode(cluster)}\"");
+            + $"\"name\":\"{JsonEncodedText.Encode(cluster)}\",\"db\":\"{JsonEncodedText.Encode(cluster)}\""
+    );
 
     /// <summary>Writes one change, on one line.</summary>
     public void Write(IBufferWriter<byte> output, in EventFields change)

@@ -30,7 +30,11 @@ internal sealed class DroppedHistory : IDisposable
     {
         _hub = hub;
         _timer = hub.Time.CreateTimer(
-            static self => ((DroppedHistory)self!).Release(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+            static self => ((DroppedHistory)self!).Release(),
+            this,
+            Timeout.InfiniteTimeSpan,
+            Timeout.InfiniteTimeSpan
+        );
         hub.Store.DroppingHistory = Retain;
     }
 

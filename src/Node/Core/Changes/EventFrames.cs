@@ -18,9 +18,15 @@ internal static class EventFrames
     {
         var buffer = output.GetSpan(MaxLength);
         var written = 0;
-        var fits = revision == 0
-            ? Utf8.TryWrite(buffer, $"event: change\ndata: ", out written)
-            : Utf8.TryWrite(buffer, CultureInfo.InvariantCulture, $"id: {revision}{mark}\nevent: change\ndata: ", out written);
+        var fits =
+            revision == 0
+                ? Utf8.TryWrite(buffer, $"event: change\ndata: ", out written)
+                : Utf8.TryWrite(
+                    buffer,
+                    CultureInfo.InvariantCulture,
+                    $"id: {revision}{mark}\nevent: change\ndata: ",
+                    out written
+                );
         Invariant.Holds(fits, "a number fits into the room for it");
         output.Advance(written);
     }

@@ -30,7 +30,7 @@ internal sealed class Feed : IDisposable
         var shaper = new RowShaper(hub.Tables);
         var enveloped = envelope is null ? null : new DebeziumEvents(filter, envelope, shaper);
         _hub = hub;
-_rows = withRows ? new SnapshotRows(filter, shaper, enveloped) : null;
+        _rows = withRows ? new SnapshotRows(filter, shaper, enveloped) : null;
         _events = enveloped ?? (IFeedEvents)new FeedEvents(filter, shaper);
         _cursor = new ChangeCursor(hub, filter, next, takesEvents: _events is IEventReceiver);
         hub.Add(this);
@@ -46,34 +46,36 @@ _rows = withRows ? new SnapshotRows(filter, shaper, enveloped) : null;
     public bool IsInsideTransaction => _events.IsInsideTransaction;
 
     /// <summary>Its phase, for metrics. Any thread may read it, and may see a slightly old value.</summary>
-    public FeedPhase Phase 
-{
-get
-{
-if (Next == 0)
-{
-return FeedPhase.InRows;
-}
+    public FeedPhase Phase
+    {
+        get
+        {
+            if (Next == 0)
+            {
+                return FeedPhase.InRows;
+            }
 
-if (_cursor.IsLive)
-{
-return FeedPhase.AtEnd;
-}
+            if (_cursor.IsLive)
+            {
+                return FeedPhase.AtEnd;
+            }
 
-return FeedPhase.Behind;
-}
-}
+            return FeedPhase.Behind;
+        }
+    }
 
     /// <summary>The first relevant revision that it has not processed, for metrics.</summary>
     /// <param name="applied">The newest revision.</param>
     /// <returns>The revision after <paramref name="applied"/> when there is none.</returns>
-    public long FirstUnseen(long applied) => Phase switch
-    {
-        FeedPhase.InRows => applied + 1, // The rows are as new as their view; later changes follow them.
-        FeedPhase.AtEnd when _cursor.FirstMarked is var first =>
-            first == 0 ? applied + 1 : Math.Min(first, applied + 1),
-        _ => Math.Min(Next, applied + 1),
-    };
+    public long FirstUnseen(long applied) =>
+        Phase switch
+        {
+            FeedPhase.InRows => applied + 1, // The rows are as new as their view; later changes follow them.
+            FeedPhase.AtEnd when _cursor.FirstMarked is var first => first == 0
+                ? applied + 1
+                : Math.Min(first, applied + 1),
+            _ => Math.Min(Next, applied + 1),
+        };
 
     /// <summary>The revision that must be retained for it to continue.</summary>
     public long Needed => _rows?.Revision ?? Next;
@@ -114,7 +116,10 @@ return FeedPhase.Behind;
     }
 
     private async ValueTask<FeedStep> ReadRowsAsync(
-        IFeedOutput output, SnapshotRows rows, CancellationToken cancellation)
+        IFeedOutput output,
+        SnapshotRows rows,
+        CancellationToken cancellation
+    )
     {
         await Task.Yield();
         using var permit = await _hub.AcquirePermitAsync(cancellation);

@@ -29,11 +29,11 @@ internal sealed class FeedEvents(ChangeFilter filter, RowShaper shaper) : IEvent
     public bool LacksMemory => _output.LacksMemory;
 
     /// <summary>Begins a slice.</summary>
-    public void Begin(IFeedOutput output) 
-{
-_output = output;
-_end = output.Written + SliceBytes;
-}
+    public void Begin(IFeedOutput output)
+    {
+        _output = output;
+        _end = output.Written + SliceBytes;
+    }
 
     /// <inheritdoc/>
     public bool Receive(RenderedEvent rendered) => _output.Write(rendered, filter);

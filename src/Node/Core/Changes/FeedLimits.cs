@@ -18,11 +18,12 @@ internal sealed record FeedLimits
     public required TimeSpan Stall { get; init; }
 
     /// <summary>The limits from a node's options.</summary>
-    public static FeedLimits Of(NodeOptions options) => new()
-    {
-        Readers = options.FeedReaders,
-        RecentBytes = options.FeedBuffer,
-        ProgressInterval = options.FeedProgress,
-        Stall = options.FeedStall,
-    };
+    public static FeedLimits Of(NodeOptions options) =>
+        new()
+        {
+            Readers = options.FeedReaders,
+            RecentBytes = options.FeedBuffer,
+            ProgressInterval = options.FeedProgress,
+            Stall = options.FeedStall,
+        };
 }

@@ -52,7 +52,12 @@ internal sealed class Interests
     /// <summary>
     /// Adds the readers that want a change to <paramref name="found"/>, even those that are already in it.
     /// </summary>
-    public void Find(ChangeOperation operation, ReadOnlySpan<byte> table, ReadOnlySpan<byte> key, List<Subscriber> found)
+    public void Find(
+        ChangeOperation operation,
+        ReadOnlySpan<byte> table,
+        ReadOnlySpan<byte> key,
+        List<Subscriber> found
+    )
     {
         _everyTable.Find(operation, key, found);
         if (_tables.Count > 0 && _tables.GetAlternateLookup<ReadOnlySpan<byte>>().TryGetValue(table, out var prefixes))
@@ -68,7 +73,8 @@ internal sealed class Interests
 
         public bool IsEmpty => _byLength.Count == 0;
 
-        public IEnumerable<Subscriber> All => _byLength.Values.SelectMany(same => same.Values).SelectMany(readers => readers);
+        public IEnumerable<Subscriber> All =>
+            _byLength.Values.SelectMany(same => same.Values).SelectMany(readers => readers);
 
         public void Add(Subscriber reader)
         {
@@ -89,9 +95,11 @@ internal sealed class Interests
         public bool Remove(Subscriber reader)
         {
             var prefix = reader.Filter.Prefix;
-            if (!_byLength.TryGetValue(prefix.Length, out var same)
+            if (
+                !_byLength.TryGetValue(prefix.Length, out var same)
                 || !same.TryGetValue(prefix, out var readers)
-                || !readers.Remove(reader))
+                || !readers.Remove(reader)
+            )
             {
                 return false;
             }
@@ -114,7 +122,12 @@ internal sealed class Interests
             for (var at = 0; at < _byLength.Count && _byLength.GetKeyAtIndex(at) <= key.Length; at++)
             {
                 var prefix = key[.._byLength.GetKeyAtIndex(at)];
-                if (_byLength.GetValueAtIndex(at).GetAlternateLookup<ReadOnlySpan<byte>>().TryGetValue(prefix, out var readers))
+                if (
+                    _byLength
+                        .GetValueAtIndex(at)
+                        .GetAlternateLookup<ReadOnlySpan<byte>>()
+                        .TryGetValue(prefix, out var readers)
+                )
                 {
                     foreach (var reader in readers)
                     {

@@ -47,8 +47,8 @@ internal sealed class RecentEvents(long maxBytes)
         {
             Array.Clear(_events);
             _first = next;
-_next = next;
-_bytes = 0;
+            _next = next;
+            _bytes = 0;
         }
     }
 

@@ -19,17 +19,16 @@ internal sealed class RenderedEvent
     private readonly int _data;
     private readonly HashSet<Subscriber>? _wantedBy;
 
-    private RenderedEvent(byte[] framed, int data, byte[] names, Piece[] pieces) 
-{
-_framed = framed;
-_data = data;
-_names = names;
-_pieces = pieces;
-}
+    private RenderedEvent(byte[] framed, int data, byte[] names, Piece[] pieces)
+    {
+        _framed = framed;
+        _data = data;
+        _names = names;
+        _pieces = pieces;
+    }
 
     private RenderedEvent(IEnumerable<Subscriber> wantedBy)
-        : this([], 0, [], []) =>
-        _wantedBy = [.. wantedBy];
+        : this([], 0, [], []) => _wantedBy = [.. wantedBy];
 
     /// <summary>
     /// Whether it is too large to cache. A reader that wants it reads it from the store, piece by piece.
@@ -87,14 +86,22 @@ _pieces = pieces;
         output.Write(ChangeJson.Tail);
     }
 
-    private bool Wants(ChangeFilter filter, in Piece piece) => filter.Wants(
-        piece.Kind,
-        _names.AsSpan(piece.Name, piece.TableLength),
-        _names.AsSpan(piece.Name + piece.TableLength, piece.KeyLength));
+    private bool Wants(ChangeFilter filter, in Piece piece) =>
+        filter.Wants(
+            piece.Kind,
+            _names.AsSpan(piece.Name, piece.TableLength),
+            _names.AsSpan(piece.Name + piece.TableLength, piece.KeyLength)
+        );
 
     /// <summary>The position of a change in the event, and of its table and key in the buffer of names.</summary>
     private readonly record struct Piece(
-        ChangeOperation Kind, byte TableLength, ushort KeyLength, int Name, int Start, int Length);
+        ChangeOperation Kind,
+        byte TableLength,
+        ushort KeyLength,
+        int Name,
+        int Start,
+        int Length
+    );
 
     /// <summary>Renders events, one after the other. Not thread-safe.</summary>
     /// <param name="mark">The suffix of a revision in a cursor.</param>
@@ -155,12 +162,20 @@ _pieces = pieces;
         private void Add(IChangeIterator iterator)
         {
             var start = _framed.WrittenCount;
-var name = _names.WrittenCount;
+            var name = _names.WrittenCount;
             _json.WriteChange(_framed, iterator, _shaper.Read(iterator));
             _names.Write(iterator.Table);
             _names.Write(iterator.Key);
-            _pieces.Add(new Piece(
-                iterator.Kind, (byte)iterator.Table.Length, (ushort)iterator.Key.Length, name, start, _framed.WrittenCount - start));
+            _pieces.Add(
+                new Piece(
+                    iterator.Kind,
+                    (byte)iterator.Table.Length,
+                    (ushort)iterator.Key.Length,
+                    name,
+                    start,
+                    _framed.WrittenCount - start
+                )
+            );
         }
 
         private void Clear()

@@ -22,7 +22,7 @@ internal sealed class RowShaper(Definitions tables)
     public (Row? Before, Row? After) Read(IChangeIterator change)
     {
         var before = change.ReadBefore();
-var after = change.ReadAfter();
+        var after = change.ReadAfter();
         return change.Rows is { } rows
             ? (Shape(rows, change.Table, change.Revision, before), Shape(rows, change.Table, change.Revision, after))
             : (before, after);
@@ -63,7 +63,8 @@ var after = change.ReadAfter();
         }
 
         // A dropped table's rows are deleted in the same revision as its definition, so also try the revision before.
-        var definition = rows.Get(SystemTables.Tables, table, Math.Max(revision, rows.OldestRevision))
+        var definition =
+            rows.Get(SystemTables.Tables, table, Math.Max(revision, rows.OldestRevision))
             ?? rows.Get(SystemTables.Tables, table, Math.Max(revision - 1, rows.OldestRevision));
         _at = revision;
         if (isSameTable && _defined == (definition?.Revision ?? 0))

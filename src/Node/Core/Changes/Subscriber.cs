@@ -64,8 +64,8 @@ internal sealed class Subscriber(ChangeFilter filter, Action? wake = null) : IVa
         lock (_marks)
         {
             _first = 0;
-_last = 0;
-_count = 0;
+            _last = 0;
+            _count = 0;
         }
     }
 
@@ -92,8 +92,8 @@ _count = 0;
     /// <param name="reached">The revision up to which the hub has published.</param>
     /// <param name="revisions">Cleared, and filled with the marked revisions if they were stored individually.</param>
     /// <returns>
-    /// The first revision that may be relevant; 0 for none. If <paramref name="revisions"/> is empty, any later one may be
-    /// relevant too.
+    /// The first revision that may be relevant; 0 for none. If <paramref name="revisions"/> is empty, any later one may
+    /// be relevant too.
     /// </returns>
     public long TakeMarks(long reached, List<long> revisions)
     {
@@ -163,6 +163,9 @@ _count = 0;
     ValueTaskSourceStatus IValueTaskSource.GetStatus(short token) => _source.GetStatus(token);
 
     void IValueTaskSource.OnCompleted(
-        Action<object?> continuation, object? state, short token, ValueTaskSourceOnCompletedFlags flags) =>
-        _source.OnCompleted(continuation, state, token, flags);
+        Action<object?> continuation,
+        object? state,
+        short token,
+        ValueTaskSourceOnCompletedFlags flags
+    ) => _source.OnCompleted(continuation, state, token, flags);
 }

@@ -13,7 +13,8 @@ public sealed class Freshness(TimeProvider time)
     private long _startedAt = Never;
 
     /// <summary>How far this replica is behind the leader at most; null while nothing is known.</summary>
-    public TimeSpan? Staleness => Volatile.Read(ref _startedAt) is not Never and var startedAt ? time.GetElapsedTime(startedAt) : null;
+    public TimeSpan? Staleness =>
+        Volatile.Read(ref _startedAt) is not Never and var startedAt ? time.GetElapsedTime(startedAt) : null;
 
     /// <summary>Records a read index that has been applied here.</summary>
     public void Record(ReadIndex applied)

@@ -17,7 +17,11 @@ public sealed class FreshnessRefresher : IAsyncDisposable
     /// <summary>Starts the background task.</summary>
     public FreshnessRefresher(ReadGate gate, Freshness freshness, TimeProvider time) =>
         _run = BackgroundTasks.RunAsync(
-            "freshness", OnFailure.Restart, stop => RunAsync(gate, freshness, time, stop), _stop.Token);
+            "freshness",
+            OnFailure.Restart,
+            stop => RunAsync(gate, freshness, time, stop),
+            _stop.Token
+        );
 
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()

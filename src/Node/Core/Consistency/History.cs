@@ -10,9 +10,10 @@ public readonly record struct History(ulong ClusterId, int Epoch)
     /// 1, and otherwise <c>@epoch-mark</c>. The mark is the upper half of the cluster id, which each restore draws
     /// again.
     /// </summary>
-    public string CursorMark => Epoch == 1
-        ? ""
-        : string.Create(System.Globalization.CultureInfo.InvariantCulture, $"@{Epoch}-{ClusterId >> 32:x8}");
+    public string CursorMark =>
+        Epoch == 1
+            ? ""
+            : string.Create(System.Globalization.CultureInfo.InvariantCulture, $"@{Epoch}-{ClusterId >> 32:x8}");
 
     /// <summary>The history as text for messages.</summary>
     public override string ToString() =>

@@ -153,8 +153,8 @@ internal sealed class Pace(LongReads threads, ReadLane lane = default)
     public bool ShouldYield => ++_rows % RowsBetweenChecks == 0 && IsLate;
 
     /// <summary>Like <see cref="ShouldYield"/>, after a step that may have taken long by itself.</summary>
-    public bool IsLate => threads.Milliseconds() - _end is > 0 and var late
-        && (!IsLong || threads.AnyWaits || late > Overtime);
+    public bool IsLate =>
+        threads.Milliseconds() - _end is > 0 and var late && (!IsLong || threads.AnyWaits || late > Overtime);
 
     /// <summary>Yields the thread, and continues with this read's next slice.</summary>
     /// <param name="aborted">Cancelled when the client no longer waits.</param>
@@ -170,8 +170,11 @@ internal sealed class Pace(LongReads threads, ReadLane lane = default)
     /// <summary>
     /// Returns to the thread pool when the read has ended, so that the connection's next request does not run here.
     /// </summary>
-    /// <remarks>An async method could finish on the pool before its caller awaits it, and the caller would keep the thread.</remarks>
-    public ConfiguredTaskAwaitable EndAsync() => Task.CompletedTask.ConfigureAwait(IsLong ? ConfigureAwaitOptions.ForceYielding : ConfigureAwaitOptions.None);
+    /// <remarks>
+    /// An async method could finish on the pool before its caller awaits it, and the caller would keep the thread.
+    /// </remarks>
+    public ConfiguredTaskAwaitable EndAsync() =>
+        Task.CompletedTask.ConfigureAwait(IsLong ? ConfigureAwaitOptions.ForceYielding : ConfigureAwaitOptions.None);
 
     /// <summary>The awaitable for the next slice.</summary>
     internal readonly struct NextSlice(Pace pace, long heldBytes) : ICriticalNotifyCompletion

@@ -12,26 +12,30 @@ public sealed class ReadGate(IReadIndex consensus, IStateMachine store, Freshnes
     /// <summary>Waits until the replica is fresh enough.</summary>
     /// <param name="requested">The requested freshness.</param>
     /// <param name="cancellation">Cancelled when the reader waits no longer.</param>
-    public ValueTask<ReadGateResult> OpenAsync(ReadFreshness requested, CancellationToken cancellation) => requested.Consistency switch
-    {
+    public ValueTask<ReadGateResult> OpenAsync(ReadFreshness requested, CancellationToken cancellation) =>
+        requested.Consistency switch
+        {
 #if CHAOS
-        ReadConsistency.Linearizable when Mutant.Is(Mutant.ReadWithoutBarrier) => new(ReadGateResult.Open),
+            ReadConsistency.Linearizable when Mutant.Is(Mutant.ReadWithoutBarrier) => new(ReadGateResult.Open),
 #endif
-        ReadConsistency.Local => new(ReadGateResult.Open),
-        ReadConsistency.Session => WaitForRevisionAsync(requested.SeenRevision, cancellation),
-        ReadConsistency.Bounded when freshness.Staleness is { } staleness && staleness <= requested.MaxStaleness => new(ReadGateResult.Open),
-        // A new confirmation also satisfies a bounded read, however long it takes, because it starts after the read
-        // did.
-        ReadConsistency.Bounded or ReadConsistency.Linearizable => ConfirmAsync(cancellation),
-        _ => throw new InvariantException($"unknown consistency {requested.Consistency}"),
-    };
+            ReadConsistency.Local => new(ReadGateResult.Open),
+            ReadConsistency.Session => WaitForRevisionAsync(requested.SeenRevision, cancellation),
+            ReadConsistency.Bounded when freshness.Staleness is { } staleness && staleness <= requested.MaxStaleness =>
+                new(ReadGateResult.Open),
+            // A new confirmation also satisfies a bounded read, however long it takes, because it starts after the read
+            // did.
+            ReadConsistency.Bounded or ReadConsistency.Linearizable => ConfirmAsync(cancellation),
+            _ => throw new InvariantException($"unknown consistency {requested.Consistency}"),
+        };
 
     /// <summary>Waits until a revision is applied here.</summary>
     public async ValueTask<ReadGateResult> WaitForRevisionAsync(long revision, CancellationToken cancellation)
     {
         try
         {
-            await (store.Applied.Revision >= revision ? default : consensus.WaitForRevisionAsync(revision, cancellation));
+            await (
+                store.Applied.Revision >= revision ? default : consensus.WaitForRevisionAsync(revision, cancellation)
+            );
             return ReadGateResult.Open;
         }
         catch (OperationCanceledException)

@@ -12,7 +12,11 @@ namespace RaftCluster.Node.Core.Consistency;
 /// <param name="time">The clock.</param>
 /// <param name="logger">Where it logs clients of an earlier cluster.</param>
 internal sealed partial class SessionHistory(
-    History cluster, IClusterStatus consensus, TimeProvider time, ILogger logger)
+    History cluster,
+    IClusterStatus consensus,
+    TimeProvider time,
+    ILogger logger
+)
 {
     /// <summary>The error for a client of an earlier cluster with the same members.</summary>
     private const string Earlier =
@@ -61,8 +65,10 @@ internal sealed partial class SessionHistory(
     public void WarnOfEarlierClient()
     {
         var before = Volatile.Read(ref _warnedAt);
-        if ((before == 0 || time.GetElapsedTime(before) > _betweenWarnings)
-            && Interlocked.CompareExchange(ref _warnedAt, time.GetTimestamp(), before) == before)
+        if (
+            (before == 0 || time.GetElapsedTime(before) > _betweenWarnings)
+            && Interlocked.CompareExchange(ref _warnedAt, time.GetTimestamp(), before) == before
+        )
         {
             LogEarlierClient(logger);
         }
@@ -71,8 +77,12 @@ internal sealed partial class SessionHistory(
     private History HistoryOf(ulong origin) =>
         origin == 0 ? cluster : cluster with { Epoch = MarkBit | (int)(origin >> 34) };
 
-    [LoggerMessage(33, LogLevel.Warning, "rejected a client of an earlier cluster with the same members: this cluster "
-        + "restarted with empty folders. Restart all clients of the earlier one, since its revisions, fences and lease "
-        + "ids mean other things here")]
+    [LoggerMessage(
+        33,
+        LogLevel.Warning,
+        "rejected a client of an earlier cluster with the same members: this cluster "
+            + "restarted with empty folders. Restart all clients of the earlier one, since its revisions, fences and lease "
+            + "ids mean other things here"
+    )]
     private static partial void LogEarlierClient(ILogger logger);
 }

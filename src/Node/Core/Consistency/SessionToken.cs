@@ -13,7 +13,9 @@ namespace RaftCluster.Node.Core.Consistency;
 /// The .NET client alone looks inside: it tells two histories apart by the first 12 or 17 characters.
 /// </summary>
 /// <param name="ClusterId">The cluster whose history is meant.</param>
-/// <param name="Epoch">Which history of that cluster: a restored backup starts another. See <see cref="SessionHistory"/>.</param>
+/// <param name="Epoch">
+/// Which history of that cluster: a restored backup starts another. See <see cref="SessionHistory"/>.
+/// </param>
 /// <param name="Revision">The last revision that was seen; 0 for none.</param>
 public readonly record struct SessionToken(ulong ClusterId, int Epoch, long Revision)
 {
@@ -32,12 +34,14 @@ public readonly record struct SessionToken(ulong ClusterId, int Epoch, long Revi
     {
         token = default;
         Span<byte> bytes = stackalloc byte[Length];
-        if (text.Length != TextLength
+        if (
+            text.Length != TextLength
             || text.ContainsAny(" \t\r\n=")
             || !Base64Url.IsValid(text)
             || !Base64Url.TryDecodeFromChars(text, bytes, out var written)
             || written != Length
-            || bytes[0] != Format)
+            || bytes[0] != Format
+        )
         {
             return false;
         }

@@ -17,26 +17,37 @@ internal static class WhileLeading
         IClusterStatus cluster,
         Func<long, CancellationToken, Task> serve,
         Action<StorageException> fail,
-        CancellationToken stop) =>
+        CancellationToken stop
+    ) =>
         BackgroundTasks.RunAsync(
-            $"{name}: terms", OnFailure.Restart, _ => FollowTermsAsync(name, cluster, serve, fail, stop), stop);
+            $"{name}: terms",
+            OnFailure.Restart,
+            _ => FollowTermsAsync(name, cluster, serve, fail, stop),
+            stop
+        );
 
     private static async Task FollowTermsAsync(
         string name,
         IClusterStatus cluster,
         Func<long, CancellationToken, Task> serve,
         Action<StorageException> fail,
-        CancellationToken stop)
+        CancellationToken stop
+    )
     {
         var term = 0L;
         while (!stop.IsCancellationRequested)
         {
             using var leadershipEnded = new CancellationTokenSource();
             var led = term;
-            var serving = led == 0
-                ? Task.CompletedTask
-                : BackgroundTasks.RunAsync(
-                    name, OnFailure.Restart, token => ServeAsync(serve, led, fail, token), leadershipEnded.Token);
+            var serving =
+                led == 0
+                    ? Task.CompletedTask
+                    : BackgroundTasks.RunAsync(
+                        name,
+                        OnFailure.Restart,
+                        token => ServeAsync(serve, led, fail, token),
+                        leadershipEnded.Token
+                    );
             try
             {
                 term = await cluster.WaitForLedTermAsync(term, stop).ConfigureAwait(false);
@@ -50,7 +61,11 @@ internal static class WhileLeading
     }
 
     private static async Task ServeAsync(
-        Func<long, CancellationToken, Task> serve, long term, Action<StorageException> fail, CancellationToken leadershipEnded)
+        Func<long, CancellationToken, Task> serve,
+        long term,
+        Action<StorageException> fail,
+        CancellationToken leadershipEnded
+    )
     {
         try
         {

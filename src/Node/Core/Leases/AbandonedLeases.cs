@@ -33,7 +33,10 @@ internal sealed class AbandonedLeases(IProposer consensus, TimeProvider time)
                 var earlier = _last;
                 var batch = _next;
                 _last = BackgroundTasks.RunJobAsync(
-                    "end of abandoned leases", () => ProposeAfterAsync(earlier, batch), () => Close(batch));
+                    "end of abandoned leases",
+                    () => ProposeAfterAsync(earlier, batch),
+                    () => Close(batch)
+                );
             }
 
             return _last;

@@ -33,7 +33,11 @@ internal sealed class LargeLeases(IProposer consensus, IStateMachine store, long
     /// <param name="maxCost">The maximum <see cref="EntryCost"/> of a step, and of the end.</param>
     /// <returns>Null when the lease can be ended now; otherwise the result to report for its end.</returns>
     public async ValueTask<Proposal?> TrimAsync(
-        long id, long term, CancellationToken cancellation, long maxCost = long.MaxValue)
+        long id,
+        long term,
+        CancellationToken cancellation,
+        long maxCost = long.MaxValue
+    )
     {
         // Concurrent puts can take a lease slightly beyond the budget.
         var maxMemory = budget + (budget / 8);
@@ -70,21 +74,27 @@ internal sealed class LargeLeases(IProposer consensus, IStateMachine store, long
     /// Adds the steps' rows to the result of the last entry. A rejection after the first step becomes unknown, because
     /// some rows were removed.
     /// </summary>
-    public Proposal Conclude(Proposal last) => last switch
-    {
-        _ when _removed == 0 => last,
-        Proposal.Done { Outcome: Outcome.Transacted { Results: [OperationResult.LeasesEnded ended] } outcome } done =>
-            done with { Outcome = outcome with { Results = [ended with { Rows = ended.Rows + _removed }] } },
-        Proposal.Accepted => last,
-        _ => new Proposal.Unknown("only some rows of the lease were removed"),
-    };
+    public Proposal Conclude(Proposal last) =>
+        last switch
+        {
+            _ when _removed == 0 => last,
+            Proposal.Done
+            {
+                Outcome: Outcome.Transacted { Results: [OperationResult.LeasesEnded ended] } outcome
+            } done => done with
+            {
+                Outcome = outcome with { Results = [ended with { Rows = ended.Rows + _removed }] },
+            },
+            Proposal.Accepted => last,
+            _ => new Proposal.Unknown("only some rows of the lease were removed"),
+        };
 
     /// <returns>Null when the lease's keys need no more than <paramref name="maxMemory"/>, and its rows fit.</returns>
     private Operation.TrimLease? NextStep(long id, long term, long maxMemory, long maxCost)
     {
         using var view = store.Read();
         var rows = ImmutableArray.CreateBuilder<RowName>();
-var memory = 0L;
+        var memory = 0L;
         var cost = maxCost < long.MaxValue ? new EntryCost(view, maxCost) : null;
         foreach (var row in view.RowsOfLease(id).Where(static row => row.Table != SystemTables.Locks))
         {

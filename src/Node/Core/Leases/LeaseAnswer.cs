@@ -3,9 +3,7 @@ namespace RaftCluster.Node.Core.Leases;
 /// <summary>The state of a lease, as the leader reports it.</summary>
 public abstract record LeaseAnswer
 {
-    private LeaseAnswer()
-    {
-    }
+    private LeaseAnswer() { }
 
     /// <summary>The lease is alive.</summary>
     /// <param name="Ttl">Its TTL: how long it lives without a keep-alive.</param>

@@ -13,10 +13,13 @@ internal readonly record struct DueLease(long Id, long Created)
     /// The operation that ends leases. It uses the form that older members can apply, unless a client has chosen one of
     /// the ids.
     /// </summary>
-    public static Operation.EndLeases End(List<DueLease> leases, long raftTerm) => new([.. leases.Select(static lease => lease.Id)], raftTerm)
-    {
-        Created = leases.TrueForAll(static lease => lease.Id == lease.Created) ? [] : [.. leases.Select(static lease => lease.Created)],
-    };
+    public static Operation.EndLeases End(List<DueLease> leases, long raftTerm) =>
+        new([.. leases.Select(static lease => lease.Id)], raftTerm)
+        {
+            Created = leases.TrueForAll(static lease => lease.Id == lease.Created)
+                ? []
+                : [.. leases.Select(static lease => lease.Created)],
+        };
 }
 
 /// <summary>
@@ -48,7 +51,12 @@ internal sealed class LeaseBook
     {
         if (!_leases.TryGetValue(id, out var known) || known.Created < created)
         {
-            _leases[id] = new Entry { Created = created, Ttl = ttl, Ends = now + ttl };
+            _leases[id] = new Entry
+            {
+                Created = created,
+                Ttl = ttl,
+                Ends = now + ttl,
+            };
             _due.Enqueue(id, now + ttl);
         }
     }
@@ -94,7 +102,8 @@ internal sealed class LeaseBook
         {
             // Rebuild the heap, because leases that end early would otherwise fill it until their expiry times.
             _due = new PriorityQueue<long, TimeSpan>(
-                _leases.Where(lease => !lease.Value.IsEnding).Select(lease => (lease.Key, lease.Value.Ends)));
+                _leases.Where(lease => !lease.Value.IsEnding).Select(lease => (lease.Key, lease.Value.Ends))
+            );
         }
 
         return true;
@@ -118,7 +127,12 @@ internal sealed class LeaseBook
     /// <summary>Moves a lease's expiry earlier, unless it was kept alive since it was added.</summary>
     public void Shorten(long id, long created, TimeSpan ends)
     {
-        if (_leases.TryGetValue(id, out var lease) && lease.Created == created && !lease.WasKeptAlive && ends < lease.Ends)
+        if (
+            _leases.TryGetValue(id, out var lease)
+            && lease.Created == created
+            && !lease.WasKeptAlive
+            && ends < lease.Ends
+        )
         {
             lease.Ends = ends;
             _due.Enqueue(id, ends);
@@ -163,7 +177,8 @@ internal sealed class LeaseBook
     public bool IsEnding(long id) => _leases.TryGetValue(id, out var lease) && lease.IsEnding;
 
     /// <summary>Whether a lease is still there, and still being ended.</summary>
-    public bool IsEnding(DueLease due) => _leases.TryGetValue(due.Id, out var lease) && lease.Created == due.Created && lease.IsEnding;
+    public bool IsEnding(DueLease due) =>
+        _leases.TryGetValue(due.Id, out var lease) && lease.Created == due.Created && lease.IsEnding;
 
     /// <summary>
     /// Returns the expired leases, and marks them as ending, so that they can't be kept alive any more.

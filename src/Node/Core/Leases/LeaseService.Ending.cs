@@ -31,7 +31,7 @@ public sealed partial class LeaseService
         await foreach (var lease in tenure.Postponed.Reader.ReadAllAsync(tenure.Cancellation).ConfigureAwait(false))
         {
             var steps = new LargeLeases(_consensus, _store, Budget);
-            for (var maxCost = long.MaxValue; IsEnding(tenure, lease);)
+            for (var maxCost = long.MaxValue; IsEnding(tenure, lease); )
             {
                 var response = await TryEndAsync(tenure, [lease], steps, maxCost).ConfigureAwait(false);
                 if (response is Proposal.NoRoom { MaxCost: { } allowedCost } && allowedCost / 2 < maxCost)
@@ -73,11 +73,12 @@ public sealed partial class LeaseService
     private List<List<DueLease>> Divide(List<DueLease> leases)
     {
         var groups = new List<List<DueLease>>();
-var memory = 0L;
+        var memory = 0L;
         using var view = _store.Read();
         foreach (var lease in leases)
         {
-            var leaseMemory = view.RowsOfLease(lease.Id).Take(LeaseRecord.MaximumRows)
+            var leaseMemory = view.RowsOfLease(lease.Id)
+                .Take(LeaseRecord.MaximumRows)
                 .Sum(static row => RemovalMemory.OfLeasedRow(row.Key.Length));
             if (groups.Count == 0 || memory + leaseMemory > LargeLeases.Step)
             {
@@ -142,8 +143,8 @@ var memory = 0L;
         var stopped = leases is [var alone]
             ? await steps.TrimAsync(alone.Id, tenure.Term, expiry.Token, maxCost).ConfigureAwait(false)
             : null;
-        var response = stopped
-            ?? await _consensus.ProposeAsync(end, Durability.Quorum, expiry.Token).ConfigureAwait(false);
+        var response =
+            stopped ?? await _consensus.ProposeAsync(end, Durability.Quorum, expiry.Token).ConfigureAwait(false);
         if (response is Proposal.Done)
         {
             lock (_gate)

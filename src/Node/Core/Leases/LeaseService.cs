@@ -44,13 +44,20 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
     /// <param name="consensus">The node's consensus.</param>
     /// <param name="store">The rows; the caller sets this service as their listener.</param>
     /// <param name="time">The clock. Leases use its monotonic timestamps; only shared rows use the time of day.</param>
-    /// <param name="fail">Ends the process when the rows can't be read; <see cref="IConsensus.Fail"/> when null.</param>
-    public LeaseService(IConsensus consensus, IStateMachine store, TimeProvider time, Action<StorageException>? fail = null)
+    /// <param name="fail">
+    /// Ends the process when the rows can't be read; <see cref="IConsensus.Fail"/> when null.
+    /// </param>
+    public LeaseService(
+        IConsensus consensus,
+        IStateMachine store,
+        TimeProvider time,
+        Action<StorageException>? fail = null
+    )
     {
         _consensus = consensus;
-_store = store;
-_time = time;
-_fail = fail ?? consensus.Fail;
+        _store = store;
+        _time = time;
+        _fail = fail ?? consensus.Fail;
         _origin = time.GetTimestamp();
         _timer = time.CreateTimer(_ => OnTimer(), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
     }
@@ -137,7 +144,10 @@ _fail = fail ?? consensus.Fail;
     public async ValueTask<bool> LeadsAsync(CancellationToken cancellation) =>
         await LoadedAsync(cancellation).ConfigureAwait(false) is not null;
 
-    /// <summary>Completes when a lease has ended or this node's leadership has; at once when it is not there or this node does not lead.</summary>
+    /// <summary>
+    /// Completes when a lease has ended or this node's leadership has; at once when it is not there or this node does
+    /// not lead.
+    /// </summary>
     public Task WhenEnded(long id)
     {
         lock (_gate)
@@ -280,9 +290,10 @@ _fail = fail ?? consensus.Fail;
     /// </summary>
     private bool Leads(Tenure tenure) => _tenure == tenure && _consensus.LedTerm == tenure.Term;
 
-    private LeaseAnswer Describe(Tenure tenure, long id) => tenure.Book.Find(id, Now) is { IsEnding: false } lease
-        ? new LeaseAnswer.Alive(lease.Term, lease.Ends > Now ? lease.Ends - Now : TimeSpan.Zero)
-        : Missing(tenure, id);
+    private LeaseAnswer Describe(Tenure tenure, long id) =>
+        tenure.Book.Find(id, Now) is { IsEnding: false } lease
+            ? new LeaseAnswer.Alive(lease.Term, lease.Ends > Now ? lease.Ends - Now : TimeSpan.Zero)
+            : Missing(tenure, id);
 
     private static LeaseAnswer Missing(Tenure tenure, long id) =>
         tenure.Book.IsEnding(id) ? new LeaseAnswer.Ending() : new LeaseAnswer.Absent();

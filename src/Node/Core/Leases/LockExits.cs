@@ -8,9 +8,7 @@ namespace RaftCluster.Node.Core.Leases;
 /// <summary>The outcome for a waiter that has stopped waiting for a lock.</summary>
 public abstract record LockExit
 {
-    private LockExit()
-    {
-    }
+    private LockExit() { }
 
     /// <summary>It is out of the queue.</summary>
     /// <param name="Revision">The revision at which that is true.</param>
@@ -79,8 +77,9 @@ public sealed class LockExits(IProposer consensus, IStateMachine store)
             try
             {
                 // They arrived at about the same time, with the same deadline.
-                await BackgroundTasks.RunJobAsync(
-                    "lock exit", () => LeaveAsync(name, leavers, leavers[^1].Cancellation)).ConfigureAwait(false);
+                await BackgroundTasks
+                    .RunJobAsync("lock exit", () => LeaveAsync(name, leavers, leavers[^1].Cancellation))
+                    .ConfigureAwait(false);
             }
             finally
             {
@@ -138,9 +137,16 @@ public sealed class LockExits(IProposer consensus, IStateMachine store)
 
             for (var at = 0; at < some.Length; at++)
             {
-                some[at].TrySetResult(done.Results[at] is OperationResult.LockHeld held
-                    ? new LockExit.Holds(new LockHolder(some[at].Owner, held.Lease, held.SinceMicros), held.Fence, done.Revision)
-                    : new LockExit.Left(done.Revision));
+                some[at]
+                    .TrySetResult(
+                        done.Results[at] is OperationResult.LockHeld held
+                            ? new LockExit.Holds(
+                                new LockHolder(some[at].Owner, held.Lease, held.SinceMicros),
+                                held.Fence,
+                                done.Revision
+                            )
+                            : new LockExit.Left(done.Revision)
+                    );
             }
         }
     }
@@ -160,9 +166,21 @@ public sealed class LockExits(IProposer consensus, IStateMachine store)
 
         var now = row is null ? LockRow.Free : LockRow.Read(row.Value.Span);
         var owners = leavers.Select(static leaver => leaver.Owner).ToHashSet(StringComparer.Ordinal);
-        var isSame = Condition.OnNumber(SystemTables.Locks, key, ConditionSubject.Revision, Comparison.Equal, row?.Revision ?? 0);
-        var end = new Operation.EndLeases([.. now.Waiters.Where(waiter => owners.Contains(waiter.Owner)).Select(static waiter => waiter.Lease)], Term: 0);
-        if (await ProposeAsync(new Transaction([], [isSame], [end], []), cancellation).ConfigureAwait(false) is not { } done)
+        var isSame = Condition.OnNumber(
+            SystemTables.Locks,
+            key,
+            ConditionSubject.Revision,
+            Comparison.Equal,
+            row?.Revision ?? 0
+        );
+        var end = new Operation.EndLeases(
+            [.. now.Waiters.Where(waiter => owners.Contains(waiter.Owner)).Select(static waiter => waiter.Lease)],
+            Term: 0
+        );
+        if (
+            await ProposeAsync(new Transaction([], [isSame], [end], []), cancellation).ConfigureAwait(false)
+            is not { } done
+        )
         {
             return true; // The caller reports their outcome as unknown.
         }
@@ -174,17 +192,23 @@ public sealed class LockExits(IProposer consensus, IStateMachine store)
 
         foreach (var leaver in leavers)
         {
-            leaver.TrySetResult(now.Holder is { } holder && holder.Owner == leaver.Owner
-                ? new LockExit.Holds(holder, now.Fence, done.Revision)
-                : new LockExit.Left(done.Revision));
+            leaver.TrySetResult(
+                now.Holder is { } holder && holder.Owner == leaver.Owner
+                    ? new LockExit.Holds(holder, now.Fence, done.Revision)
+                    : new LockExit.Left(done.Revision)
+            );
         }
 
         return true;
     }
 
     private async Task<Outcome.Transacted?> ProposeAsync(Transaction transaction, CancellationToken cancellation) =>
-        await consensus.ProposeAsync(EntryCodec.EncodeTransaction(transaction), Durability.Quorum, cancellation).ConfigureAwait(false)
-            is Proposal.Done { Outcome: Outcome.Transacted done } ? done : null;
+        await consensus
+            .ProposeAsync(EntryCodec.EncodeTransaction(transaction), Durability.Quorum, cancellation)
+            .ConfigureAwait(false)
+            is Proposal.Done { Outcome: Outcome.Transacted done }
+            ? done
+            : null;
 
     private sealed class Leaver(string owner, CancellationToken cancellation)
         : TaskCompletionSource<LockExit>(TaskCreationOptions.RunContinuationsAsynchronously)

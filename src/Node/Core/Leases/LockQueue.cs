@@ -7,9 +7,7 @@ namespace RaftCluster.Node.Core.Leases;
 /// <summary>The outcome of waiting for a lock.</summary>
 public abstract record LockTurn
 {
-    private LockTurn()
-    {
-    }
+    private LockTurn() { }
 
     /// <summary>It holds the lock now, and this node leads.</summary>
     /// <param name="Fence">The grant's fencing token.</param>
@@ -64,7 +62,9 @@ public sealed class LockQueue(LeaseService leases, IStateMachine store)
                 var lease = row.Waiters[position].Lease;
                 hold ??= await leases.HoldAsync(lease, cancellation).ConfigureAwait(false);
                 var before = position == 0 ? row.Holder!.Lease : row.Waiters[position - 1].Lease;
-                var next = await Task.WhenAny(leases.WhenEnded(before), leases.WhenEnded(lease)).WaitAsync(cancellation).ConfigureAwait(false);
+                var next = await Task.WhenAny(leases.WhenEnded(before), leases.WhenEnded(lease))
+                    .WaitAsync(cancellation)
+                    .ConfigureAwait(false);
                 await next.ConfigureAwait(false);
                 await Task.Yield();
             }
@@ -90,7 +90,12 @@ public sealed class LockQueue(LeaseService leases, IStateMachine store)
     }
 
     /// <summary>Reports a grant only after a keep-alive has confirmed that it still holds.</summary>
-    private async ValueTask<LockTurn> ConfirmAsync(LockRow row, LockHolder holder, long revision, CancellationToken cancellation) =>
+    private async ValueTask<LockTurn> ConfirmAsync(
+        LockRow row,
+        LockHolder holder,
+        long revision,
+        CancellationToken cancellation
+    ) =>
         await leases.KeepAliveAsync(holder.Lease, cancellation).ConfigureAwait(false) switch
         {
             LeaseAnswer.Alive alive => new LockTurn.Holds(row.Fence, holder.Lease, alive.Ttl, holder.Since, revision),

@@ -103,7 +103,11 @@ public sealed class LockVisits(IProposer consensus, LockQueue queue, TimeProvide
             Interlocked.Increment(ref _inGrace);
         }
 
-        BackgroundTasks.StartJob("abandoned lock request", () => RemoveAfterGraceAsync(visitor), () => LeaveToLease(visitor));
+        BackgroundTasks.StartJob(
+            "abandoned lock request",
+            () => RemoveAfterGraceAsync(visitor),
+            () => LeaveToLease(visitor)
+        );
     }
 
     private async Task RemoveAfterGraceAsync(Visitor visitor)

@@ -19,11 +19,19 @@ internal sealed partial class AddressAnnouncer : IAsyncDisposable
 
     private AddressAnnouncer(NodeOptions options, IClusterStatus consensus, TimeProvider time, ILogger log) =>
         _running = BackgroundTasks.RunAsync(
-            "address announcement", OnFailure.Restart, _ => RunAsync(options, consensus, time, log), _stopping.Token);
+            "address announcement",
+            OnFailure.Restart,
+            _ => RunAsync(options, consensus, time, log),
+            _stopping.Token
+        );
 
     /// <summary>Starts the announcement, which ends at once if the addresses are unchanged.</summary>
-    public static AddressAnnouncer Start(NodeOptions options, IClusterStatus consensus, TimeProvider time, ILogger log) =>
-        new(options, consensus, time, log);
+    public static AddressAnnouncer Start(
+        NodeOptions options,
+        IClusterStatus consensus,
+        TimeProvider time,
+        ILogger log
+    ) => new(options, consensus, time, log);
 
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
@@ -35,13 +43,18 @@ internal sealed partial class AddressAnnouncer : IAsyncDisposable
 
     private async Task RunAsync(NodeOptions options, IClusterStatus consensus, TimeProvider time, ILogger log)
     {
-        using var client = new MembersClient(options.Security, () => consensus.Status.Members.Select(member => member.Member));
+        using var client = new MembersClient(
+            options.Security,
+            () => consensus.Status.Members.Select(member => member.Member)
+        );
         try
         {
             string? lastReason = null;
             for (var pause = _firstPause; Differs(options, consensus); pause = Backoff.Next(pause, _maxPause))
             {
-                var known = consensus.Status.Members.Select(member => member.Member).Where(member => member.Id != options.Node);
+                var known = consensus
+                    .Status.Members.Select(member => member.Member)
+                    .Where(member => member.Id != options.Node);
                 foreach (var apiUrl in known.Select(member => member.Url).Append(options.Http))
                 {
                     var reply = await client.MoveAsync(apiUrl, options, _stopping.Token);
@@ -51,7 +64,9 @@ internal sealed partial class AddressAnnouncer : IAsyncDisposable
                         return;
                     }
 
-                    var why = reply is MembersReply.Refused rejected ? rejected.Reason : ((MembersReply.NotNow)reply).Reason;
+                    var why = reply is MembersReply.Refused rejected
+                        ? rejected.Reason
+                        : ((MembersReply.NotNow)reply).Reason;
                     if (why != lastReason)
                     {
                         lastReason = why;
@@ -69,12 +84,17 @@ internal sealed partial class AddressAnnouncer : IAsyncDisposable
     }
 
     private static bool Differs(NodeOptions options, IClusterStatus consensus) =>
-        consensus.Status.Members.Select(member => member.Member).FirstOrDefault(member => member.Id == options.Node) is { } known
+        consensus.Status.Members.Select(member => member.Member).FirstOrDefault(member => member.Id == options.Node)
+            is { } known
         && known != options.Self;
 
     [LoggerMessage(12, LogLevel.Information, "the members know node {Node} at {Url} and {Peer} now")]
     private static partial void LogMoved(ILogger log, string node, string url, string peer);
 
-    [LoggerMessage(13, LogLevel.Warning, "node {Node} could not announce its new addresses yet, and keeps trying: {Reason}")]
+    [LoggerMessage(
+        13,
+        LogLevel.Warning,
+        "node {Node} could not announce its new addresses yet, and keeps trying: {Reason}"
+    )]
     private static partial void LogNotYet(ILogger log, string node, string reason);
 }

@@ -16,10 +16,11 @@ internal sealed record MembersBody(
     [Described("Whether that entry is committed.")] bool Committed,
     [Described("All members, by id.")] IReadOnlyList<MemberBody> Members,
     [Described("Up to which version entries may be proposed: part of the same entry, and never lowered.")]
-    int StateVersion = 0,
+        int StateVersion = 0,
     [Described("Differs after a restore, a recovery, and a new start with the same members.", HexDigits = 16)]
-    string? HistoryId = null,
-    [Described("After a removal without a hand-over: which writes may be lost.")] string? Warning = null)
+        string? HistoryId = null,
+    [Described("After a removal without a hand-over: which writes may be lost.")] string? Warning = null
+)
 {
     /// <summary>Converts it to a configuration.</summary>
     /// <exception cref="InvalidDataException">A member is invalid.</exception>
@@ -43,32 +44,41 @@ internal sealed record MembersBody(
 internal sealed record MemberBody(
     string Id,
     [Described(Words = typeof(MemberRole))] string Role,
-    [Described("How it gets a vote: by itself when it has caught up, when role voter is requested, or not at all (a read replica).", Words = typeof(Promotion))]
-    string Promote,
+    [Described(
+        "How it gets a vote: by itself when it has caught up, when role voter is requested, or not at all (a read replica).",
+        Words = typeof(Promotion)
+    )]
+        string Promote,
     [Described("The base URL of its HTTP API: http://HOST:PORT, the host an IP address or a DNS name.")] string Url,
     [Described("Where it listens for the other nodes: HOST:PORT.")] string Peer,
     [Described("The last entry known to be on its disk.")] long? MatchIndex = null,
     [Described("How many entries it lacks.")] long? Lag = null,
     [Described("Milliseconds since it last responded to the leader; absent for never.")] long? LastContactMs = null,
     [Described("Its zone, for placed tables; absent until one is made or an operator states it.")] string? Zone = null,
-    [Described("Its share of the partitions of placed tables; absent as the zone is.")] int? Weight = null)
+    [Described("Its share of the partitions of placed tables; absent as the zone is.")] int? Weight = null
+)
 {
     /// <summary>Describes a member as the leader sees it.</summary>
-    public static MemberBody Of(MemberStatus status, long lastIndex) => new(
-        status.Member.Id,
-        MemberWords.Of(status.Configured.Role),
-        MemberWords.Of(status.Configured.Promotion),
-        Addresses.Format(status.Member.Url),
-        status.Member.Peer.ToString(),
-        status.MatchIndex,
-        status.MatchIndex is { } match ? Math.Max(0, lastIndex - match) : null,
-        (long?)status.LastContact?.TotalMilliseconds);
+    public static MemberBody Of(MemberStatus status, long lastIndex) =>
+        new(
+            status.Member.Id,
+            MemberWords.Of(status.Configured.Role),
+            MemberWords.Of(status.Configured.Promotion),
+            Addresses.Format(status.Member.Url),
+            status.Member.Peer.ToString(),
+            status.MatchIndex,
+            status.MatchIndex is { } match ? Math.Max(0, lastIndex - match) : null,
+            (long?)status.LastContact?.TotalMilliseconds
+        );
 
     /// <summary>Converts it to a member.</summary>
     /// <exception cref="InvalidDataException">A field is invalid.</exception>
     public ConfiguredMember ToMember() =>
-        NodeName.IsValid(Id) && Addresses.ReadUrl(Url, out var url) is null && Addresses.ReadPeer(Peer, out var peer) is null
-            && MemberWords.Role(Role) is { } role && MemberWords.Promotion(Promote) is { } promotion
+        NodeName.IsValid(Id)
+        && Addresses.ReadUrl(Url, out var url) is null
+        && Addresses.ReadPeer(Peer, out var peer) is null
+        && MemberWords.Role(Role) is { } role
+        && MemberWords.Promotion(Promote) is { } promotion
             ? new ConfiguredMember(new Member(Id, url, peer), role, promotion)
             : throw new InvalidDataException($"'{Id}' at '{Url}' and '{Peer}', {Role}, {Promote}, is no member");
 }
@@ -78,29 +88,32 @@ internal static class MemberWords
 {
     public static string Of(MemberRole role) => role == MemberRole.Voter ? "voter" : "learner";
 
-    public static string Of(Promotion promotion) => promotion switch
-    {
-        Consensus.Promotion.Auto => "auto",
-        Consensus.Promotion.Manual => "manual",
-        _ => "never",
-    };
+    public static string Of(Promotion promotion) =>
+        promotion switch
+        {
+            Consensus.Promotion.Auto => "auto",
+            Consensus.Promotion.Manual => "manual",
+            _ => "never",
+        };
 
     /// <returns>Null for another word.</returns>
-    public static MemberRole? Role(string word) => word switch
-    {
-        "voter" => MemberRole.Voter,
-        "learner" => MemberRole.Learner,
-        _ => null,
-    };
+    public static MemberRole? Role(string word) =>
+        word switch
+        {
+            "voter" => MemberRole.Voter,
+            "learner" => MemberRole.Learner,
+            _ => null,
+        };
 
     /// <returns>Null for another word.</returns>
-    public static Promotion? Promotion(string word) => word switch
-    {
-        "auto" => Consensus.Promotion.Auto,
-        "manual" => Consensus.Promotion.Manual,
-        "never" => Consensus.Promotion.Never,
-        _ => null,
-    };
+    public static Promotion? Promotion(string word) =>
+        word switch
+        {
+            "auto" => Consensus.Promotion.Auto,
+            "manual" => Consensus.Promotion.Manual,
+            "never" => Consensus.Promotion.Never,
+            _ => null,
+        };
 }
 
 /// <summary>The body of a node's request to join, or to change its addresses.</summary>
@@ -112,7 +125,8 @@ internal sealed record ProblemBody(string? Code, string? Detail, bool Retryable)
 [JsonSourceGenerationOptions(
     PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
     DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull,
-    RespectNullableAnnotations = true)]
+    RespectNullableAnnotations = true
+)]
 [JsonSerializable(typeof(MembersBody))]
 [JsonSerializable(typeof(JoinBody))]
 [JsonSerializable(typeof(ProblemBody))]

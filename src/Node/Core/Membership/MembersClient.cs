@@ -12,9 +12,7 @@ namespace RaftCluster.Node.Core.Membership;
 /// <summary>Another node's response to a membership request.</summary>
 internal abstract record MembersReply
 {
-    private MembersReply()
-    {
-    }
+    private MembersReply() { }
 
     /// <summary>The request succeeded, and these are the members.</summary>
     public sealed record Done(MembersBody Members) : MembersReply;
@@ -38,26 +36,38 @@ internal sealed class MembersClient(NodeSecurity security, Func<IEnumerable<Memb
 {
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(20);
 
-    private readonly HttpClient _http = new(security.Secure(
-        new SocketsHttpHandler
-        {
-            UseProxy = false,
-            UseCookies = false,
-            AllowAutoRedirect = false,
-            ConnectTimeout = TimeSpan.FromSeconds(2),
-        },
-        known))
-    { Timeout = _timeLimit };
+    private readonly HttpClient _http = new(
+        security.Secure(
+            new SocketsHttpHandler
+            {
+                UseProxy = false,
+                UseCookies = false,
+                AllowAutoRedirect = false,
+                ConnectTimeout = TimeSpan.FromSeconds(2),
+            },
+            known
+        )
+    )
+    {
+        Timeout = _timeLimit,
+    };
 
     /// <summary>
     /// Requests to become a member. It is idempotent: a node that is a member already gets the same response.
     /// </summary>
-    public Task<MembersReply> JoinAsync(Uri url, NodeOptions options, CancellationToken token) => SendAsync(
-        HttpMethod.Post,
-        url,
-        "/v1/members",
-        new JoinBody(options.Node, Addresses.Format(options.Http), options.Peer.ToString(), MemberWords.Of(options.Promote)),
-        token);
+    public Task<MembersReply> JoinAsync(Uri url, NodeOptions options, CancellationToken token) =>
+        SendAsync(
+            HttpMethod.Post,
+            url,
+            "/v1/members",
+            new JoinBody(
+                options.Node,
+                Addresses.Format(options.Http),
+                options.Peer.ToString(),
+                MemberWords.Of(options.Promote)
+            ),
+            token
+        );
 
     /// <summary>Lists the members.</summary>
     /// <param name="url">The node's API.</param>
@@ -67,17 +77,25 @@ internal sealed class MembersClient(NodeSecurity security, Func<IEnumerable<Memb
         SendAsync(HttpMethod.Get, url, $"/v1/members?wait={wait}", body: null, token);
 
     /// <summary>Changes this node's addresses in the membership.</summary>
-    public Task<MembersReply> MoveAsync(Uri url, NodeOptions options, CancellationToken token) => SendAsync(
-        HttpMethod.Patch,
-        url,
-        $"/v1/members/{options.Node}",
-        new JoinBody(Id: null, Addresses.Format(options.Http), options.Peer.ToString(), Promote: null),
-        token);
+    public Task<MembersReply> MoveAsync(Uri url, NodeOptions options, CancellationToken token) =>
+        SendAsync(
+            HttpMethod.Patch,
+            url,
+            $"/v1/members/{options.Node}",
+            new JoinBody(Id: null, Addresses.Format(options.Http), options.Peer.ToString(), Promote: null),
+            token
+        );
 
     /// <inheritdoc/>
     public void Dispose() => _http.Dispose();
 
-    private async Task<MembersReply> SendAsync(HttpMethod method, Uri url, string target, JoinBody? body, CancellationToken token)
+    private async Task<MembersReply> SendAsync(
+        HttpMethod method,
+        Uri url,
+        string target,
+        JoinBody? body,
+        CancellationToken token
+    )
     {
         try
         {
@@ -85,7 +103,9 @@ internal sealed class MembersClient(NodeSecurity security, Func<IEnumerable<Memb
             security.Authorize(request);
             if (body is not null)
             {
-                request.Content = new ByteArrayContent(JsonSerializer.SerializeToUtf8Bytes(body, MembersJson.Default.JoinBody));
+                request.Content = new ByteArrayContent(
+                    JsonSerializer.SerializeToUtf8Bytes(body, MembersJson.Default.JoinBody)
+                );
                 request.Content.Headers.ContentType = new MediaTypeHeaderValue("application/json");
             }
 
@@ -95,8 +115,10 @@ internal sealed class MembersClient(NodeSecurity security, Func<IEnumerable<Memb
                 ? Read(bytes)
                 : ReadFailure(url, response.StatusCode, bytes);
         }
-        catch (Exception lost) when (lost is HttpRequestException or SocketException or IOException
-            || (lost is OperationCanceledException && !token.IsCancellationRequested))
+        catch (Exception lost)
+            when (lost is HttpRequestException or SocketException or IOException
+                || (lost is OperationCanceledException && !token.IsCancellationRequested)
+            )
         {
             return new MembersReply.NotNow($"{Addresses.Format(url)} did not respond: {OneLine.Of(lost)}");
         }
@@ -132,7 +154,8 @@ internal sealed class MembersClient(NodeSecurity security, Func<IEnumerable<Memb
         var why = $"{Addresses.Format(url)} says {(int)status}{(problem?.Detail is { } detail ? $": {detail}" : "")}";
 
         // An unknown outcome is retried too, because joining is idempotent.
-        return (int)status >= 500 || problem is { Retryable: true } ? new MembersReply.NotNow(why)
+        return (int)status >= 500 || problem is { Retryable: true }
+            ? new MembersReply.NotNow(why)
             : new MembersReply.Refused(why, ByNode: problem?.Code is not null);
     }
 }

@@ -32,11 +32,14 @@ internal sealed class TableRouter(IStateMachine store)
     /// what the name means now.
     /// </returns>
     public Table? FindLeaderless(string name) =>
-        Newest().ByName.GetValueOrDefault(name) is { } table && !_droppedElsewhere.Contains(table.Created) ? table : null;
+        Newest().ByName.GetValueOrDefault(name) is { } table && !_droppedElsewhere.Contains(table.Created)
+            ? table
+            : null;
 
     /// <summary>Whether this node has applied the drop of a table without a leader.</summary>
     /// <param name="created">The revision that created the table.</param>
-    public bool IsGone(long created) => Newest() is var cache
+    public bool IsGone(long created) =>
+        Newest() is var cache
         && created <= cache.Revision
         && !cache.ByRevision.ContainsKey(created)
         && (cache.Version > 0 || !IsDefined(created));
@@ -88,7 +91,8 @@ internal sealed class TableRouter(IStateMachine store)
             version,
             rows.Position.Revision,
             tables.ToFrozenDictionary(table => table.Name, StringComparer.Ordinal),
-            tables.ToFrozenDictionary(table => table.Created));
+            tables.ToFrozenDictionary(table => table.Created)
+        );
         Volatile.Write(ref _cache, cache);
         return cache;
     }
@@ -99,11 +103,15 @@ internal sealed class TableRouter(IStateMachine store)
             : Definitions.Read(Encoding.UTF8.GetString(row.Key.Span), row);
 
     private sealed record Known(
-        long Version, long Revision, FrozenDictionary<string, Table> ByName, FrozenDictionary<long, Table> ByRevision)
+        long Version,
+        long Revision,
+        FrozenDictionary<string, Table> ByName,
+        FrozenDictionary<long, Table> ByRevision
+    )
     {
         public Table[] Placed { get; } = [.. ByName.Values.Where(table => table.Definition.Leaderless!.Partitions > 0)];
 
         public Table[] FullyReplicated { get; } =
-            [.. ByName.Values.Where(table => table.Definition.Leaderless!.Partitions == 0)];
+        [.. ByName.Values.Where(table => table.Definition.Leaderless!.Partitions == 0)];
     }
 }

@@ -25,33 +25,31 @@ internal sealed record Column(string Name, ColumnType Type, bool Nullable, Colum
     /// <summary>
     /// Returns what is wrong with a name, or null. Colons are forbidden because one ends the name in a filter.
     /// </summary>
-    public static string? CheckName(string name) 
-{
-if (name.Length == 0)
-{
-return "is empty";
-}
+    public static string? CheckName(string name)
+    {
+        if (name.Length == 0)
+        {
+            return "is empty";
+        }
 
-if (Encoding.UTF8.GetByteCount(name) > MaxNameLength)
-{
-return $"has more than {MaxNameLength} bytes";
-}
+        if (Encoding.UTF8.GetByteCount(name) > MaxNameLength)
+        {
+            return $"has more than {MaxNameLength} bytes";
+        }
 
-if (name.Contains(':', StringComparison.Ordinal) || name.Any(char.IsControl))
-{
-return "has a colon or a control character";
-}
+        if (name.Contains(':', StringComparison.Ordinal) || name.Any(char.IsControl))
+        {
+            return "has a colon or a control character";
+        }
 
-return null;
-}
+        return null;
+    }
 }
 
 /// <summary>The value of a column in a new row that omits it.</summary>
 internal abstract record ColumnDefault
 {
-    private ColumnDefault()
-    {
-    }
+    private ColumnDefault() { }
 
     /// <summary>The leader's time: <c>2026-11-22T21:45:00.123456Z</c>.</summary>
     public sealed record Now : ColumnDefault;

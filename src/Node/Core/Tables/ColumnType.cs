@@ -33,40 +33,43 @@ internal static class ColumnTypes
     }
 
     /// <summary>Whether a value that starts with this token has the type. Null has no type.</summary>
-    public static bool Accepts(this ColumnType type, JsonTokenType token) => (type, token) switch
-    {
-        (_, JsonTokenType.Null) => false,
-        (ColumnType.Any, _) => true,
-        (ColumnType.String, JsonTokenType.String) => true,
-        (ColumnType.Number, JsonTokenType.Number) => true,
-        (ColumnType.Boolean, JsonTokenType.True or JsonTokenType.False) => true,
-        (ColumnType.Object, JsonTokenType.StartObject) => true,
-        (ColumnType.Array, JsonTokenType.StartArray) => true,
-        _ => false,
-    };
+    public static bool Accepts(this ColumnType type, JsonTokenType token) =>
+        (type, token) switch
+        {
+            (_, JsonTokenType.Null) => false,
+            (ColumnType.Any, _) => true,
+            (ColumnType.String, JsonTokenType.String) => true,
+            (ColumnType.Number, JsonTokenType.Number) => true,
+            (ColumnType.Boolean, JsonTokenType.True or JsonTokenType.False) => true,
+            (ColumnType.Object, JsonTokenType.StartObject) => true,
+            (ColumnType.Array, JsonTokenType.StartArray) => true,
+            _ => false,
+        };
 
     /// <summary>Whether a value has the type. Null has no type.</summary>
     public static bool Accepts(this ColumnType type, in JsonElement value) => type.Accepts(TokenOf(value.ValueKind));
 
     /// <summary>Names a value's type, for an error message.</summary>
-    public static string Describe(in JsonElement value) => value.ValueKind switch
-    {
-        JsonValueKind.String => "a string",
-        JsonValueKind.Number => "a number",
-        JsonValueKind.True or JsonValueKind.False => "a boolean",
-        JsonValueKind.Object => "an object",
-        JsonValueKind.Array => "an array",
-        _ => "null",
-    };
+    public static string Describe(in JsonElement value) =>
+        value.ValueKind switch
+        {
+            JsonValueKind.String => "a string",
+            JsonValueKind.Number => "a number",
+            JsonValueKind.True or JsonValueKind.False => "a boolean",
+            JsonValueKind.Object => "an object",
+            JsonValueKind.Array => "an array",
+            _ => "null",
+        };
 
-    private static JsonTokenType TokenOf(JsonValueKind kind) => kind switch
-    {
-        JsonValueKind.String => JsonTokenType.String,
-        JsonValueKind.Number => JsonTokenType.Number,
-        JsonValueKind.True => JsonTokenType.True,
-        JsonValueKind.False => JsonTokenType.False,
-        JsonValueKind.Object => JsonTokenType.StartObject,
-        JsonValueKind.Array => JsonTokenType.StartArray,
-        _ => JsonTokenType.Null,
-    };
+    private static JsonTokenType TokenOf(JsonValueKind kind) =>
+        kind switch
+        {
+            JsonValueKind.String => JsonTokenType.String,
+            JsonValueKind.Number => JsonTokenType.Number,
+            JsonValueKind.True => JsonTokenType.True,
+            JsonValueKind.False => JsonTokenType.False,
+            JsonValueKind.Object => JsonTokenType.StartObject,
+            JsonValueKind.Array => JsonTokenType.StartArray,
+            _ => JsonTokenType.Null,
+        };
 }

@@ -60,11 +60,13 @@ internal static class DefaultMistakes
 
         foreach (var (at, column) in columns.EnumerateArray().Index())
         {
-            if (!column.TryGetProperty("default", out var defaultValue)
+            if (
+                !column.TryGetProperty("default", out var defaultValue)
                 || defaultValue.ValueKind != JsonValueKind.String
                 || defaultValue.GetString() is not { } word
                 || word is "now" or "uuid" or "null"
-                || IsStoredDefault(stored, column.GetProperty("name").GetString()!, defaultValue))
+                || IsStoredDefault(stored, column.GetProperty("name").GetString()!, defaultValue)
+            )
             {
                 continue;
             }
@@ -94,7 +96,10 @@ internal static class DefaultMistakes
     }
 
     private static bool IsStoredDefault(TableDefinition? stored, string name, JsonElement defaultValue) =>
-        stored is { IsFree: false } && stored.Columns.Any(column =>
-            column.Name == name && column.Default is ColumnDefault.Constant constant
-            && constant.Json.AsSpan().SequenceEqual(JsonText.Of(defaultValue)));
+        stored is { IsFree: false }
+        && stored.Columns.Any(column =>
+            column.Name == name
+            && column.Default is ColumnDefault.Constant constant
+            && constant.Json.AsSpan().SequenceEqual(JsonText.Of(defaultValue))
+        );
 }

@@ -31,9 +31,12 @@ internal static class DefinitionChange
 
         if (before.IsFree != requested.IsFree)
         {
-            return new Fault("columns", before.IsFree
-                ? "can't be given to a table whose rows are any JSON objects: make a new table"
-                : "can't be dropped altogether: make a new table, whose rows are any JSON objects");
+            return new Fault(
+                "columns",
+                before.IsFree
+                    ? "can't be given to a table whose rows are any JSON objects: make a new table"
+                    : "can't be dropped altogether: make a new table, whose rows are any JSON objects"
+            );
         }
 
         if (requested.IsFree)
@@ -49,9 +52,10 @@ internal static class DefinitionChange
         {
             var column = requested.Columns[at];
             var index = before.IndexOf(column.Name);
-            var error = index < 0
-                ? Add(column, out column)
-                : Change(before.Columns[index], column, storesByMergeRules, out column);
+            var error =
+                index < 0
+                    ? Add(column, out column)
+                    : Change(before.Columns[index], column, storesByMergeRules, out column);
             if (error is not null)
             {
                 return error.In(JsonPaths.Member("", requested.Columns[at].Name));
@@ -69,7 +73,10 @@ internal static class DefinitionChange
         result = added with { Earlier = (added.Default as ColumnDefault.Constant)?.Json };
         return result.Nullable || result.Earlier is not null
             ? null
-            : new Fault("", "is new and has nothing for the rows that are there: it must be nullable, or have a constant default");
+            : new Fault(
+                "",
+                "is new and has nothing for the rows that are there: it must be nullable, or have a constant default"
+            );
     }
 
     private static Fault? Change(Column before, Column requested, bool storesByMergeRules, out Column result)
@@ -77,12 +84,18 @@ internal static class DefinitionChange
         result = requested with { Earlier = before.Earlier };
         if (before.Type != requested.Type && requested.Type != ColumnType.Any)
         {
-            return new Fault("", $"can't become {requested.Type.Name()}: it is {before.Type.Name()}, and can only become any");
+            return new Fault(
+                "",
+                $"can't become {requested.Type.Name()}: it is {before.Type.Name()}, and can only become any"
+            );
         }
 
         if (before.Merge != requested.Merge && storesByMergeRules)
         {
-            return new Fault("", $"can't be merged as {requested.Merge.Name()}: it is {before.Merge.Name()}, and the rows are kept by that");
+            return new Fault(
+                "",
+                $"can't be merged as {requested.Merge.Name()}: it is {before.Merge.Name()}, and the rows are kept by that"
+            );
         }
 
         return before.Nullable && !requested.Nullable

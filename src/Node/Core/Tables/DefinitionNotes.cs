@@ -26,7 +26,8 @@ internal sealed record DefinitionNotes(ImmutableArray<string> Kept, ImmutableArr
             kept.Add("sites");
             warnings.Add(
                 $"the table is still shared among {string.Join(", ", after.Sites)}, so its writes and deletes reach "
-                + "all of them. To end that, state \"sites\":[]");
+                    + "all of them. To end that, state \"sites\":[]"
+            );
         }
 
         if (!request.HasSites && after.Sites.IsEmpty && before is { Sites.IsEmpty: false })
@@ -48,7 +49,8 @@ internal sealed record DefinitionNotes(ImmutableArray<string> Kept, ImmutableArr
         {
             warnings.Add(
                 "n is the number of voters, so every voter has all rows and other members have none. To place a table "
-                + "on any members, state partitions too");
+                    + "on any members, state partitions too"
+            );
         }
 
         if (!request.HasTtl && before?.Leaderless?.TtlMs > 0)

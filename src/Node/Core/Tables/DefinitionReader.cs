@@ -33,7 +33,8 @@ internal static class DefinitionReader
             reader.Fail(
                 name,
                 "can't be defined for kv, whose rows are bytes of any kind under any keys: "
-                + "only maxRows and maxBytes can");
+                    + "only maxRows and maxBytes can"
+            );
         }
 
         if (reader.Has("history"))
@@ -59,20 +60,25 @@ internal static class DefinitionReader
             Homes = reader.Parse<ImmutableArray<TableHome>>("home", HomeDefinition.Read, []),
         };
         reader.End();
-        return reader.Fault ?? SitesDefinition.Check(definition) ?? HomeDefinition.Check(definition)
-            ?? MergeDefinition.Check(definition) ?? LeaderlessDefinition.Check(definition, conflicts);
+        return reader.Fault
+            ?? SitesDefinition.Check(definition)
+            ?? HomeDefinition.Check(definition)
+            ?? MergeDefinition.Check(definition)
+            ?? LeaderlessDefinition.Check(definition, conflicts);
     }
 
     /// <summary>Reads a default. JSON null means no default.</summary>
-    public static ColumnDefault? ReadDefault(JsonElement json) => json.ValueKind switch
-    {
-        JsonValueKind.Null => null,
-        JsonValueKind.String when json.ValueEquals("now") => new ColumnDefault.Now(),
-        JsonValueKind.String when json.ValueEquals("uuid") => new ColumnDefault.Uuid(),
-        JsonValueKind.Object when json.GetPropertyCount() == 1 && json.TryGetProperty("constant", out var constant) =>
-            new ColumnDefault.Constant(JsonText.Of(constant)),
-        _ => new ColumnDefault.Constant(JsonText.Of(json)),
-    };
+    public static ColumnDefault? ReadDefault(JsonElement json) =>
+        json.ValueKind switch
+        {
+            JsonValueKind.Null => null,
+            JsonValueKind.String when json.ValueEquals("now") => new ColumnDefault.Now(),
+            JsonValueKind.String when json.ValueEquals("uuid") => new ColumnDefault.Uuid(),
+            JsonValueKind.Object
+                when json.GetPropertyCount() == 1 && json.TryGetProperty("constant", out var constant) =>
+                new ColumnDefault.Constant(JsonText.Of(constant)),
+            _ => new ColumnDefault.Constant(JsonText.Of(json)),
+        };
 
     private static Fault? ReadColumns(JsonElement json, out ImmutableArray<Column> columns)
     {
@@ -138,13 +144,19 @@ internal static class DefinitionReader
                 {
                     return column.Type.Accepts(value.RootElement)
                         ? null
-                        : new Fault("default", $"is {ColumnTypes.Describe(value.RootElement)}, but the column is of type {column.Type.Name()}");
+                        : new Fault(
+                            "default",
+                            $"is {ColumnTypes.Describe(value.RootElement)}, but the column is of type {column.Type.Name()}"
+                        );
                 }
 
             default:
                 return column.Type is ColumnType.String or ColumnType.Any
                     ? null
-                    : new Fault("default", $"is a string when it is settled, but the column is of type {column.Type.Name()}");
+                    : new Fault(
+                        "default",
+                        $"is a string when it is settled, but the column is of type {column.Type.Name()}"
+                    );
         }
     }
 
@@ -165,13 +177,18 @@ internal static class DefinitionReader
         type = ColumnTypes.TryParse(text, out var known) ? known : null;
         return type is not null
             ? null
-            : new Fault("", $"is one of {string.Join(", ", ColumnTypes.Names)}{NearestName.Hint(text ?? "", ColumnTypes.Names)}");
+            : new Fault(
+                "",
+                $"is one of {string.Join(", ", ColumnTypes.Names)}{NearestName.Hint(text ?? "", ColumnTypes.Names)}"
+            );
     }
 
     private static Fault? ReadLimit(JsonElement json, out long? limit)
     {
         limit = WholeNumber.Of(json);
-        return json.ValueKind == JsonValueKind.Null || limit >= 0 ? null : new Fault("", "is an integer from 0, or null for no limit");
+        return json.ValueKind == JsonValueKind.Null || limit >= 0
+            ? null
+            : new Fault("", "is an integer from 0, or null for no limit");
     }
 
     private static Fault? ReadKey(JsonElement json, out TableKey key)

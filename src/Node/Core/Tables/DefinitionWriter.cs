@@ -25,20 +25,22 @@ internal static class DefinitionWriter
         Write(json, definition, Form.Listed);
 
     /// <summary>The form that is sent to other sites.</summary>
-    public static byte[] Told(TableDefinition definition) => JsonText.Write(json =>
-    {
-        json.WriteStartObject();
-        Write(json, definition, Form.Told);
-        json.WriteEndObject();
-    });
+    public static byte[] Told(TableDefinition definition) =>
+        JsonText.Write(json =>
+        {
+            json.WriteStartObject();
+            Write(json, definition, Form.Told);
+            json.WriteEndObject();
+        });
 
     /// <summary>The form that is stored in <c>$tables</c>. The same definition always gives the same bytes.</summary>
-    public static byte[] Stored(TableDefinition definition) => JsonText.Write(json =>
-    {
-        json.WriteStartObject();
-        Write(json, definition, Form.Stored);
-        json.WriteEndObject();
-    });
+    public static byte[] Stored(TableDefinition definition) =>
+        JsonText.Write(json =>
+        {
+            json.WriteStartObject();
+            Write(json, definition, Form.Stored);
+            json.WriteEndObject();
+        });
 
     private static void Write(Utf8JsonWriter json, TableDefinition definition, Form form)
     {
@@ -109,10 +111,12 @@ internal static class DefinitionWriter
     private static void Write(Utf8JsonWriter json, ColumnDefault.Constant constant, Form form)
     {
         using var value = JsonDocument.Parse(constant.Json, StrictJson.Options);
-        var isPlain = DefinitionReader.ReadDefault(value.RootElement) is ColumnDefault.Constant read
+        var isPlain =
+            DefinitionReader.ReadDefault(value.RootElement) is ColumnDefault.Constant read
             && read.Json.AsSpan().SequenceEqual(constant.Json);
         // A definition that a caller has read must be accepted for a new table too.
-        var isRejected = form is Form.Shown or Form.Listed
+        var isRejected =
+            form is Form.Shown or Form.Listed
             && value.RootElement.ValueKind == JsonValueKind.String
             && DefaultMistakes.IsRejected(value.RootElement.GetString()!);
         if (isPlain && !isRejected)

@@ -17,8 +17,12 @@ internal sealed class Definitions
 
     private static readonly FrozenDictionary<string, Table> _builtIn = new[]
     {
-        Table.KeyValue, Table.BuiltIn(SystemTables.Tables), Table.BuiltIn(SystemTables.Leases), Table.BuiltIn(SystemTables.Locks),
-        Table.BuiltIn(SystemTables.Tokens), Table.BuiltIn(SystemTables.Devices),
+        Table.KeyValue,
+        Table.BuiltIn(SystemTables.Tables),
+        Table.BuiltIn(SystemTables.Leases),
+        Table.BuiltIn(SystemTables.Locks),
+        Table.BuiltIn(SystemTables.Tokens),
+        Table.BuiltIn(SystemTables.Devices),
     }.ToFrozenDictionary(table => table.Name, StringComparer.Ordinal);
 
     private readonly ConcurrentDictionary<string, Table> _cache = new(StringComparer.Ordinal);
@@ -63,9 +67,9 @@ internal sealed class Definitions
         FindDefined(rows, name, revision) ?? _builtIn.GetValueOrDefault(name);
 
     /// <summary>All tables that were defined as of a revision.</summary>
-    public IEnumerable<Table> All(IRowReader rows, long revision) => rows
-        .Range(SystemTables.Tables, KeyRange.All, revision)
-        .Select(row => Of(Encoding.UTF8.GetString(row.Key.Span), row, rows));
+    public IEnumerable<Table> All(IRowReader rows, long revision) =>
+        rows.Range(SystemTables.Tables, KeyRange.All, revision)
+            .Select(row => Of(Encoding.UTF8.GetString(row.Key.Span), row, rows));
 
     /// <summary>The table that a row of <see cref="SystemTables.Tables"/> defines.</summary>
     /// <param name="name">The table's name.</param>

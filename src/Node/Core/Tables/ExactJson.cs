@@ -51,6 +51,9 @@ internal static class ExactJson
     public static string? TextOf(long id) => id > MaxExactInteger ? id.ToString(CultureInfo.InvariantCulture) : null;
 
     /// <summary>The members that <see cref="WriteId"/> writes, for JSON that is built as a string.</summary>
-    public static string OfId(string name, long id) => string.Create(
-        CultureInfo.InvariantCulture, $"\"{name}\":{id}{(id > MaxExactInteger ? $",\"{name}Text\":\"{id}\"" : "")}");
+    public static string OfId(string name, long id) =>
+        string.Create(
+            CultureInfo.InvariantCulture,
+            $"\"{name}\":{id}{(id > MaxExactInteger ? $",\"{name}Text\":\"{id}\"" : "")}"
+        );
 }

@@ -14,7 +14,11 @@ internal static class HiddenColumns
 
     /// <summary>The warnings for a change of a table's definition.</summary>
     public static IEnumerable<string> WarningsOf(
-        IRowReader rows, string table, TableDefinition? before, TableDefinition after)
+        IRowReader rows,
+        string table,
+        TableDefinition? before,
+        TableDefinition after
+    )
     {
         if (before is null || before.IsFree || after.IsFree)
         {

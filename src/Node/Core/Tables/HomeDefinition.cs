@@ -34,15 +34,23 @@ internal static class HomeDefinition
         homes = [];
         if (json.ValueKind != JsonValueKind.Object || json.GetPropertyCount() is 0 or > MaxHomes)
         {
-            return new Fault("", $"is an object of up to {MaxHomes} beginnings of keys, each with its site: {{\"eu/\":\"eu\",\"\":\"us\"}}");
+            return new Fault(
+                "",
+                $"is an object of up to {MaxHomes} beginnings of keys, each with its site: {{\"eu/\":\"eu\",\"\":\"us\"}}"
+            );
         }
 
         var read = ImmutableArray.CreateBuilder<TableHome>();
         foreach (var member in json.EnumerateObject())
         {
-            var (site, turn, from) = member.Value.ValueKind == JsonValueKind.Object
-                ? (member.Value.TryGetProperty("site", out var name) ? name : default, TurnOf(member.Value), TextIn(member.Value, "from"))
-                : (member.Value, 1, null);
+            var (site, turn, from) =
+                member.Value.ValueKind == JsonValueKind.Object
+                    ? (
+                        member.Value.TryGetProperty("site", out var name) ? name : default,
+                        TurnOf(member.Value),
+                        TextIn(member.Value, "from")
+                    )
+                    : (member.Value, 1, null);
             if (site.ValueKind != JsonValueKind.String || !NodeName.IsValid(site.GetString()!))
             {
                 return new Fault(JsonPaths.Member("", member.Name), $"is not a valid site name: {NodeName.Form}");
@@ -65,26 +73,29 @@ internal static class HomeDefinition
         }
 
         if (definition.Leaderless is not null)
-{
-return null;
-}
+        {
+            return null;
+        }
 
-if (definition.Sites.IsEmpty)
-{
-return new Fault("conflicts", "can't be home in a table that is not shared: its leader orders all writes");
-}
+        if (definition.Sites.IsEmpty)
+        {
+            return new Fault("conflicts", "can't be home in a table that is not shared: its leader orders all writes");
+        }
 
-if (definition.Homes.All(static home => home.Prefix.Length > 0))
-{
-return new Fault("home", "says nothing of all other keys: add \"\":\"SITE\"");
-}
+        if (definition.Homes.All(static home => home.Prefix.Length > 0))
+        {
+            return new Fault("home", "says nothing of all other keys: add \"\":\"SITE\"");
+        }
 
-if (definition.Homes.FirstOrDefault(home => !definition.Sites.Contains(home.Site)) is { } unknownSite)
-{
-return new Fault(JsonPaths.Member("home", unknownSite.Prefix), $"is none of the table's sites: {string.Join(", ", definition.Sites)}");
-}
+        if (definition.Homes.FirstOrDefault(home => !definition.Sites.Contains(home.Site)) is { } unknownSite)
+        {
+            return new Fault(
+                JsonPaths.Member("home", unknownSite.Prefix),
+                $"is none of the table's sites: {string.Join(", ", definition.Sites)}"
+            );
+        }
 
-return null;
+        return null;
     }
 
     /// <summary>Validates a requested change of the homes, and computes the homes to store.</summary>
@@ -94,7 +105,13 @@ return null;
     /// <param name="isForced">Whether to take homes away from a lost site.</param>
     /// <param name="homes">The homes to store.</param>
     /// <returns>Why the change is not possible; null if it is.</returns>
-    public static Fault? Decide(TableDefinition? before, TableDefinition requested, string? localSite, bool isForced, out ImmutableArray<TableHome> homes)
+    public static Fault? Decide(
+        TableDefinition? before,
+        TableDefinition requested,
+        string? localSite,
+        bool isForced,
+        out ImmutableArray<TableHome> homes
+    )
     {
         homes = requested.Homes;
         if (requested.Conflicts != ConflictRule.Home)
@@ -124,7 +141,8 @@ return null;
             {
                 return new Fault(
                     JsonPaths.Member("home", home.Prefix),
-                    "can't move until this site has synchronized with all others. If they can't be reached, " + AddForce);
+                    "can't move until this site has synchronized with all others. If they can't be reached, " + AddForce
+                );
             }
 
             if (currentSite != localSite && !isForced)
@@ -132,7 +150,8 @@ return null;
                 return new Fault(
                     JsonPaths.Member("home", home.Prefix),
                     $"is written at {currentSite}, which alone can give it away: change it there. If that site is lost "
-                    + $"for good, {AddForce}");
+                        + $"for good, {AddForce}"
+                );
             }
 
             var turn = (same?.Turn ?? 1) + 1;
@@ -148,22 +167,32 @@ return null;
     /// <param name="mine">The local homes.</param>
     /// <param name="theirs">The other site's homes.</param>
     /// <param name="localSite">This site.</param>
-    /// <param name="reportingSite">The other site. Everything that it had written before this report has arrived here.</param>
+    /// <param name="reportingSite">
+    /// The other site. Everything that it had written before this report has arrived here.
+    /// </param>
     /// <param name="sites">
     /// The table's sites. No more writes arrive from a previous home that is not among them.
     /// </param>
     public static ImmutableArray<TableHome> Merge(
-        ImmutableArray<TableHome> mine, ImmutableArray<TableHome> theirs, string localSite, string reportingSite,
-        IEnumerable<string>? sites = null)
+        ImmutableArray<TableHome> mine,
+        ImmutableArray<TableHome> theirs,
+        string localSite,
+        string reportingSite,
+        IEnumerable<string>? sites = null
+    )
     {
         var merged = mine.ToDictionary(static home => home.Prefix, StringComparer.Ordinal);
         foreach (var home in theirs)
         {
-            var isLater = !merged.TryGetValue(home.Prefix, out var known)
+            var isLater =
+                !merged.TryGetValue(home.Prefix, out var known)
                 || home.Turn > known.Turn
                 || (home.Turn == known.Turn && string.CompareOrdinal(home.Site, known.Site) > 0);
             // Writing before all of the previous home's writes have arrived would cause conflicts.
-            var mayTake = home.Site != localSite || home.From is null || home.From == reportingSite
+            var mayTake =
+                home.Site != localSite
+                || home.From is null
+                || home.From == reportingSite
                 || sites?.Contains(home.From) == false;
             if (isLater && mayTake)
             {
@@ -179,7 +208,13 @@ return null;
     /// previous site for now.
     /// </summary>
     public static ImmutableArray<TableHome> InitialHomes(ImmutableArray<TableHome> theirs, string localSite) =>
-        [.. theirs.Select(home => home.Site == localSite && home.From is { } from ? new TableHome(home.Prefix, from, home.Turn - 1, null) : home)];
+        [
+            .. theirs.Select(home =>
+                home.Site == localSite && home.From is { } from
+                    ? new TableHome(home.Prefix, from, home.Turn - 1, null)
+                    : home
+            ),
+        ];
 
     /// <summary>The site that writes a key.</summary>
     public static string? SiteOf(ImmutableArray<TableHome> homes, ReadOnlySpan<byte> key)
@@ -187,7 +222,10 @@ return null;
         TableHome? longest = null;
         foreach (var home in homes)
         {
-            if (home.Prefix.Length >= (longest?.Prefix.Length ?? 0) && key.StartsWith(Encoding.UTF8.GetBytes(home.Prefix)))
+            if (
+                home.Prefix.Length >= (longest?.Prefix.Length ?? 0)
+                && key.StartsWith(Encoding.UTF8.GetBytes(home.Prefix))
+            )
             {
                 longest = home;
             }
@@ -199,7 +237,9 @@ return null;
     /// <summary>Writes the member; nothing for a table without homes.</summary>
     /// <param name="json">The output.</param>
     /// <param name="definition">The definition.</param>
-    /// <param name="withDetails">Whether to include the turn and the previous site, for storage and for other sites.</param>
+    /// <param name="withDetails">
+    /// Whether to include the turn and the previous site, for storage and for other sites.
+    /// </param>
     public static void Write(Utf8JsonWriter json, TableDefinition definition, bool withDetails)
     {
         if (definition.Homes.IsEmpty)
@@ -235,7 +275,12 @@ return null;
         definition.TryGetProperty("home", out var home) && Read(home, out var homes) is null ? homes : [];
 
     private static long TurnOf(JsonElement home) =>
-        home.TryGetProperty("turn", out var turn) && turn.ValueKind == JsonValueKind.Number && turn.TryGetInt64(out var number) && number > 0 ? number : 1;
+        home.TryGetProperty("turn", out var turn)
+        && turn.ValueKind == JsonValueKind.Number
+        && turn.TryGetInt64(out var number)
+        && number > 0
+            ? number
+            : 1;
 
     private static string? TextIn(JsonElement home, string name) =>
         home.TryGetProperty(name, out var text) && text.ValueKind == JsonValueKind.String ? text.GetString() : null;

@@ -21,23 +21,23 @@ internal static class JsonPaths
     public static string Item(string path, int at) => string.Create(CultureInfo.InvariantCulture, $"{path}[{at}]");
 
     /// <summary>Appends a relative path to another path.</summary>
-    public static string Join(string outer, string inner) 
-{
-if (outer.Length == 0)
-{
-return inner;
-}
+    public static string Join(string outer, string inner)
+    {
+        if (outer.Length == 0)
+        {
+            return inner;
+        }
 
-if (inner.Length == 0)
-{
-return outer;
-}
+        if (inner.Length == 0)
+        {
+            return outer;
+        }
 
-if (inner[0] == '[')
-{
-return outer + inner;
-}
+        if (inner[0] == '[')
+        {
+            return outer + inner;
+        }
 
-return $"{outer}.{inner}";
-}
+        return $"{outer}.{inner}";
+    }
 }

@@ -76,8 +76,8 @@ internal static class JsonText
     }
 
     /// <summary>
-    /// The same JSON with each emoji as 4 bytes of UTF-8. The writer escapes such a character as a surrogate pair, which
-    /// takes 12 bytes.
+    /// The same JSON with each emoji as 4 bytes of UTF-8. The writer escapes such a character as a surrogate pair,
+    /// which takes 12 bytes.
     /// </summary>
     /// <param name="json">Strict JSON, which has no unpaired surrogates.</param>
     public static byte[] WithoutEscapedPairs(ReadOnlySpan<byte> json)

@@ -51,58 +51,76 @@ internal static class LeaderlessDefinition
     /// </summary>
     /// <param name="definition">The definition, as far as it was read.</param>
     /// <param name="conflicts">The specified conflict rule; null if omitted.</param>
-    public static Fault? Check(TableDefinition definition, ConflictRule? conflicts) 
-{
-if (definition.Leaderless is null)
-{
-return conflicts is null or ConflictRule.Merge || !definition.Sites.IsEmpty ? null
-                : new Fault("conflicts", "is for tables without a leader, and for shared ones: add \"leaderless\":{} or \"sites\":[…]");
-}
+    public static Fault? Check(TableDefinition definition, ConflictRule? conflicts)
+    {
+        if (definition.Leaderless is null)
+        {
+            return conflicts is null or ConflictRule.Merge || !definition.Sites.IsEmpty
+                ? null
+                : new Fault(
+                    "conflicts",
+                    "is for tables without a leader, and for shared ones: add \"leaderless\":{} or \"sites\":[…]"
+                );
+        }
 
-if (definition.Conflicts == ConflictRule.Home)
-{
-return new Fault("conflicts", "can't be home, which needs one writing cluster: a table with a leader has that");
-}
+        if (definition.Conflicts == ConflictRule.Home)
+        {
+            return new Fault(
+                "conflicts",
+                "can't be home, which needs one writing cluster: a table with a leader has that"
+            );
+        }
 
-if (definition.Key == TableKey.Revision)
-{
-return new Fault(
-            "key", "can't be revision in a table without a leader, which has no order of writes: leave it out, and POST makes a UUID");
-}
+        if (definition.Key == TableKey.Revision)
+        {
+            return new Fault(
+                "key",
+                "can't be revision in a table without a leader, which has no order of writes: leave it out, and POST makes a UUID"
+            );
+        }
 
-if (definition.MaxRows is not null)
-{
-return new Fault("maxRows", "can't be enforced in a table without a leader: no node knows all writes");
-}
+        if (definition.MaxRows is not null)
+        {
+            return new Fault("maxRows", "can't be enforced in a table without a leader: no node knows all writes");
+        }
 
-if (definition.MaxBytes is not null)
-{
-return new Fault("maxBytes", "can't be enforced in a table without a leader: no node knows all writes");
-}
+        if (definition.MaxBytes is not null)
+        {
+            return new Fault("maxBytes", "can't be enforced in a table without a leader: no node knows all writes");
+        }
 
-return null;
-}
+        return null;
+    }
 
     /// <summary>
     /// Rejects a change that adds or removes <c>leaderless</c>, or that changes a conflict rule on which the stored
     /// rows depend.
     /// </summary>
-    public static Fault? CheckChange(TableDefinition before, TableDefinition requested) 
-{
-if (before.Leaderless is null != requested.Leaderless is null)
-{
-return new Fault("leaderless", before.Leaderless is null
-                ? "can't be added to a table whose rows the leader writes: make a new table"
-                : "can't be removed from a table: make a new one");
-}
+    public static Fault? CheckChange(TableDefinition before, TableDefinition requested)
+    {
+        if (before.Leaderless is null != requested.Leaderless is null)
+        {
+            return new Fault(
+                "leaderless",
+                before.Leaderless is null
+                    ? "can't be added to a table whose rows the leader writes: make a new table"
+                    : "can't be removed from a table: make a new one"
+            );
+        }
 
-if (before.Conflicts != requested.Conflicts && !((before.Sites.IsEmpty || requested.Sites.IsEmpty) && before.Leaderless is null))
-{
-return new Fault("conflicts", $"can't change: it is {before.Conflicts.Name()}, and the rows are kept by that");
-}
+        if (
+            before.Conflicts != requested.Conflicts
+            && !((before.Sites.IsEmpty || requested.Sites.IsEmpty) && before.Leaderless is null)
+        )
+        {
+            return new Fault(
+                "conflicts",
+                $"can't change: it is {before.Conflicts.Name()}, and the rows are kept by that"
+            );
+        }
 
-return null;
-}
+        return null;
+    }
 
     /// <summary>Writes the members; none for a table with a leader.</summary>
     /// <param name="json">The output.</param>
@@ -163,7 +181,8 @@ return null;
             settings.TryGetProperty("w", out var w) ? StoredQuorum(w) : null,
             settings.TryGetProperty("r", out var r) ? StoredQuorum(r) : null,
             settings.TryGetProperty("sloppy", out _),
-            settings.TryGetProperty("n", out var n) ? n.GetInt32() : null)
+            settings.TryGetProperty("n", out var n) ? n.GetInt32() : null
+        )
         {
             Partitions = settings.TryGetProperty("partitions", out var partitions) ? partitions.GetInt32() : 0,
             TtlMs = settings.TryGetProperty("ttl", out var ttl) ? RowTtl.Read(ttl.GetString()!) ?? 0 : 0,
@@ -171,13 +190,14 @@ return null;
     }
 
     /// <summary>The oldest entry format whose readers understand all of these settings.</summary>
-    public static byte FormatOf(LeaderlessSettings? settings) => settings switch
-    {
-        { Partitions: > 0 } => EntryFormats.OfPlacement,
-        { TtlMs: > 0 } => EntryFormats.OfDefaultTtl,
-        { W: LeaderlessSettings.All } or { R: LeaderlessSettings.All } => EntryFormats.OfAllCopies,
-        _ => EntryFormats.OfLeaderless,
-    };
+    public static byte FormatOf(LeaderlessSettings? settings) =>
+        settings switch
+        {
+            { Partitions: > 0 } => EntryFormats.OfPlacement,
+            { TtlMs: > 0 } => EntryFormats.OfDefaultTtl,
+            { W: LeaderlessSettings.All } or { R: LeaderlessSettings.All } => EntryFormats.OfAllCopies,
+            _ => EntryFormats.OfLeaderless,
+        };
 
     private static Fault? ReadTtl(JsonElement json, out long milliseconds)
     {
@@ -215,10 +235,7 @@ return null;
             return null;
         }
 
-        count = WholeNumber.IntOf(json) is { } read
-            && read is >= 1 or LeaderlessSettings.All ? read : null;
-        return count is not null
-            ? null
-            : new Fault("", "is a number of replicas from 1 on, \"majority\" or \"all\"");
+        count = WholeNumber.IntOf(json) is { } read && read is >= 1 or LeaderlessSettings.All ? read : null;
+        return count is not null ? null : new Fault("", "is a number of replicas from 1 on, \"majority\" or \"all\"");
     }
 }

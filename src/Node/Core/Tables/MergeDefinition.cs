@@ -32,21 +32,26 @@ internal static class MergeDefinition
             _ => column.Type,
         };
         if (type != column.Type)
-{
-return new Fault("merge", $"is {column.Merge.Name()}, and such a column is of type {type.Name()}");
-}
+        {
+            return new Fault("merge", $"is {column.Merge.Name()}, and such a column is of type {type.Name()}");
+        }
 
-if (column.Merge != ColumnRule.Newest && column.Nullable)
-{
-return new Fault("nullable", $"can't be of a column that is merged as {column.Merge.Name()}: it always has a value");
-}
+        if (column.Merge != ColumnRule.Newest && column.Nullable)
+        {
+            return new Fault(
+                "nullable",
+                $"can't be of a column that is merged as {column.Merge.Name()}: it always has a value"
+            );
+        }
 
-return null;
+        return null;
     }
 
     /// <summary>Checks that columns have merge rules only in a table whose conflict rule is merge.</summary>
     public static Fault? Check(TableDefinition definition) =>
-        definition.IsFree || definition.Conflicts == ConflictRule.Merge || definition.Columns.All(static column => column.Merge == ColumnRule.Newest)
+        definition.IsFree
+        || definition.Conflicts == ConflictRule.Merge
+        || definition.Columns.All(static column => column.Merge == ColumnRule.Newest)
             ? null
             : new Fault("columns", "say how they are merged, which goes with \"conflicts\":\"merge\"");
 
@@ -54,7 +59,10 @@ return null;
     public static bool HasSums(TableDefinition definition) => RulesOf(definition).Values.Contains(ColumnRule.Sum);
 
     /// <summary>The merge rules of the columns that do not use the default, newest.</summary>
-    public static IReadOnlyDictionary<string, ColumnRule> RulesOf(TableDefinition definition) => definition.IsFree
-        ? new Dictionary<string, ColumnRule>()
-        : definition.Columns.Where(static column => column.Merge != ColumnRule.Newest).ToDictionary(static column => column.Name, static column => column.Merge, StringComparer.Ordinal);
+    public static IReadOnlyDictionary<string, ColumnRule> RulesOf(TableDefinition definition) =>
+        definition.IsFree
+            ? new Dictionary<string, ColumnRule>()
+            : definition
+                .Columns.Where(static column => column.Merge != ColumnRule.Newest)
+                .ToDictionary(static column => column.Name, static column => column.Merge, StringComparer.Ordinal);
 }

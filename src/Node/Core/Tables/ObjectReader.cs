@@ -194,7 +194,9 @@ internal sealed class ObjectReader
     private bool Find(string name, out JsonElement value)
     {
         value = default;
-        return _json.ValueKind == JsonValueKind.Object && !_known.Contains(name) && _json.TryGetProperty(name, out value);
+        return _json.ValueKind == JsonValueKind.Object
+            && !_known.Contains(name)
+            && _json.TryGetProperty(name, out value);
     }
 
     private JsonElement? OptionalString(string name)

@@ -63,8 +63,10 @@ internal static class PatchInput
         ArrayBufferWriter<byte>? missing = null;
         foreach (var member in json.EnumerateObject())
         {
-            if (member.Value.ValueKind == JsonValueKind.Object
-                && definition.EarlierOf(member.Name).Span is [(byte)'{', _, _, ..] earlier)
+            if (
+                member.Value.ValueKind == JsonValueKind.Object
+                && definition.EarlierOf(member.Name).Span is [(byte)'{', _, _, ..] earlier
+            )
             {
                 missing ??= new ArrayBufferWriter<byte>();
                 missing.Write(missing.WrittenCount == 0 ? "{\""u8 : ",\""u8);

@@ -31,7 +31,9 @@ internal static class PlacedDefinition
             JsonValueKind.Number when WholeNumber.IntOf(json) is >= 1 and var count => count,
             _ => null,
         };
-        return n is null ? new Fault("", "is a number of replicas, from 1 on; without it every voter has a replica") : null;
+        return n is null
+            ? new Fault("", "is a number of replicas, from 1 on; without it every voter has a replica")
+            : null;
     }
 
     /// <summary>Reads <c>partitions</c>.</summary>
@@ -41,7 +43,9 @@ internal static class PlacedDefinition
         return BitOperations.IsPow2(partitions) && partitions <= StorageKeys.MaxPartitions
             ? null
             : new Fault(
-                "", $"is a power of two from 1 to {StorageKeys.MaxPartitions}; without it there are {DefaultPartitions}");
+                "",
+                $"is a power of two from 1 to {StorageKeys.MaxPartitions}; without it there are {DefaultPartitions}"
+            );
     }
 
     /// <summary>
@@ -53,15 +57,25 @@ internal static class PlacedDefinition
     public static Fault? Decide(LeaderlessSettings? before, ClusterSize cluster, ref LeaderlessSettings requested)
     {
         var isPlaced = before is null ? requested.N > 0 && cluster.MayPlace : before.Partitions > 0;
-        if ((isPlaced ? CheckPlaced(before, cluster, requested) : CheckOfVoters(before, cluster, requested)) is { } error)
+        if (
+            (isPlaced ? CheckPlaced(before, cluster, requested) : CheckOfVoters(before, cluster, requested)) is
+            { } error
+        )
         {
             return error;
         }
 
         var partitions = before?.Partitions ?? (requested.Partitions > 0 ? requested.Partitions : DefaultPartitions);
         requested = isPlaced
-            ? requested with { N = requested.N ?? before!.N, Partitions = partitions }
-            : requested with { N = null };
+            ? requested with
+            {
+                N = requested.N ?? before!.N,
+                Partitions = partitions,
+            }
+            : requested with
+            {
+                N = null,
+            };
 
         // A table on all voters may keep the quorums that it had before the cluster shrank.
         var (copies, what) = isPlaced ? (requested.N!.Value, "which is n") : (cluster.Voters, "the number of voters");
@@ -78,19 +92,31 @@ internal static class PlacedDefinition
     private static Fault? CheckPlaced(LeaderlessSettings? before, ClusterSize cluster, LeaderlessSettings requested) =>
         requested switch
         {
-            { N: LeaderlessSettings.All } =>
-                new Fault("leaderless.n", $"can't become all, since the table is placed: state a number, or {RecreateAdvice}"),
-            { N: > MaxReplicas } when cluster.Members >= MaxReplicas => new Fault("leaderless.n", $"is at most {MaxReplicas}"),
+            { N: LeaderlessSettings.All } => new Fault(
+                "leaderless.n",
+                $"can't become all, since the table is placed: state a number, or {RecreateAdvice}"
+            ),
+            { N: > MaxReplicas } when cluster.Members >= MaxReplicas => new Fault(
+                "leaderless.n",
+                $"is at most {MaxReplicas}"
+            ),
             { N: { } n } when n > cluster.Members && n > (before?.N ?? 0) => new Fault(
-                "leaderless.n", $"is at most {cluster.Members}, the number of members with a weight: add members first"),
+                "leaderless.n",
+                $"is at most {cluster.Members}, the number of members with a weight: add members first"
+            ),
             { Partitions: > 0 } when before is not null && requested.Partitions != before.Partitions => new Fault(
-                "leaderless.partitions", $"can't change: it is {before.Partitions}. For another number, {RecreateAdvice}"),
+                "leaderless.partitions",
+                $"can't change: it is {before.Partitions}. For another number, {RecreateAdvice}"
+            ),
             _ => null,
         };
 
     private static Fault? CheckOfVoters(LeaderlessSettings? before, ClusterSize cluster, LeaderlessSettings requested)
     {
-        if (requested.Partitions == 0 && (requested.N is null or LeaderlessSettings.All || requested.N == cluster.Voters))
+        if (
+            requested.Partitions == 0
+            && (requested.N is null or LeaderlessSettings.All || requested.N == cluster.Voters)
+        )
         {
             return null;
         }
@@ -99,14 +125,17 @@ internal static class PlacedDefinition
         if (before is not null)
         {
             return new Fault(
-                path, $"can't place this table, of which each of the {cluster.Voters} voters has a replica: {RecreateAdvice}");
+                path,
+                $"can't place this table, of which each of the {cluster.Voters} voters has a replica: {RecreateAdvice}"
+            );
         }
 
         return requested.N > 0
             ? new Fault(
                 path,
                 $"needs state version 5 to place a table; until all members have that, n is {cluster.Voters}, the "
-                + $"number of voters")
+                    + $"number of voters"
+            )
             : new Fault(path, "goes with a number as n: without one, every voter has all rows");
     }
 }

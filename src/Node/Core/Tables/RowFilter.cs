@@ -7,13 +7,16 @@ namespace RaftCluster.Node.Core.Tables;
 /// <summary>A set of column filters, all of which a row must pass.</summary>
 internal sealed class RowFilter
 {
-    private readonly List<(byte[] Column, Comparison Comparison, ReadOnlyMemory<byte> Operand, ReadOnlyMemory<byte> Text)> _filters = [];
+    private readonly List<(
+        byte[] Column,
+        Comparison Comparison,
+        ReadOnlyMemory<byte> Operand,
+        ReadOnlyMemory<byte> Text
+    )> _filters = [];
 
     private static readonly byte[] _null = "null"u8.ToArray();
 
-    private RowFilter()
-    {
-    }
+    private RowFilter() { }
 
     /// <summary>Binds filters to a table's definition.</summary>
     /// <returns>The validation error; null if there is none.</returns>

@@ -52,7 +52,9 @@ internal static class RowInput
 
     /// <summary>Checks that a row or a patch is a JSON object.</summary>
     public static Fault? CheckObject(in JsonElement json) =>
-        json.ValueKind == JsonValueKind.Object ? null : new Fault("", $"is {ColumnTypes.Describe(json)}: a row is a JSON object");
+        json.ValueKind == JsonValueKind.Object
+            ? null
+            : new Fault("", $"is {ColumnTypes.Describe(json)}: a row is a JSON object");
 
     /// <summary>Checks that a value is valid for a column.</summary>
     public static Fault? Check(Column column, in JsonElement value)
@@ -66,14 +68,18 @@ internal static class RowInput
 
         if (!column.Type.Accepts(value))
         {
-            return new Fault(JsonPaths.Member("", column.Name),
-                $"is {ColumnTypes.Describe(value)}, but the column is of type {column.Type.Name()}");
+            return new Fault(
+                JsonPaths.Member("", column.Name),
+                $"is {ColumnTypes.Describe(value)}, but the column is of type {column.Type.Name()}"
+            );
         }
 
         return column.Merge != ColumnRule.Sum || SumParts.IsWithinLimits(JsonMarshal.GetRawUtf8Value(value))
             ? null
             : new Fault(
-                JsonPaths.Member("", column.Name), "is a sum, and has more than 1,000 digits before or after the point");
+                JsonPaths.Member("", column.Name),
+                "is a sum, and has more than 1,000 digits before or after the point"
+            );
     }
 
     private static Fault? FindMissingColumn(TableDefinition definition, JsonElement[] specified)
@@ -83,7 +89,10 @@ internal static class RowInput
             var column = definition.Columns[at];
             if (specified[at].ValueKind == JsonValueKind.Undefined && column is { Nullable: false, Default: null })
             {
-                return new Fault(JsonPaths.Member("", column.Name), "is missing: the column is not nullable and has no default");
+                return new Fault(
+                    JsonPaths.Member("", column.Name),
+                    "is missing: the column is not nullable and has no default"
+                );
             }
         }
 

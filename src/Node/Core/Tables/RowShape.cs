@@ -11,7 +11,9 @@ namespace RaftCluster.Node.Core.Tables;
 internal sealed class RowShape(TableDefinition definition)
 {
     /// <summary>The location of each column's value in the current row; the length is 0 if it is absent.</summary>
-    private readonly (int Start, int Length)[] _values = new (int, int)[definition.IsFree ? 0 : definition.Columns.Length];
+    private readonly (int Start, int Length)[] _values = new (int, int)[
+        definition.IsFree ? 0 : definition.Columns.Length
+    ];
 
     /// <inheritdoc cref="TableDefinition.MaxAddedBytes"/>
     public long MaxAddedBytes => definition.MaxAddedBytes;
@@ -35,14 +37,15 @@ internal sealed class RowShape(TableDefinition definition)
         reader.Read();
         while (reader.Read() && reader.TokenType == JsonTokenType.PropertyName)
         {
-            var at = next < _values.Length && reader.ValueTextEquals(definition.Columns[next].Utf8Name)
-                ? next
-                : definition.IndexOf(reader.GetString()!);
+            var at =
+                next < _values.Length && reader.ValueTextEquals(definition.Columns[next].Utf8Name)
+                    ? next
+                    : definition.IndexOf(reader.GetString()!);
             isSame &= at == next;
             next++;
             reader.Read();
             var token = reader.TokenType;
-var start = (int)reader.TokenStartIndex;
+            var start = (int)reader.TokenStartIndex;
             reader.Skip();
             if (at >= 0 && IsVisible(definition.Columns[at], token))
             {
@@ -63,17 +66,21 @@ var start = (int)reader.TokenStartIndex;
     private static bool IsVisible(Column column, JsonTokenType token) =>
         column.Type.Accepts(token) || (token == JsonTokenType.Null && column.Nullable);
 
-    private byte[] Rewrite(ReadOnlyMemory<byte> row) => JsonText.Write(json =>
-    {
-        json.WriteStartObject();
-        for (var at = 0; at < _values.Length; at++)
+    private byte[] Rewrite(ReadOnlyMemory<byte> row) =>
+        JsonText.Write(json =>
         {
-            var column = definition.Columns[at];
-            var (start, length) = _values[at];
-            json.WritePropertyName(column.Utf8Name);
-            json.WriteRawValue(length > 0 ? row.Span.Slice(start, length) : column.Earlier ?? "null"u8, skipInputValidation: true);
-        }
+            json.WriteStartObject();
+            for (var at = 0; at < _values.Length; at++)
+            {
+                var column = definition.Columns[at];
+                var (start, length) = _values[at];
+                json.WritePropertyName(column.Utf8Name);
+                json.WriteRawValue(
+                    length > 0 ? row.Span.Slice(start, length) : column.Earlier ?? "null"u8,
+                    skipInputValidation: true
+                );
+            }
 
-        json.WriteEndObject();
-    });
+            json.WriteEndObject();
+        });
 }

@@ -18,7 +18,9 @@ internal static class RowTtl
             return 0;
         }
 
-        return Duration.TryParse(text, out var time) && time >= TimeSpan.FromMilliseconds(100)
+        return
+            Duration.TryParse(text, out var time)
+            && time >= TimeSpan.FromMilliseconds(100)
             && time <= TimeSpan.FromDays(365)
             ? (long)time.TotalMilliseconds
             : null;

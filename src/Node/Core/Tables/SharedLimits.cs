@@ -25,7 +25,11 @@ internal static class SharedLimits
 
     /// <summary>Rejects patches that would grow one row beyond the limit.</summary>
     public static Fault? CheckPatches(
-        IRowReader rows, TableDefinition definition, IReadOnlyList<Operation.Patch> patches, long maxItems)
+        IRowReader rows,
+        TableDefinition definition,
+        IReadOnlyList<Operation.Patch> patches,
+        long maxItems
+    )
     {
         if (!IsBounded(definition))
         {
@@ -55,11 +59,16 @@ internal static class SharedLimits
 
     /// <summary>Checks the patches in a branch of a transaction. Patches of the same row count together.</summary>
     public static Fault? CheckBranch(
-        IRowReader rows, IReadOnlyDictionary<string, Table> tables, IEnumerable<Operation> branch, long maxItems) => branch
-        .OfType<Operation.Patch>()
-        .GroupBy(static patch => (patch.Table, Convert.ToHexString(patch.Key.Span)))
-        .Select(ofRow => CheckPatches(rows, tables[ofRow.Key.Table].Definition, [.. ofRow], maxItems))
-        .FirstOrDefault(static error => error is not null);
+        IRowReader rows,
+        IReadOnlyDictionary<string, Table> tables,
+        IEnumerable<Operation> branch,
+        long maxItems
+    ) =>
+        branch
+            .OfType<Operation.Patch>()
+            .GroupBy(static patch => (patch.Table, Convert.ToHexString(patch.Key.Span)))
+            .Select(ofRow => CheckPatches(rows, tables[ofRow.Key.Table].Definition, [.. ofRow], maxItems))
+            .FirstOrDefault(static error => error is not null);
 
     /// <summary>The columns of a row or patch, and the elements and members of its sets and maps.</summary>
     public static long Count(TableDefinition definition, ReadOnlyMemory<byte> json) =>

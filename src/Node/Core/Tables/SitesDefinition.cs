@@ -34,7 +34,10 @@ internal static class SitesDefinition
         sites = [];
         if (json.ValueKind != JsonValueKind.Array || json.GetArrayLength() is 1 or > MaxSites)
         {
-            return new Fault("", $"is a list of 2 to {MaxSites} names of sites: [\"eu\",\"us\"]; or [] to end the sharing");
+            return new Fault(
+                "",
+                $"is a list of 2 to {MaxSites} names of sites: [\"eu\",\"us\"]; or [] to end the sharing"
+            );
         }
 
         var names = ImmutableArray.CreateBuilder<string>();
@@ -43,7 +46,10 @@ internal static class SitesDefinition
             var name = item.ValueKind == JsonValueKind.String ? item.GetString()! : "";
             if (!NodeName.IsValid(name) || names.Contains(name))
             {
-                return new Fault(JsonPaths.Item("", names.Count), names.Contains(name) ? "is there twice" : $"is not a valid site name: {NodeName.Form}");
+                return new Fault(
+                    JsonPaths.Item("", names.Count),
+                    names.Contains(name) ? "is there twice" : $"is not a valid site name: {NodeName.Form}"
+                );
             }
 
             names.Add(name);
@@ -54,54 +60,67 @@ internal static class SitesDefinition
     }
 
     /// <summary>Rejects settings that a shared table can't have.</summary>
-    public static Fault? Check(TableDefinition definition) 
-{
-if (definition.Sites.IsEmpty)
-{
-return null;
-}
+    public static Fault? Check(TableDefinition definition)
+    {
+        if (definition.Sites.IsEmpty)
+        {
+            return null;
+        }
 
-if (definition.Leaderless is not null)
-{
-return new Fault("sites", "can't share a table without a leader: a table is one of the two");
-}
+        if (definition.Leaderless is not null)
+        {
+            return new Fault("sites", "can't share a table without a leader: a table is one of the two");
+        }
 
-if (definition.Key == TableKey.Revision)
-{
-return new Fault("key", "can't be revision in a shared table: two sites would make the same keys");
-}
+        if (definition.Key == TableKey.Revision)
+        {
+            return new Fault("key", "can't be revision in a shared table: two sites would make the same keys");
+        }
 
-return null;
-}
+        return null;
+    }
 
     /// <summary>Whether two definitions are equal apart from their sites and homes.</summary>
     public static bool IsSameShape(TableDefinition one, TableDefinition other) =>
-        DefinitionWriter.Told(one with { Homes = other.Homes, Sites = other.Sites }).AsSpan().SequenceEqual(DefinitionWriter.Told(other));
+        DefinitionWriter
+            .Told(one with { Homes = other.Homes, Sites = other.Sites })
+            .AsSpan()
+            .SequenceEqual(DefinitionWriter.Told(other));
 
     /// <summary>The definition after a site has left. With no other site left, the table is a plain one.</summary>
-    public static TableDefinition Without(TableDefinition definition, string site, string localSite) => definition.Sites.Remove(site) is { Length: > 1 } rest
-        ? definition with { Sites = rest, Sharing = definition.Sharing with { Edition = definition.Sharing.Edition + (rest[0] == localSite ? 1 : 0) } }
-        : Unshared(definition);
+    public static TableDefinition Without(TableDefinition definition, string site, string localSite) =>
+        definition.Sites.Remove(site) is { Length: > 1 } rest
+            ? definition with
+            {
+                Sites = rest,
+                Sharing = definition.Sharing with
+                {
+                    Edition = definition.Sharing.Edition + (rest[0] == localSite ? 1 : 0),
+                },
+            }
+            : Unshared(definition);
 
     /// <summary>The definition of a table that is no longer shared.</summary>
-    public static TableDefinition Unshared(TableDefinition definition) => definition with
-    {
-        Sites = [],
-        Sharing = default,
-        Homes = [],
-        Conflicts = default,
-        Columns = definition.IsFree
-            ? default(ImmutableArray<Column>)
-            : [.. definition.Columns.Select(static column => column with { Merge = default })],
-    };
+    public static TableDefinition Unshared(TableDefinition definition) =>
+        definition with
+        {
+            Sites = [],
+            Sharing = default,
+            Homes = [],
+            Conflicts = default,
+            Columns = definition.IsFree
+                ? default(ImmutableArray<Column>)
+                : [.. definition.Columns.Select(static column => column with { Merge = default })],
+        };
 
     /// <summary>The entry format in which a definition is written, if it is or was of a shared table.</summary>
-    public static byte EntryFormatOf(TableDefinition definition) => definition switch
-    {
-        { Leaderless: null, Sites.IsEmpty: true, Conflicts: ConflictRule.Merge } => EntryFormats.OfUploads,
-        { Sharing.IsHeld: true } => EntryFormats.OfHeldHomes,
-        _ => EntryFormats.OfLeaderless,
-    };
+    public static byte EntryFormatOf(TableDefinition definition) =>
+        definition switch
+        {
+            { Leaderless: null, Sites.IsEmpty: true, Conflicts: ConflictRule.Merge } => EntryFormats.OfUploads,
+            { Sharing.IsHeld: true } => EntryFormats.OfHeldHomes,
+            _ => EntryFormats.OfLeaderless,
+        };
 
     /// <summary>Writes the member; nothing for a table that is not shared.</summary>
     public static void Write(Utf8JsonWriter json, TableDefinition definition, bool stored)
@@ -134,16 +153,23 @@ return null;
     }
 
     /// <summary>Reads what only a stored definition says of its sharing.</summary>
-    public static TableSharing StoredSharing(JsonElement definition) => definition.TryGetProperty("sharing", out var sharing)
-        ? new TableSharing(
-            sharing.GetProperty("edition").GetInt64(),
-            sharing.GetProperty("since").GetInt64(),
-            ulong.Parse(
-                sharing.GetProperty("base").GetString()!, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture),
-            sharing.TryGetProperty("held", out _))
-        : default;
+    public static TableSharing StoredSharing(JsonElement definition) =>
+        definition.TryGetProperty("sharing", out var sharing)
+            ? new TableSharing(
+                sharing.GetProperty("edition").GetInt64(),
+                sharing.GetProperty("since").GetInt64(),
+                ulong.Parse(
+                    sharing.GetProperty("base").GetString()!,
+                    NumberStyles.AllowHexSpecifier,
+                    CultureInfo.InvariantCulture
+                ),
+                sharing.TryGetProperty("held", out _)
+            )
+            : default;
 
     /// <summary>Reads the member of a stored definition.</summary>
     public static ImmutableArray<string> Stored(JsonElement definition) =>
-        definition.TryGetProperty("sites", out var sites) ? [.. sites.EnumerateArray().Select(static site => site.GetString()!)] : [];
+        definition.TryGetProperty("sites", out var sites)
+            ? [.. sites.EnumerateArray().Select(static site => site.GetString()!)]
+            : [];
 }

@@ -9,7 +9,11 @@ namespace RaftCluster.Node.Core.Tables;
 /// <param name="HasTtl">Whether the request has <c>leaderless.ttl</c>.</param>
 /// <param name="Warnings">The defaults that are probably mistakes.</param>
 internal sealed record StatedDefinition(
-    TableDefinition Definition, bool HasSites, bool HasTtl, ImmutableArray<string> Warnings)
+    TableDefinition Definition,
+    bool HasSites,
+    bool HasTtl,
+    ImmutableArray<string> Warnings
+)
 {
     /// <summary>Reads the body of a request.</summary>
     /// <param name="table">The table's name.</param>

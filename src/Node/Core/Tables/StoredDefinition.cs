@@ -45,9 +45,13 @@ internal static class StoredDefinition
             type,
             column.GetProperty("nullable").GetBoolean(),
             column.TryGetProperty("default", out var defaultValue) ? DefinitionReader.ReadDefault(defaultValue) : null,
-            column.TryGetProperty(Earlier, out var earlier) ? JsonText.Of(earlier) : null)
+            column.TryGetProperty(Earlier, out var earlier) ? JsonText.Of(earlier) : null
+        )
         {
-            Merge = column.TryGetProperty("merge", out var merge) && ColumnRules.TryParse(merge.GetString(), out var rule) ? rule : ColumnRule.Newest,
+            Merge =
+                column.TryGetProperty("merge", out var merge) && ColumnRules.TryParse(merge.GetString(), out var rule)
+                    ? rule
+                    : ColumnRule.Newest,
         };
     }
 }

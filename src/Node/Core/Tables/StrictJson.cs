@@ -58,8 +58,9 @@ internal static class StrictJson
                     return new Fault(
                         "",
                         $"has more than {maxTokens} values, names and brackets, which is the most with this node's "
-                        + "memory: send it in parts, or give the nodes more memory",
-                        ValidationErrorKind.TooLong);
+                            + "memory: send it in parts, or give the nodes more memory",
+                        ValidationErrorKind.TooLong
+                    );
                 }
 
                 if (tracker.Visit(ref reader) is { } error)
@@ -72,9 +73,13 @@ internal static class StrictJson
         }
         catch (JsonException malformed)
         {
-            return new Fault(tracker.Path, string.Create(
-                CultureInfo.InvariantCulture,
-                $"is not JSON: it breaks off or goes wrong at line {malformed.LineNumber + 1}, byte {malformed.BytePositionInLine + 1}"));
+            return new Fault(
+                tracker.Path,
+                string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"is not JSON: it breaks off or goes wrong at line {malformed.LineNumber + 1}, byte {malformed.BytePositionInLine + 1}"
+                )
+            );
         }
     }
 
@@ -104,7 +109,8 @@ internal static class StrictJson
                 var path = "";
                 foreach (var level in _levels.Reverse())
                 {
-                    path = level.Names is null ? JsonPaths.Item(path, Math.Max(0, level.At))
+                    path =
+                        level.Names is null ? JsonPaths.Item(path, Math.Max(0, level.At))
                         : level.Name is null ? path
                         : JsonPaths.Member(path, level.Name);
                 }
@@ -128,7 +134,9 @@ internal static class StrictJson
                     return null;
                 case JsonTokenType.String:
                     Count();
-                    return IsText(ref reader, out _) ? null : new Fault(Path, "has half of a surrogate pair, which is no text");
+                    return IsText(ref reader, out _)
+                        ? null
+                        : new Fault(Path, "has half of a surrogate pair, which is no text");
                 case JsonTokenType.Number:
                     Count();
                     return CheckNumber(reader.ValueSpan) is { } wrong ? new Fault(Path, wrong) : null;
@@ -213,9 +221,17 @@ internal static class StrictJson
             return null;
         }
 
-        var isBounded = int.TryParse(number[(mark + 1)..], NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out var exponent)
+        var isBounded =
+            int.TryParse(
+                number[(mark + 1)..],
+                NumberStyles.AllowLeadingSign,
+                CultureInfo.InvariantCulture,
+                out var exponent
+            )
             && Math.Abs((long)exponent) <= LargestExponent;
-        return isBounded ? null : $"is a number beyond bounds: its exponent is at most {LargestExponent}, and at least -{LargestExponent}";
+        return isBounded
+            ? null
+            : $"is a number beyond bounds: its exponent is at most {LargestExponent}, and at least -{LargestExponent}";
     }
 
     private sealed class Level(HashSet<string>? names)

@@ -33,7 +33,9 @@ internal sealed record LeaderlessSettings(int? W = null, int? R = null, bool Slo
 }
 
 /// <summary>A table's schema and settings: its columns, keys, quota and replication.</summary>
-/// <param name="Columns">The columns, in the order rows show them; default for a table whose rows are any JSON objects.</param>
+/// <param name="Columns">
+/// The columns, in the order rows show them; default for a table whose rows are any JSON objects.
+/// </param>
 /// <param name="Key">Who chooses the keys.</param>
 internal sealed record TableDefinition(ImmutableArray<Column> Columns, TableKey Key)
 {
@@ -46,7 +48,9 @@ internal sealed record TableDefinition(ImmutableArray<Column> Columns, TableKey 
     /// <summary>How it works without a leader; null for a table whose rows the leader writes.</summary>
     public LeaderlessSettings? Leaderless { get; init; }
 
-    /// <summary>The clusters that share it, by the names of their sites; none for a table of this cluster alone.</summary>
+    /// <summary>
+    /// The clusters that share it, by the names of their sites; none for a table of this cluster alone.
+    /// </summary>
     public ImmutableArray<string> Sites { get; init; } = [];
 
     /// <summary>This cluster's metadata about the sharing; meaningful only with <see cref="Sites"/>.</summary>
@@ -81,9 +85,12 @@ internal sealed record TableDefinition(ImmutableArray<Column> Columns, TableKey 
     public bool IsFree => Columns.IsDefault;
 
     /// <summary>What merging needs to know of its columns; none when rows are any JSON objects.</summary>
-    public IReadOnlyDictionary<string, ColumnForm> Forms => _forms ??= (IsFree ? [] : Columns).ToDictionary(
-        static column => column.Name, static column => new ColumnForm(column.Merge, column.Earlier),
-        StringComparer.Ordinal);
+    public IReadOnlyDictionary<string, ColumnForm> Forms =>
+        _forms ??= (IsFree ? [] : Columns).ToDictionary(
+            static column => column.Name,
+            static column => new ColumnForm(column.Merge, column.Earlier),
+            StringComparer.Ordinal
+        );
 
     /// <summary>The maximum bytes that defaults add to a row when it is written.</summary>
     public long BytesOfDefaults => (_lengths ??= Measure()).OfDefaults;
@@ -95,25 +102,38 @@ internal sealed record TableDefinition(ImmutableArray<Column> Columns, TableKey 
     public int IndexOf(string column) => _indexes.TryGetValue(column, out var at) ? at : -1;
 
     /// <summary>The JSON value that readers see in rows older than a column; empty for none.</summary>
-    public ReadOnlyMemory<byte> EarlierOf(string column) => IndexOf(column) is >= 0 and var at ? Columns[at].Earlier : default;
+    public ReadOnlyMemory<byte> EarlierOf(string column) =>
+        IndexOf(column) is >= 0 and var at ? Columns[at].Earlier : default;
 
     /// <summary>Whether a row that has only this column is valid.</summary>
     public bool MayHaveOnly(string column) =>
         Columns.All(other => other.Name == column || (other.Nullable && other.Earlier is null));
 
     /// <summary>The error for a column that does not exist.</summary>
-    public Fault UnknownColumn(string column) => new(
-        JsonPaths.Member("", column),
-        $"is no column of this table{Platform.Configuration.NearestName.Hint(column, Columns.Select(each => each.Name))}");
+    public Fault UnknownColumn(string column) =>
+        new(
+            JsonPaths.Member("", column),
+            $"is no column of this table{Platform.Configuration.NearestName.Hint(column, Columns.Select(each => each.Name))}"
+        );
 
     private static FrozenDictionary<string, int> IndexesOf(ImmutableArray<Column> columns) =>
         (columns.IsDefault ? [] : columns)
-        .Select((column, at) => KeyValuePair.Create(column.Name, at)).ToFrozenDictionary(StringComparer.Ordinal);
+            .Select((column, at) => KeyValuePair.Create(column.Name, at))
+            .ToFrozenDictionary(StringComparer.Ordinal);
 
-    private Lengths Measure() => IsFree ? new(0, 0) : new(
-        Columns.Sum(static column =>
-            (long)Math.Max((column.Default as ColumnDefault.Constant)?.Json.Length ?? 0, column.Earlier?.Length ?? 0)),
-        Columns.Sum(static column => column.Earlier?.Length ?? 0L));
+    private Lengths Measure() =>
+        IsFree
+            ? new(0, 0)
+            : new(
+                Columns.Sum(static column =>
+                    (long)
+                        Math.Max(
+                            (column.Default as ColumnDefault.Constant)?.Json.Length ?? 0,
+                            column.Earlier?.Length ?? 0
+                        )
+                ),
+                Columns.Sum(static column => column.Earlier?.Length ?? 0L)
+            );
 
     private sealed record Lengths(long OfDefaults, long OfAdded);
 }

@@ -70,7 +70,10 @@ internal sealed record Where(string Column, Comparison Comparison, string Text)
         if (StrictJson.Check(json) is null && Fits(type, json))
         {
             operand = json;
-            text = type == ColumnType.Any && json[0] != '"' ? JsonText.Write(writer => writer.WriteStringValue(Text)) : default;
+            text =
+                type == ColumnType.Any && json[0] != '"'
+                    ? JsonText.Write(writer => writer.WriteStringValue(Text))
+                    : default;
             return null;
         }
 

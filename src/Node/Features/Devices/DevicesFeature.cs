@@ -10,10 +10,16 @@ namespace RaftCluster.Node.Features.Devices;
 internal sealed class DevicesFeature : IFeature
 {
     private static readonly Route _uploads = new("/v1/uploads", Post(PostUpload.RespondAsync, UploadSpec.Post))
-    { IsRowRequest = true, RightToWrite = Permissions.Write, CheckScope = EarlyRejection.NoCheck };
+    {
+        IsRowRequest = true,
+        RightToWrite = Permissions.Write,
+        CheckScope = EarlyRejection.NoCheck,
+    };
 
     private static readonly Route _device = new(
-        "/v1/devices/{device}", Delete(Audited.As("device.forget", ForgetDevice.RespondAsync), UploadSpec.Forget));
+        "/v1/devices/{device}",
+        Delete(Audited.As("device.forget", ForgetDevice.RespondAsync), UploadSpec.Forget)
+    );
 
     /// <inheritdoc/>
     public IReadOnlyList<Route> Routes => [_uploads, _device];

@@ -10,8 +10,14 @@ namespace RaftCluster.Node.Features.Documents;
 internal sealed class DocumentsFeature : IFeature, IWebSocketEndpoint
 {
     private static readonly Route _document = new(
-        "/v1/documents/{table}/{name}", Open(GetWithoutHead(OpenDocument.RespondAsync, DocumentSpec.Open)))
-    { RightToRead = Permissions.Read, CheckScope = EarlyRejection.CheckTable, IsEndless = true };
+        "/v1/documents/{table}/{name}",
+        Open(GetWithoutHead(OpenDocument.RespondAsync, DocumentSpec.Open))
+    )
+    {
+        RightToRead = Permissions.Read,
+        CheckScope = EarlyRejection.CheckTable,
+        IsEndless = true,
+    };
 
     private Rooms _rooms = null!;
 

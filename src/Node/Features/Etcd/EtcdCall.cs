@@ -82,7 +82,7 @@ internal sealed class EtcdCall(Http.Call http, Deadline deadline, CancellationTo
     public EtcdCall ForwardAs(LeaderMethod method, IMessage request)
     {
         Method = method;
-Request = request;
+        Request = request;
         return this;
     }
 
@@ -156,7 +156,8 @@ Request = request;
                     ((ResponseMeter)state).Release();
                     return Task.CompletedTask;
                 },
-                budget);
+                budget
+            );
         }
 
         return budget;

@@ -29,7 +29,14 @@ internal sealed class EtcdFeature : IFeature
         var metrics = node.Diagnosis.Metrics;
         var sheet = metrics.Define(EtcdSeries.All);
         var collector = new EtcdSeriesCollector(
-            node.Options, node.Consensus, node.Store, node.Space, metrics, meters, node.Time)
+            node.Options,
+            node.Consensus,
+            node.Store,
+            node.Space,
+            metrics,
+            meters,
+            node.Time
+        )
         {
             IdOf = static member => FormattableString.Invariant($"{EtcdHeaders.IdOf(member):x}"),
         };

@@ -17,15 +17,17 @@ internal sealed class EtcdHeaders(string node, History history, IClusterStatus c
     private readonly ulong _member = IdOf(node);
 
     /// <summary>A member's numeric id in etcd's API, which is a hash of its name.</summary>
-    public static ulong IdOf(string node) => XxHash3.HashToUInt64(Encoding.UTF8.GetBytes(node)) is var id and > 0 ? id : 1;
+    public static ulong IdOf(string node) =>
+        XxHash3.HashToUInt64(Encoding.UTF8.GetBytes(node)) is var id and > 0 ? id : 1;
 
     /// <summary>The header of a response.</summary>
     /// <param name="revision">The revision that the request read or wrote.</param>
-    public ResponseHeader At(long revision) => new()
-    {
-        ClusterId = history.ClusterId,
-        MemberId = _member,
-        Revision = revision,
-        RaftTerm = (ulong)consensus.Leadership.Term,
-    };
+    public ResponseHeader At(long revision) =>
+        new()
+        {
+            ClusterId = history.ClusterId,
+            MemberId = _member,
+            Revision = revision,
+            RaftTerm = (ulong)consensus.Leadership.Term,
+        };
 }

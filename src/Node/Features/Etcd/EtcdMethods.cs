@@ -29,10 +29,14 @@ internal sealed class EtcdMethods
         _longestRequest = api.Options.EtcdMaxRequest;
         var reads = new EtcdReads(api, proposals);
         var ranges = new RangeService(headers, reads);
-var transactions = new TransactionService(api, headers, proposals, reads);
+        var transactions = new TransactionService(api, headers, proposals, reads);
         var rows = new KeyValueService(api, headers, proposals, reads, transactions);
         AddRows(ranges, rows, transactions);
-        Add("Watch/Watch", "watch", new StreamMethod((call, stream) => new WatchStream(api, headers, proposals, call, stream).RunAsync()));
+        Add(
+            "Watch/Watch",
+            "watch",
+            new StreamMethod((call, stream) => new WatchStream(api, headers, proposals, call, stream).RunAsync())
+        );
         var leases = new LeaseService(api, headers, proposals, reads);
         AddLeases(leases);
         var claims = new Claims(api, transactions, leases);
@@ -47,7 +51,7 @@ var transactions = new TransactionService(api, headers, proposals, reads);
         AddRoles(new RoleService(headers, access));
         AssignAuditActions();
         Grpc = _byGrpc.ToFrozenDictionary(StringComparer.Ordinal);
-Json = _byJson.ToFrozenDictionary(StringComparer.Ordinal);
+        Json = _byJson.ToFrozenDictionary(StringComparer.Ordinal);
     }
 
     /// <summary>The methods by gRPC path, <c>/package.Service/Method</c>.</summary>
@@ -64,7 +68,11 @@ Json = _byJson.ToFrozenDictionary(StringComparer.Ordinal);
         AddWrite(KeyValueService.Delete, "kv/deleterange", DeleteRangeRequest.Parser, rows.DeleteRangeAsync);
         AddWrite(TransactionService.Method, "kv/txn", TxnRequest.Parser, transactions.TransactAsync);
         AddWrite(
-            new("KV/Compact", CompactionResponse.Parser), "kv/compaction", CompactionRequest.Parser, rows.CompactAsync);
+            new("KV/Compact", CompactionResponse.Parser),
+            "kv/compaction",
+            CompactionRequest.Parser,
+            rows.CompactAsync
+        );
     }
 
     private void AddLeases(LeaseService service)
@@ -82,41 +90,82 @@ Json = _byJson.ToFrozenDictionary(StringComparer.Ordinal);
 
     private void AddLocks(LockService service)
     {
-        Add("v3lockpb.Lock/Lock", "lock/lock",
-            new UnaryMethod<LockRequest>(LockRequest.Parser, service.LockAsync) { Waits = true });
-        Add("v3lockpb.Lock/Unlock", "lock/unlock", new UnaryMethod<UnlockRequest>(UnlockRequest.Parser, service.UnlockAsync));
+        Add(
+            "v3lockpb.Lock/Lock",
+            "lock/lock",
+            new UnaryMethod<LockRequest>(LockRequest.Parser, service.LockAsync) { Waits = true }
+        );
+        Add(
+            "v3lockpb.Lock/Unlock",
+            "lock/unlock",
+            new UnaryMethod<UnlockRequest>(UnlockRequest.Parser, service.UnlockAsync)
+        );
     }
 
     private void AddElections(ElectionService service)
     {
-        Add("v3electionpb.Election/Campaign", "election/campaign",
-            new UnaryMethod<CampaignRequest>(CampaignRequest.Parser, service.CampaignAsync) { Waits = true });
-        Add("v3electionpb.Election/Proclaim", "election/proclaim", new UnaryMethod<ProclaimRequest>(ProclaimRequest.Parser, service.ProclaimAsync));
-        Add("v3electionpb.Election/Leader", "election/leader", new UnaryMethod<LeaderRequest>(LeaderRequest.Parser, service.LeaderAsync));
+        Add(
+            "v3electionpb.Election/Campaign",
+            "election/campaign",
+            new UnaryMethod<CampaignRequest>(CampaignRequest.Parser, service.CampaignAsync) { Waits = true }
+        );
+        Add(
+            "v3electionpb.Election/Proclaim",
+            "election/proclaim",
+            new UnaryMethod<ProclaimRequest>(ProclaimRequest.Parser, service.ProclaimAsync)
+        );
+        Add(
+            "v3electionpb.Election/Leader",
+            "election/leader",
+            new UnaryMethod<LeaderRequest>(LeaderRequest.Parser, service.LeaderAsync)
+        );
         Add("v3electionpb.Election/Observe", "election/observe", new StreamMethod(service.ObserveAsync));
-        Add("v3electionpb.Election/Resign", "election/resign", new UnaryMethod<ResignRequest>(ResignRequest.Parser, service.ResignAsync));
+        Add(
+            "v3electionpb.Election/Resign",
+            "election/resign",
+            new UnaryMethod<ResignRequest>(ResignRequest.Parser, service.ResignAsync)
+        );
     }
 
     private void AddMaintenance(MaintenanceService service, SnapshotService snapshots)
     {
         AddForLeader(
-            "Maintenance/Alarm", "maintenance/alarm", AlarmRequest.Parser, AlarmResponse.Parser, service.AlarmAsync);
+            "Maintenance/Alarm",
+            "maintenance/alarm",
+            AlarmRequest.Parser,
+            AlarmResponse.Parser,
+            service.AlarmAsync
+        );
         Add("Maintenance/Status", "maintenance/status", StatusRequest.Parser, service.StatusAsync);
         Add("Maintenance/Defragment", "maintenance/defragment", DefragmentRequest.Parser, service.DefragmentAsync);
         Add("Maintenance/Hash", "maintenance/hash", HashRequest.Parser, service.HashAsync);
         Add("Maintenance/HashKV", "maintenance/hashkv", HashKVRequest.Parser, service.HashRowsAsync);
         Add("Maintenance/Snapshot", "maintenance/snapshot", new StreamMethod(snapshots.SaveAsync));
-        Add("Maintenance/MoveLeader", "maintenance/transfer-leadership", MoveLeaderRequest.Parser, service.MoveLeaderAsync);
+        Add(
+            "Maintenance/MoveLeader",
+            "maintenance/transfer-leadership",
+            MoveLeaderRequest.Parser,
+            service.MoveLeaderAsync
+        );
     }
 
     /// <summary>
     /// Adds the import without the limit on request size, because a row that just met the limit in etcd is a few bytes
     /// longer here.
     /// </summary>
-    private void AddMigration(MigrationService service) => Add("Migration/Import", null, new UnaryMethod<ImportRequest>(
-        ImportRequest.Parser,
-        (call, request) =>
-            service.ImportAsync(call.ForwardAs(new("Migration/Import", ImportResponse.Parser), request), request)));
+    private void AddMigration(MigrationService service) =>
+        Add(
+            "Migration/Import",
+            null,
+            new UnaryMethod<ImportRequest>(
+                ImportRequest.Parser,
+                (call, request) =>
+                    service.ImportAsync(
+                        call.ForwardAs(new("Migration/Import", ImportResponse.Parser), request),
+                        request
+                    )
+            )
+        );
 
     private void AddHealth(HealthService service)
     {
@@ -127,11 +176,34 @@ Json = _byJson.ToFrozenDictionary(StringComparer.Ordinal);
     private void AddCluster(ClusterService service)
     {
         Add("Cluster/MemberList", "cluster/member/list", MemberListRequest.Parser, service.ListAsync);
-        AddForLeader("Cluster/MemberAdd", "cluster/member/add", MemberAddRequest.Parser, MemberAddResponse.Parser,
-            service.AddAsync);
-        AddForLeader("Cluster/MemberRemove", "cluster/member/remove", MemberRemoveRequest.Parser, MemberRemoveResponse.Parser, service.RemoveAsync);
-        AddForLeader("Cluster/MemberUpdate", "cluster/member/update", MemberUpdateRequest.Parser, MemberUpdateResponse.Parser, service.UpdateAsync);
-        AddForLeader("Cluster/MemberPromote", "cluster/member/promote", MemberPromoteRequest.Parser, MemberPromoteResponse.Parser, service.PromoteAsync);
+        AddForLeader(
+            "Cluster/MemberAdd",
+            "cluster/member/add",
+            MemberAddRequest.Parser,
+            MemberAddResponse.Parser,
+            service.AddAsync
+        );
+        AddForLeader(
+            "Cluster/MemberRemove",
+            "cluster/member/remove",
+            MemberRemoveRequest.Parser,
+            MemberRemoveResponse.Parser,
+            service.RemoveAsync
+        );
+        AddForLeader(
+            "Cluster/MemberUpdate",
+            "cluster/member/update",
+            MemberUpdateRequest.Parser,
+            MemberUpdateResponse.Parser,
+            service.UpdateAsync
+        );
+        AddForLeader(
+            "Cluster/MemberPromote",
+            "cluster/member/promote",
+            MemberPromoteRequest.Parser,
+            MemberPromoteResponse.Parser,
+            service.PromoteAsync
+        );
     }
 
     private void AddUsers(AuthService service, UserService users)
@@ -142,93 +214,142 @@ Json = _byJson.ToFrozenDictionary(StringComparer.Ordinal);
         Add("Auth/AuthDisable", "auth/disable", AuthDisableRequest.Parser, users.DisableAsync);
         Add("Auth/UserGet", "auth/user/get", AuthUserGetRequest.Parser, users.GetAsync);
         Add("Auth/UserList", "auth/user/list", AuthUserListRequest.Parser, users.ListAsync);
-        AddWrite(new("Auth/UserAdd", AuthUserAddResponse.Parser), "auth/user/add", AuthUserAddRequest.Parser,
-            users.AddAsync);
         AddWrite(
-            new("Auth/UserDelete", AuthUserDeleteResponse.Parser), "auth/user/delete", AuthUserDeleteRequest.Parser,
-            users.DeleteAsync);
+            new("Auth/UserAdd", AuthUserAddResponse.Parser),
+            "auth/user/add",
+            AuthUserAddRequest.Parser,
+            users.AddAsync
+        );
         AddWrite(
-            new("Auth/UserChangePassword", AuthUserChangePasswordResponse.Parser), "auth/user/changepw",
-            AuthUserChangePasswordRequest.Parser, users.ChangePasswordAsync);
+            new("Auth/UserDelete", AuthUserDeleteResponse.Parser),
+            "auth/user/delete",
+            AuthUserDeleteRequest.Parser,
+            users.DeleteAsync
+        );
         AddWrite(
-            new("Auth/UserGrantRole", AuthUserGrantRoleResponse.Parser), "auth/user/grant",
-            AuthUserGrantRoleRequest.Parser, users.GrantAsync);
+            new("Auth/UserChangePassword", AuthUserChangePasswordResponse.Parser),
+            "auth/user/changepw",
+            AuthUserChangePasswordRequest.Parser,
+            users.ChangePasswordAsync
+        );
         AddWrite(
-            new("Auth/UserRevokeRole", AuthUserRevokeRoleResponse.Parser), "auth/user/revoke",
-            AuthUserRevokeRoleRequest.Parser, users.RevokeAsync);
+            new("Auth/UserGrantRole", AuthUserGrantRoleResponse.Parser),
+            "auth/user/grant",
+            AuthUserGrantRoleRequest.Parser,
+            users.GrantAsync
+        );
+        AddWrite(
+            new("Auth/UserRevokeRole", AuthUserRevokeRoleResponse.Parser),
+            "auth/user/revoke",
+            AuthUserRevokeRoleRequest.Parser,
+            users.RevokeAsync
+        );
     }
 
     private void AddRoles(RoleService roles)
     {
         Add("Auth/RoleGet", "auth/role/get", AuthRoleGetRequest.Parser, roles.GetAsync);
         Add("Auth/RoleList", "auth/role/list", AuthRoleListRequest.Parser, roles.ListAsync);
-        AddWrite(new("Auth/RoleAdd", AuthRoleAddResponse.Parser), "auth/role/add", AuthRoleAddRequest.Parser,
-            roles.AddAsync);
         AddWrite(
-            new("Auth/RoleDelete", AuthRoleDeleteResponse.Parser), "auth/role/delete", AuthRoleDeleteRequest.Parser,
-            roles.DeleteAsync);
+            new("Auth/RoleAdd", AuthRoleAddResponse.Parser),
+            "auth/role/add",
+            AuthRoleAddRequest.Parser,
+            roles.AddAsync
+        );
         AddWrite(
-            new("Auth/RoleGrantPermission", AuthRoleGrantPermissionResponse.Parser), "auth/role/grant",
-            AuthRoleGrantPermissionRequest.Parser, roles.GrantAsync);
+            new("Auth/RoleDelete", AuthRoleDeleteResponse.Parser),
+            "auth/role/delete",
+            AuthRoleDeleteRequest.Parser,
+            roles.DeleteAsync
+        );
         AddWrite(
-            new("Auth/RoleRevokePermission", AuthRoleRevokePermissionResponse.Parser), "auth/role/revoke",
-            AuthRoleRevokePermissionRequest.Parser, roles.RevokeAsync);
+            new("Auth/RoleGrantPermission", AuthRoleGrantPermissionResponse.Parser),
+            "auth/role/grant",
+            AuthRoleGrantPermissionRequest.Parser,
+            roles.GrantAsync
+        );
+        AddWrite(
+            new("Auth/RoleRevokePermission", AuthRoleRevokePermissionResponse.Parser),
+            "auth/role/revoke",
+            AuthRoleRevokePermissionRequest.Parser,
+            roles.RevokeAsync
+        );
     }
 
     /// <summary>Assigns audit actions to the administrative methods, so that the audit log records them.</summary>
     private void AssignAuditActions()
     {
-        foreach (var (method, action) in ((string, string)[])
-        [
-            ("KV/Compact", "compact"),
-            ("Cluster/MemberAdd", "member.add"),
-            ("Cluster/MemberRemove", "member.remove"),
-            ("Cluster/MemberUpdate", "member.change"),
-            ("Cluster/MemberPromote", "member.change"),
-            ("Maintenance/MoveLeader", "leader.transfer"),
-            ("Maintenance/Snapshot", "backup"),
-            ("Auth/UserAdd", "token.create"),
-            ("Auth/UserChangePassword", "token.create"),
-            ("Auth/UserGrantRole", "token.create"),
-            ("Auth/UserRevokeRole", "token.create"),
-            ("Auth/UserDelete", "token.revoke"),
-            ("Auth/RoleAdd", "role.change"),
-            ("Auth/RoleGrantPermission", "role.change"),
-            ("Auth/RoleRevokePermission", "role.change"),
-            ("Auth/RoleDelete", "role.delete"),
-        ])
+        foreach (
+            var (method, action) in ((string, string)[])
+                [
+                    ("KV/Compact", "compact"),
+                    ("Cluster/MemberAdd", "member.add"),
+                    ("Cluster/MemberRemove", "member.remove"),
+                    ("Cluster/MemberUpdate", "member.change"),
+                    ("Cluster/MemberPromote", "member.change"),
+                    ("Maintenance/MoveLeader", "leader.transfer"),
+                    ("Maintenance/Snapshot", "backup"),
+                    ("Auth/UserAdd", "token.create"),
+                    ("Auth/UserChangePassword", "token.create"),
+                    ("Auth/UserGrantRole", "token.create"),
+                    ("Auth/UserRevokeRole", "token.create"),
+                    ("Auth/UserDelete", "token.revoke"),
+                    ("Auth/RoleAdd", "role.change"),
+                    ("Auth/RoleGrantPermission", "role.change"),
+                    ("Auth/RoleRevokePermission", "role.change"),
+                    ("Auth/RoleDelete", "role.delete"),
+                ]
+        )
         {
             _byGrpc[$"/etcdserverpb.{method}"].Action = action;
         }
     }
 
     private void Add<T>(string grpc, string? json, MessageParser<T> parser, Func<EtcdCall, T, ValueTask<Reply>> handler)
-        where T : class, IMessage<T> =>
-        Add(grpc, json, new UnaryMethod<T>(parser, handler));
+        where T : class, IMessage<T> => Add(grpc, json, new UnaryMethod<T>(parser, handler));
 
     /// <summary>
     /// Adds a write method, which proposes from any node. Where a proposal is not enough, the call itself is forwarded
     /// to the leader.
     /// </summary>
     private void AddWrite<T>(
-        LeaderMethod method, string json, MessageParser<T> parser, Func<EtcdCall, T, ValueTask<Reply>> handler)
+        LeaderMethod method,
+        string json,
+        MessageParser<T> parser,
+        Func<EtcdCall, T, ValueTask<Reply>> handler
+    )
         where T : class, IMessage<T> =>
-        Add(method.Name, json, parser, (call, request) => request.CalculateSize() > _longestRequest
-            ? new(EtcdStatus.RequestTooLarge)
-            : handler(call.ForwardAs(method, request), request));
+        Add(
+            method.Name,
+            json,
+            parser,
+            (call, request) =>
+                request.CalculateSize() > _longestRequest
+                    ? new(EtcdStatus.RequestTooLarge)
+                    : handler(call.ForwardAs(method, request), request)
+        );
 
     /// <summary>Adds a method that only the leader handles.</summary>
     private void AddForLeader<T, TResponse>(
-        string grpc, string json, MessageParser<T> parser, MessageParser<TResponse> responseParser, Func<EtcdCall, T, ValueTask<Reply>> handler)
+        string grpc,
+        string json,
+        MessageParser<T> parser,
+        MessageParser<TResponse> responseParser,
+        Func<EtcdCall, T, ValueTask<Reply>> handler
+    )
         where T : class, IMessage<T>
         where TResponse : class, IMessage<TResponse> =>
-        AddWrite(new(grpc, responseParser), json, parser,
-            (call, request) => LeaderCalls.RunOnLeaderAsync(call, () => handler(call, request)));
+        AddWrite(
+            new(grpc, responseParser),
+            json,
+            parser,
+            (call, request) => LeaderCalls.RunOnLeaderAsync(call, () => handler(call, request))
+        );
 
     private void Add(string grpc, string? json, EtcdMethod method)
     {
         method.Name = grpc[(grpc.LastIndexOf('.') + 1)..];
-method.Number = _byGrpc.Count + 1;
+        method.Number = _byGrpc.Count + 1;
         method.RequiredRight = EtcdPermissions.Of(method.Name);
         method.IndicatesUsage = EtcdUsageMarker.IsIndicatedBy(method.Name);
         _byGrpc.Add(grpc.Contains('.', StringComparison.Ordinal) ? $"/{grpc}" : $"/etcdserverpb.{grpc}", method);

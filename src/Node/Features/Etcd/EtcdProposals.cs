@@ -18,7 +18,10 @@ internal sealed class EtcdProposals(NodeServices api)
     /// responds is at revision 1 or later.
     /// </summary>
     private static readonly LeaderMethod _members = new(
-        "Cluster/MemberList", MemberListResponse.Parser, IsRepeatable: true);
+        "Cluster/MemberList",
+        MemberListResponse.Parser,
+        IsRepeatable: true
+    );
 
     private Func<RequestContext, Proposal?, Result?, (Outcome?, EtcdStatus?)>? _conclude;
 
@@ -48,15 +51,20 @@ internal sealed class EtcdProposals(NodeServices api)
     /// The outcome; or the status to end the call with, which includes the leader's response if the call was forwarded.
     /// </returns>
     public ValueTask<(Outcome? Outcome, EtcdStatus? Refusal)> ProposeAsync(
-        ReadOnlyMemory<byte> transaction, EtcdCall call, bool removesMany = false) =>
-        ProposalPath.RunAsync(call, transaction, removesMany, call.Deadline, _conclude ??= Conclude);
+        ReadOnlyMemory<byte> transaction,
+        EtcdCall call,
+        bool removesMany = false
+    ) => ProposalPath.RunAsync(call, transaction, removesMany, call.Deadline, _conclude ??= Conclude);
 
     /// <summary>
     /// Like <see cref="ProposeAsync"/>, but also works with a leader of version 0.1.0, which accepts no forwarded etcd
     /// calls.
     /// </summary>
     public async ValueTask<(Outcome? Outcome, EtcdStatus? Refusal)> ProposeToAnyLeaderAsync(
-        ReadOnlyMemory<byte> transaction, EtcdCall call, bool removesMany)
+        ReadOnlyMemory<byte> transaction,
+        EtcdCall call,
+        bool removesMany
+    )
     {
         var result = await ProposeAsync(transaction, call, removesMany);
         return removesMany && result.Refusal == EtcdStatus.NotCapable ? await ProposeAsync(transaction, call) : result;
@@ -85,9 +93,12 @@ internal sealed class EtcdProposals(NodeServices api)
     {
         if (proposal is not Proposal.Done done)
         {
-            return (null, proposal is null
-                ? StatusOf((EtcdCall)request, result)
-                : EtcdRejections.OfAny(Rejections.OfProposal(proposal, isRetryable: false)));
+            return (
+                null,
+                proposal is null
+                    ? StatusOf((EtcdCall)request, result)
+                    : EtcdRejections.OfAny(Rejections.OfProposal(proposal, isRetryable: false))
+            );
         }
 
         api.Session.Acknowledge(done.Outcome.Revision);
@@ -97,7 +108,10 @@ internal sealed class EtcdProposals(NodeServices api)
     private async ValueTask<Reply> RaiseRevisionAsync(EtcdCall call)
     {
         _ = call.ForwardAs(_members, new MemberListRequest { Linearizable = true });
-        var (outcome, rejection) = await ProposeAsync(EntryCodec.EncodeTransaction(Compaction.Of(1, raises: true)), call);
+        var (outcome, rejection) = await ProposeAsync(
+            EntryCodec.EncodeTransaction(Compaction.Of(1, raises: true)),
+            call
+        );
         if (rejection == EtcdStatus.NotCapable)
         {
             (outcome, rejection) = await GrantAndEndAsync(call);
@@ -120,9 +134,16 @@ internal sealed class EtcdProposals(NodeServices api)
     private async ValueTask<(Outcome? Outcome, EtcdStatus? Refusal)> GrantAndEndAsync(EtcdCall call)
     {
         var granted = await ProposeAsync(
-            EntryCodec.EncodeTransaction(Transaction.Of(new Operation.GrantLease(EtcdLimits.MinLease * 1000, Owner: null))), call);
+            EntryCodec.EncodeTransaction(
+                Transaction.Of(new Operation.GrantLease(EtcdLimits.MinLease * 1000, Owner: null))
+            ),
+            call
+        );
         return granted.Outcome is Outcome.Transacted { Results: [OperationResult.LeaseGranted lease] }
-            ? await ProposeAsync(EntryCodec.EncodeTransaction(Transaction.Of(new Operation.EndLeases([lease.Id], Term: 0))), call)
+            ? await ProposeAsync(
+                EntryCodec.EncodeTransaction(Transaction.Of(new Operation.EndLeases([lease.Id], Term: 0))),
+                call
+            )
             : granted;
     }
 }

@@ -19,7 +19,8 @@ internal sealed class EtcdProtocol(EtcdMeters meters) : IOtherProtocol
     public bool Accepts(HttpRequest request, string path) => EtcdServer.Matches(request, path);
 
     /// <inheritdoc/>
-    public ValueTask RespondAsync(Call call, string path) => (_server ??= new EtcdServer(call.Api)).RespondAsync(call, path);
+    public ValueTask RespondAsync(Call call, string path) =>
+        (_server ??= new EtcdServer(call.Api)).RespondAsync(call, path);
 
     /// <inheritdoc/>
     public Credentials CredentialsOf(HttpRequest request, NodeSecurity security) =>

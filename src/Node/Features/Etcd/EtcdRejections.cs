@@ -14,42 +14,46 @@ internal static class EtcdRejections
     /// <summary>
     /// The status for a result other than a local success. For a forwarded call, it includes the leader's response.
     /// </summary>
-    public static EtcdStatus Of(EtcdCall call, Result? result) => result switch
-    {
-        Result.Refused rejected => Of(rejected.Problem),
-        Result.AnsweredElsewhere => call.LeaderStatus!,
-        Result.NotLeader => EtcdStatus.NotLeader,
-        _ => throw new InvariantException($"no status for {result}"),
-    };
+    public static EtcdStatus Of(EtcdCall call, Result? result) =>
+        result switch
+        {
+            Result.Refused rejected => Of(rejected.Problem),
+            Result.AnsweredElsewhere => call.LeaderStatus!,
+            Result.NotLeader => EtcdStatus.NotLeader,
+            _ => throw new InvariantException($"no status for {result}"),
+        };
 
     /// <summary>The status for an outcome that the state machine rejected; null for a success.</summary>
-    public static EtcdStatus? Of(Outcome outcome) => outcome switch
-    {
-        Outcome.Failed { Kind: FailureKind.LeaseAbsent } => EtcdStatus.LeaseNotFound,
-        Outcome.Failed { Kind: FailureKind.LeaseExists } => EtcdStatus.LeaseExists,
-        Outcome.Failed { Kind: FailureKind.RowAbsent } => EtcdStatus.KeyNotFound,
-        Outcome.Failed { Kind: FailureKind.ResultTooLarge } failed => TooLarge(failed.Detail),
-        Outcome.Failed { Kind: FailureKind.QuotaExceeded } => EtcdStatus.NoSpace,
-        Outcome.Failed failed => new EtcdStatus(StatusCode.FailedPrecondition, $"raftcluster: {failed.Detail}"),
-        Outcome.Fenced fenced => new EtcdStatus(
-            StatusCode.FailedPrecondition,
-            $"raftcluster: the lock '{fenced.Lock}' guards these keys, and this client does not hold it"),
-        _ => null,
-    };
+    public static EtcdStatus? Of(Outcome outcome) =>
+        outcome switch
+        {
+            Outcome.Failed { Kind: FailureKind.LeaseAbsent } => EtcdStatus.LeaseNotFound,
+            Outcome.Failed { Kind: FailureKind.LeaseExists } => EtcdStatus.LeaseExists,
+            Outcome.Failed { Kind: FailureKind.RowAbsent } => EtcdStatus.KeyNotFound,
+            Outcome.Failed { Kind: FailureKind.ResultTooLarge } failed => TooLarge(failed.Detail),
+            Outcome.Failed { Kind: FailureKind.QuotaExceeded } => EtcdStatus.NoSpace,
+            Outcome.Failed failed => new EtcdStatus(StatusCode.FailedPrecondition, $"raftcluster: {failed.Detail}"),
+            Outcome.Fenced fenced => new EtcdStatus(
+                StatusCode.FailedPrecondition,
+                $"raftcluster: the lock '{fenced.Lock}' guards these keys, and this client does not hold it"
+            ),
+            _ => null,
+        };
 
     /// <summary>The status for a problem.</summary>
-    public static EtcdStatus Of(Problem problem) => problem.Code switch
-    {
-        ProblemCode.Forbidden => EtcdStatus.PermissionDenied,
-        ProblemCode.DiskFull or ProblemCode.QuotaExceeded => EtcdStatus.NoSpace,
-        ProblemCode.NoLeader => EtcdStatus.NoLeader,
-        ProblemCode.CommitTimeout or ProblemCode.NotCaughtUp => EtcdStatus.TimedOut,
-        ProblemCode.Overloaded => EtcdStatus.TooManyRequests,
-        ProblemCode.NotSupported => EtcdStatus.NotCapable,
-        ProblemCode.LeaseAbsent => EtcdStatus.LeaseNotFound,
-        ProblemCode.TooLarge => TooLarge(problem.Detail),
-        _ => new EtcdStatus(StatusCode.FailedPrecondition, $"raftcluster: {problem.Detail}"),
-    };
+    public static EtcdStatus Of(Problem problem) =>
+        problem.Code switch
+        {
+            ProblemCode.Forbidden => EtcdStatus.PermissionDenied,
+            ProblemCode.DiskFull or ProblemCode.QuotaExceeded => EtcdStatus.NoSpace,
+            ProblemCode.NoLeader => EtcdStatus.NoLeader,
+            ProblemCode.CommitTimeout or ProblemCode.NotCaughtUp => EtcdStatus.TimedOut,
+            ProblemCode.Overloaded => EtcdStatus.TooManyRequests,
+            ProblemCode.NotSupported => EtcdStatus.NotCapable,
+            ProblemCode.LeaseAbsent => EtcdStatus.LeaseNotFound,
+            ProblemCode.TooLarge => TooLarge(problem.Detail),
+            _ => new EtcdStatus(StatusCode.FailedPrecondition, $"raftcluster: {problem.Detail}"),
+        };
 
     private static EtcdStatus TooLarge(string detail) =>
         new(StatusCode.ResourceExhausted, $"raftcluster: {detail}") { ExceedsEntryLimit = true };

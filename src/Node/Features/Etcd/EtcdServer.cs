@@ -32,29 +32,29 @@ internal sealed class EtcdServer(Http.HttpServices api)
 
     /// <summary>Whether a request belongs to etcd's API.</summary>
     public static bool Matches(HttpRequest request, string path) =>
-        GrpcStream.Matches(request)
-        || JsonMethodOf(path) is not null
-        || Probes.Matches(request, path);
+        GrpcStream.Matches(request) || JsonMethodOf(path) is not null || Probes.Matches(request, path);
 
     /// <summary>Handles a request of an etcd client.</summary>
-    public ValueTask RespondAsync(Call call, string path) 
-{
-if (GrpcStream.Matches(call.Request))
-{
-return RespondWithGrpcAsync(call, path);
-}
+    public ValueTask RespondAsync(Call call, string path)
+    {
+        if (GrpcStream.Matches(call.Request))
+        {
+            return RespondWithGrpcAsync(call, path);
+        }
 
-if (JsonMethodOf(path) is { } method)
-{
-return RespondWithJsonAsync(call, method);
-}
+        if (JsonMethodOf(path) is { } method)
+        {
+            return RespondWithJsonAsync(call, method);
+        }
 
-return _probes.RespondAsync(call.Http, path);
-}
+        return _probes.RespondAsync(call.Http, path);
+    }
 
     /// <summary>The method that a path of the JSON gateway names; null for any other path.</summary>
     private static string? JsonMethodOf(string path) =>
-        Array.Find(_jsonRoots, root => path.StartsWith(root, StringComparison.Ordinal)) is { } root ? path[root.Length..] : null;
+        Array.Find(_jsonRoots, root => path.StartsWith(root, StringComparison.Ordinal)) is { } root
+            ? path[root.Length..]
+            : null;
 
     /// <summary>
     /// The maximum message length for a method. One that needs no token accepts only short messages, or anybody could
@@ -79,7 +79,13 @@ return _probes.RespondAsync(call.Http, path);
         {
             var isKnown = path.StartsWith(GrpcRoot, StringComparison.Ordinal);
             call.Etcd = (EtcdMethod.Unknown, StatusCode.Unimplemented);
-            stream.End(new EtcdStatus(StatusCode.Unimplemented, isKnown ? $"unknown method {path}" : $"unknown service {path}"), hasMessage: false);
+            stream.End(
+                new EtcdStatus(
+                    StatusCode.Unimplemented,
+                    isKnown ? $"unknown method {path}" : $"unknown service {path}"
+                ),
+                hasMessage: false
+            );
             return;
         }
 
@@ -102,7 +108,13 @@ return _probes.RespondAsync(call.Http, path);
             return;
         }
 
-        var stream = new JsonStream(call.Http, api.Bodies, _decodeLimiter, method?.IsStream == true, MaxLengthFor(method))
+        var stream = new JsonStream(
+            call.Http,
+            api.Bodies,
+            _decodeLimiter,
+            method?.IsStream == true,
+            MaxLengthFor(method)
+        )
         {
             Call = call,
         };
@@ -204,7 +216,9 @@ return _probes.RespondAsync(call.Http, path);
         if (!method.IsPublic)
         {
             (http.Caller, var rejection) = await _access.AuthenticateAsync(credentials);
-            rejection ??= http.Caller is { } caller ? EtcdRejections.OfAny(Permissions.Check(caller, method.RequiredRight)) : null;
+            rejection ??= http.Caller is { } caller
+                ? EtcdRejections.OfAny(Permissions.Check(caller, method.RequiredRight))
+                : null;
             if (rejection is not null)
             {
                 await new EtcdAudit(http).RecordRejectionAsync(method, rejection);
@@ -234,9 +248,11 @@ return _probes.RespondAsync(call.Http, path);
         };
         try
         {
-            if (call.NeedsLeader
+            if (
+                call.NeedsLeader
                 && api.Consensus.Leadership.Leader is null
-                && !await api.Session.HasLeaderSoonAsync(EtcdLimits.MaxLeaderless, deadline))
+                && !await api.Session.HasLeaderSoonAsync(EtcdLimits.MaxLeaderless, deadline)
+            )
             {
                 return EtcdStatus.NoLeader;
             }
@@ -244,10 +260,17 @@ return _probes.RespondAsync(call.Http, path);
             var reply = await method.RespondAsync(call, stream);
             reply = call.HasReservedResponse ? reply : ReserveResponse(http, method, reply);
             // The client's own deadline was too short, so do not report the cluster as unavailable.
-            var hasTimedOut = usesClientTimeout && !method.IsStream && reply.Status.Code == StatusCode.Unavailable && deadline.IsExpired;
+            var hasTimedOut =
+                usesClientTimeout
+                && !method.IsStream
+                && reply.Status.Code == StatusCode.Unavailable
+                && deadline.IsExpired;
             return hasTimedOut ? EtcdStatus.DeadlineExceeded : reply;
         }
-        catch (OperationCanceledException) when (!http.Aborted.IsCancellationRequested && (method.IsStream ? limit?.IsCancellationRequested == true : deadline.IsExpired))
+        catch (OperationCanceledException)
+            when (!http.Aborted.IsCancellationRequested
+                && (method.IsStream ? limit?.IsCancellationRequested == true : deadline.IsExpired)
+            )
         {
             return EtcdStatus.DeadlineExceeded;
         }

@@ -28,7 +28,9 @@ internal static class LeaderCalls
 
     /// <summary>Handles a call on the leader: locally if this node leads, otherwise by forwarding it.</summary>
     /// <param name="call">The call, whose method and message for forwarding are set.</param>
-    /// <param name="handleLocally">Handles it locally. It returns <see cref="ForwardToLeader"/> if this node no longer leads.</param>
+    /// <param name="handleLocally">
+    /// Handles it locally. It returns <see cref="ForwardToLeader"/> if this node no longer leads.
+    /// </param>
     public static async ValueTask<Reply> RunOnLeaderAsync(EtcdCall call, Func<ValueTask<Reply>> handleLocally)
     {
         Reply? localReply = null;
@@ -46,16 +48,22 @@ internal static class LeaderCalls
     /// <summary>Forwards a unary call, as its client would send it.</summary>
     /// <returns>How the forwarding ended; and the leader's status with its response, if one arrived.</returns>
     public static async ValueTask<(Forwarded End, EtcdStatus? Status)> SendAsync(
-        EtcdCall call, Member leader, Deadline deadline)
+        EtcdCall call,
+        Member leader,
+        Deadline deadline
+    )
     {
         var method = call.Method!;
-var forwarder = call.Http.Api.Forwarder;
+        var forwarder = call.Http.Api.Forwarder;
         using var request = forwarder.PostTo(leader, $"/etcdserverpb.{method.Name}", call.Credentials);
         using var body = new ForwardedBody(GrpcFrames.Frame(call.Request.ToByteArray()));
         request.Content = body;
         body.Headers.TryAddWithoutValidation("Content-Type", GrpcStream.ContentType);
         request.Headers.TryAddWithoutValidation("TE", "trailers");
-        request.Headers.TryAddWithoutValidation(GrpcStream.Timeout, GrpcStream.FormatTimeout(deadline.RemainingForLeader));
+        request.Headers.TryAddWithoutValidation(
+            GrpcStream.Timeout,
+            GrpcStream.FormatTimeout(deadline.RemainingForLeader)
+        );
         try
         {
             using var response = await forwarder.SendAsync(request, deadline.Token);
@@ -65,20 +73,26 @@ var forwarder = call.Http.Api.Forwarder;
                 ? (Forwarded.NothingDone, null)
                 : (Forwarded.Answered, status);
         }
-        catch (Exception failed) when (failed is HttpRequestException or SocketException or IOException or OperationCanceledException)
+        catch (Exception failed)
+            when (failed is HttpRequestException or SocketException or IOException or OperationCanceledException)
         {
             return (body.HasStarted ? Forwarded.Unknown : Forwarded.NothingDone, null);
         }
     }
 
     private static async ValueTask<EtcdStatus> ReadAsync(
-        EtcdCall call, HttpResponseMessage response, CancellationToken limit)
+        EtcdCall call,
+        HttpResponseMessage response,
+        CancellationToken limit
+    )
     {
         await using var stream = await response.Content.ReadAsStreamAsync(limit);
         var prefix = new byte[GrpcFrames.PrefixLength];
         byte[] message = [];
-        if (response.Content.Headers.ContentType?.MediaType == GrpcStream.ContentType
-            && await stream.ReadAtLeastAsync(prefix, prefix.Length, throwOnEndOfStream: false, limit) == prefix.Length)
+        if (
+            response.Content.Headers.ContentType?.MediaType == GrpcStream.ContentType
+            && await stream.ReadAtLeastAsync(prefix, prefix.Length, throwOnEndOfStream: false, limit) == prefix.Length
+        )
         {
             var length = BinaryPrimitives.ReadUInt32BigEndian(prefix.AsSpan(1));
             if (length > ResponseMeter.Small && call.Budget.Charge(length) is not null)
@@ -93,6 +107,11 @@ var forwarder = call.Http.Api.Forwarder;
 
         await stream.CopyToAsync(Stream.Null, limit);
         var status = GrpcStream.ReadStatus(response);
-        return status == EtcdStatus.Ok ? status with { Response = call.Method!.ResponseParser.ParseFrom(message) } : status;
+        return status == EtcdStatus.Ok
+            ? status with
+            {
+                Response = call.Method!.ResponseParser.ParseFrom(message),
+            }
+            : status;
     }
 }

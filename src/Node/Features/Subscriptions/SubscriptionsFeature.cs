@@ -29,7 +29,8 @@ internal sealed class SubscriptionsFeature : IFeature
             node.History.ClusterId,
             node.Time,
             logging.CreateLogger("RaftCluster.Node.Subscriptions"),
-            () => HeldHistory.IsDiskLow(node.Consensus, node.Space?.GetRecent()))
+            () => HeldHistory.IsDiskLow(node.Consensus, node.Space?.GetRecent())
+        )
         {
             // A limit of revisions can drop history of any age.
             HistoryRetention = options.KeepRevisions is null ? options.KeepHistory : TimeSpan.Zero,
@@ -49,16 +50,17 @@ internal sealed class SubscriptionsFeature : IFeature
     public Route? FindRoute(Call call) => SubscriptionRoutes.Find(call.Target.Path);
 
     /// <inheritdoc/>
-    public ValueTask? TryRespond(Call call, Result result) => result switch
-    {
-        EventsTaken taken => SubscriptionResponses.WriteResponseAsync(call, taken),
-        ClaimKept kept => SubscriptionResponses.WriteResponseAsync(call, kept),
-        SubscriptionDefined defined => SubscriptionResponses.WriteResponseAsync(call, defined),
-        SubscriptionFound found => SubscriptionResponses.WriteResponseAsync(call, found),
-        SubscriptionsListed listed => SubscriptionResponses.WriteResponseAsync(call, listed),
-        LettersListed listed => SubscriptionResponses.WriteResponseAsync(call, listed),
-        _ => null,
-    };
+    public ValueTask? TryRespond(Call call, Result result) =>
+        result switch
+        {
+            EventsTaken taken => SubscriptionResponses.WriteResponseAsync(call, taken),
+            ClaimKept kept => SubscriptionResponses.WriteResponseAsync(call, kept),
+            SubscriptionDefined defined => SubscriptionResponses.WriteResponseAsync(call, defined),
+            SubscriptionFound found => SubscriptionResponses.WriteResponseAsync(call, found),
+            SubscriptionsListed listed => SubscriptionResponses.WriteResponseAsync(call, listed),
+            LettersListed listed => SubscriptionResponses.WriteResponseAsync(call, listed),
+            _ => null,
+        };
 
     /// <inheritdoc/>
     public void Start() => _subscriptions.Start();

@@ -28,7 +28,7 @@ internal sealed class AllowedOrigins
     public static ValueTask RespondWithPreflightAsync(Call call)
     {
         var requestHeaders = call.Request.Headers;
-var headers = call.Response.Headers;
+        var headers = call.Response.Headers;
         call.SetHeaders(StatusCodes.Status204NoContent, revision: 0);
         headers.AccessControlAllowMethods = "GET, HEAD, PUT, POST, PATCH, DELETE";
         headers.AccessControlMaxAge = "600";
@@ -74,8 +74,12 @@ var headers = call.Response.Headers;
         if (HasAdmitted(http.Request))
         {
             headers.AccessControlAllowOrigin = http.Request.Headers.Origin;
-            headers.AccessControlExposeHeaders = string.Join(", ", headers.Keys.Where(
-                static name => !name.StartsWith("Access-Control-", StringComparison.OrdinalIgnoreCase)));
+            headers.AccessControlExposeHeaders = string.Join(
+                ", ",
+                headers.Keys.Where(static name =>
+                    !name.StartsWith("Access-Control-", StringComparison.OrdinalIgnoreCase)
+                )
+            );
         }
 
         return Task.CompletedTask;

@@ -15,7 +15,11 @@ namespace RaftCluster.Node.Http.Access;
 /// </param>
 /// <param name="allowedHosts">Further host names from the options; <c>*</c> allows all.</param>
 /// <param name="members">Returns the members' current addresses.</param>
-internal sealed class BrowserGuard(bool isLocal, IReadOnlyCollection<string> allowedHosts, Func<IEnumerable<Uri>> members)
+internal sealed class BrowserGuard(
+    bool isLocal,
+    IReadOnlyCollection<string> allowedHosts,
+    Func<IEnumerable<Uri>> members
+)
 {
     private const string FetchSiteHeader = "Sec-Fetch-Site";
 
@@ -35,13 +39,21 @@ internal sealed class BrowserGuard(bool isLocal, IReadOnlyCollection<string> all
     /// The guard of a node; null if the node accepts only tokens, which another site's page does not have. Client
     /// certificates need a guard, because a browser presents them for any page.
     /// </summary>
-    public static BrowserGuard? Of(NodeOptions options, Func<IEnumerable<Uri>> members) => options.Security switch
-    {
-        { Admins: null } => new BrowserGuard(IPAddress.IsLoopback(options.HttpEndPoint.Address), options.HttpHosts, () => members().Append(options.Http)),
-        // With TLS, DNS rebinding fails because the name does not match the certificate.
-        { Certificates.Clients: not null } => new BrowserGuard(isLocal: false, options.HttpHosts, members) { IsForCertificates = true },
-        _ => null,
-    };
+    public static BrowserGuard? Of(NodeOptions options, Func<IEnumerable<Uri>> members) =>
+        options.Security switch
+        {
+            { Admins: null } => new BrowserGuard(
+                IPAddress.IsLoopback(options.HttpEndPoint.Address),
+                options.HttpHosts,
+                () => members().Append(options.Http)
+            ),
+            // With TLS, DNS rebinding fails because the name does not match the certificate.
+            { Certificates.Clients: not null } => new BrowserGuard(isLocal: false, options.HttpHosts, members)
+            {
+                IsForCertificates = true,
+            },
+            _ => null,
+        };
 
     /// <summary>Whether it checks only callers that authenticate with a certificate.</summary>
     private bool IsForCertificates { get; init; }
@@ -50,7 +62,10 @@ internal sealed class BrowserGuard(bool isLocal, IReadOnlyCollection<string> all
     public Problem? Reject(HttpRequest request)
     {
         var headers = request.Headers;
-        if (IsForCertificates && (headers.Authorization.Count > 0 || request.HttpContext.Connection.ClientCertificate is null))
+        if (
+            IsForCertificates
+            && (headers.Authorization.Count > 0 || request.HttpContext.Connection.ClientCertificate is null)
+        )
         {
             return null;
         }
@@ -63,8 +78,9 @@ internal sealed class BrowserGuard(bool isLocal, IReadOnlyCollection<string> all
                 return new Problem(
                     ProblemCode.ForeignOrigin,
                     $"this node, which requires no token, is not known as '{NameOf(host)}': a web page may have led a name of its own here. "
-                    + $"If the name is yours, such as a proxy's, state it: --{OptionName} {NameOf(host)}",
-                    "Host");
+                        + $"If the name is yours, such as a proxy's, state it: --{OptionName} {NameOf(host)}",
+                    "Host"
+                );
             }
 
             _lastAcceptedHost = host;
@@ -78,7 +94,9 @@ internal sealed class BrowserGuard(bool isLocal, IReadOnlyCollection<string> all
         // The browser sets Sec-Fetch-Site itself, and a page can't forge it.
         if (headers.TryGetValue(FetchSiteHeader, out var site))
         {
-            return site.ToString() is "same-origin" or "none" || IsNavigation(request) ? null : Foreign(FetchSiteHeader, headers.Origin.ToString());
+            return site.ToString() is "same-origin" or "none" || IsNavigation(request)
+                ? null
+                : Foreign(FetchSiteHeader, headers.Origin.ToString());
         }
 
         return headers.Origin.Count == 0 || IsSameOrigin(headers, allowedHosts)
@@ -88,7 +106,9 @@ internal sealed class BrowserGuard(bool isLocal, IReadOnlyCollection<string> all
 
     /// <summary>Rejects a WebSocket of another site's page, also with a token: CORS does not cover sockets.</summary>
     public static Problem? RejectSocket(HttpRequest request, IReadOnlyCollection<string> allowedHosts) =>
-        request.Headers.Origin.Count == 0 || AllowedOrigins.HasAdmitted(request) || IsSameOrigin(request.Headers, allowedHosts)
+        request.Headers.Origin.Count == 0
+        || AllowedOrigins.HasAdmitted(request)
+        || IsSameOrigin(request.Headers, allowedHosts)
             ? null
             : new(ProblemCode.ForeignOrigin, "the page's origin is not among the node's --allow-origin", "Origin");
 
@@ -103,22 +123,31 @@ internal sealed class BrowserGuard(bool isLocal, IReadOnlyCollection<string> all
         && request.Headers["Sec-Fetch-Mode"] == "navigate"
         && request.Headers["Sec-Fetch-Dest"] == "document";
 
-    private static Problem Foreign(string field, string origin) => new(
-        ProblemCode.ForeignOrigin,
-        $"a web page of another site{(origin.Length is 0 or > 200 ? "" : $" ({origin})")} is not among "
-        + "--allow-origin, and sends no token; nothing was done",
-        field);
+    private static Problem Foreign(string field, string origin) =>
+        new(
+            ProblemCode.ForeignOrigin,
+            $"a web page of another site{(origin.Length is 0 or > 200 ? "" : $" ({origin})")} is not among "
+                + "--allow-origin, and sends no token; nothing was done",
+            field
+        );
 
     /// <summary>Whether a page's origin is this node, as the browser or a proxy names it.</summary>
     private static bool IsSameOrigin(IHeaderDictionary headers, IReadOnlyCollection<string> allowedHosts) =>
         Uri.TryCreate(headers.Origin.ToString(), UriKind.Absolute, out var page)
-        && (page.Authority.Equals(WithoutDefaultPort(headers.Host.ToString(), page), StringComparison.OrdinalIgnoreCase)
-            || page.Authority.Equals(WithoutDefaultPort(headers["X-Forwarded-Host"].ToString(), page), StringComparison.OrdinalIgnoreCase)
-            || allowedHosts.Contains(page.IdnHost, StringComparer.OrdinalIgnoreCase));
+        && (
+            page.Authority.Equals(WithoutDefaultPort(headers.Host.ToString(), page), StringComparison.OrdinalIgnoreCase)
+            || page.Authority.Equals(
+                WithoutDefaultPort(headers["X-Forwarded-Host"].ToString(), page),
+                StringComparison.OrdinalIgnoreCase
+            )
+            || allowedHosts.Contains(page.IdnHost, StringComparer.OrdinalIgnoreCase)
+        );
 
     /// <summary>Removes the scheme's default port from a host.</summary>
     private static string WithoutDefaultPort(string host, Uri page) =>
-        page.IsDefaultPort && host.EndsWith($":{page.Port}", StringComparison.Ordinal) ? host[..host.LastIndexOf(':')] : host;
+        page.IsDefaultPort && host.EndsWith($":{page.Port}", StringComparison.Ordinal)
+            ? host[..host.LastIndexOf(':')]
+            : host;
 
     private static string NameOf(string host) => new HostString(host).Host.TrimEnd('.');
 

@@ -27,18 +27,28 @@ internal static class EarlyRejection
         TablePath.Read(call, out var table) is null
         && QueryParameters.Read(call.Target.Query, out var query) is null
         && RangeParameters.ReadRange(in query, table, out var range) is null
-            ? RequestAccess.CheckRows(call, caller, table, HttpMethods.IsPost(call.Method) ? KeyRange.All : range, LeaseNamed(call))
+            ? RequestAccess.CheckRows(
+                call,
+                caller,
+                table,
+                HttpMethods.IsPost(call.Method) ? KeyRange.All : range,
+                LeaseNamed(call)
+            )
             : null;
 
     /// <summary>Checks the changes that a feed would send.</summary>
     public static Problem? CheckFeed(Call call, Caller caller) =>
-        QueryParameters.Read(call.Target.Query, out var query) is not null ? null
-        : RequestAccess.CheckFeed(caller, query.Take("table"), query.TakeBytes("prefix"));
+        QueryParameters.Read(call.Target.Query, out var query) is not null
+            ? null
+            : RequestAccess.CheckFeed(caller, query.Take("table"), query.TakeBytes("prefix"));
 
     /// <summary>Checks a lock, and the guards that the request adds or drops.</summary>
     public static Problem? CheckLock(Call call, Caller caller)
     {
-        if (LockPath.Read(call, out var name) is not null || QueryParameters.Read(call.Target.Query, out var query) is not null)
+        if (
+            LockPath.Read(call, out var name) is not null
+            || QueryParameters.Read(call.Target.Query, out var query) is not null
+        )
         {
             return null;
         }
@@ -51,14 +61,17 @@ internal static class EarlyRejection
     }
 
     /// <summary>Checks a list of locks.</summary>
-    public static Problem? CheckLocks(Call call, Caller caller) => QueryParameters.Read(call.Target.Query, out var query) is not null
-        ? null
-        : RequestAccess.CheckLocks(caller, query.TakeBytes("prefix"));
+    public static Problem? CheckLocks(Call call, Caller caller) =>
+        QueryParameters.Read(call.Target.Query, out var query) is not null
+            ? null
+            : RequestAccess.CheckLocks(caller, query.TakeBytes("prefix"));
 
     /// <summary>Checks nothing, for requests that name their rows in the body, or concern no rows.</summary>
     public static Problem? NoCheck(Call call, Caller caller) => null;
 
     /// <summary>The lease that a request names; 0 if it names none, or the id is invalid.</summary>
     public static long LeaseNamed(Call call) =>
-        QueryParameters.Read(call.Target.Query, out var query) is null && query.Take("lease") is { } text ? Numbers.Read(text, 1, long.MaxValue) ?? 0 : 0;
+        QueryParameters.Read(call.Target.Query, out var query) is null && query.Take("lease") is { } text
+            ? Numbers.Read(text, 1, long.MaxValue) ?? 0
+            : 0;
 }

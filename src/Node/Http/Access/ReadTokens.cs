@@ -44,10 +44,16 @@ internal static class ReadTokens
 
     private static ValueTask RespondAsync(Call call, string? name, Problem? problem)
     {
-        problem ??= call.Query.RejectUnknown() ?? (call.Options.Condition is { } header
-            ? Problem.Malformed(header, $"{header} is about a row; a token has no entity tag")
-            : null);
-        return problem is not null ? call.RejectAsync(problem) : ReadPath.RunAsync(call, name is null ? new TokenListing() : new TokenLookup(name));
+        problem ??=
+            call.Query.RejectUnknown()
+            ?? (
+                call.Options.Condition is { } header
+                    ? Problem.Malformed(header, $"{header} is about a row; a token has no entity tag")
+                    : null
+            );
+        return problem is not null
+            ? call.RejectAsync(problem)
+            : ReadPath.RunAsync(call, name is null ? new TokenListing() : new TokenLookup(name));
     }
 
     private static void WriteMembers(Utf8JsonWriter json, NamedToken named)

@@ -14,25 +14,32 @@ internal static class TokenPath
     /// <returns>The error; null if it is valid.</returns>
     public static Problem? Read(Call call, out string name)
     {
-        name = PercentEncoding.Decode(call.Target.Path.AsSpan(Root.Length)) is { } bytes ? Encoding.UTF8.GetString(bytes) : "";
-        return TokenName.IsValid(name) ? null : Problem.Malformed("name", $"name is not a valid token name: {TokenName.Form}");
+        name = PercentEncoding.Decode(call.Target.Path.AsSpan(Root.Length)) is { } bytes
+            ? Encoding.UTF8.GetString(bytes)
+            : "";
+        return TokenName.IsValid(name)
+            ? null
+            : Problem.Malformed("name", $"name is not a valid token name: {TokenName.Form}");
     }
 
     /// <summary>Rejects options that make no sense for a token.</summary>
-    public static Problem? RejectOptions(RequestOptions options) 
-{
-if (options.Condition is { } header)
-{
-return Problem.Malformed(header, $"{header} is about a row; a token is made or revoked whatever was there");
-}
+    public static Problem? RejectOptions(RequestOptions options)
+    {
+        if (options.Condition is { } header)
+        {
+            return Problem.Malformed(header, $"{header} is about a row; a token is made or revoked whatever was there");
+        }
 
-if (options.Durability == Durability.Leader)
-{
-return Problem.Malformed(HeaderNames.Durability, "a token that may be lost again, or come back, is none: quorum or all");
-}
+        if (options.Durability == Durability.Leader)
+        {
+            return Problem.Malformed(
+                HeaderNames.Durability,
+                "a token that may be lost again, or come back, is none: quorum or all"
+            );
+        }
 
-return null;
-}
+        return null;
+    }
 }
 
 /// <summary><c>DELETE /v1/tokens/{name}</c>: revokes a token.</summary>
@@ -40,8 +47,8 @@ internal static class TokenDelete
 {
     /// <summary>Handles the request.</summary>
     public static ValueTask RespondAsync(Call call) =>
-        (TokenPath.Read(call, out var name) ?? call.Query.RejectUnknown()
-            ?? TokenPath.RejectOptions(call.Options)) is { } problem
+        (TokenPath.Read(call, out var name) ?? call.Query.RejectUnknown() ?? TokenPath.RejectOptions(call.Options))
+            is { } problem
             ? call.RejectAsync(problem)
             : WritePath.RunAsync(call, new TokenRevocation(name), body: default);
 }

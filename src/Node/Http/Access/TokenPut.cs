@@ -16,11 +16,15 @@ internal static class TokenPut
     /// <summary>Handles the request.</summary>
     public static async ValueTask RespondAsync(Call call)
     {
-        var problem = TokenPath.Read(call, out var name) ?? call.Query.RejectUnknown()
-            ?? TokenPath.RejectOptions(call.Options);
-        problem ??= name == Authenticator.FileTokenName
-            ? Problem.Malformed("name", $"'{name}' is how the audit log calls the tokens of that file: choose another name")
-            : null;
+        var problem =
+            TokenPath.Read(call, out var name) ?? call.Query.RejectUnknown() ?? TokenPath.RejectOptions(call.Options);
+        problem ??=
+            name == Authenticator.FileTokenName
+                ? Problem.Malformed(
+                    "name",
+                    $"'{name}' is how the audit log calls the tokens of that file: choose another name"
+                )
+                : null;
         JsonRequest? request = null;
         if (problem is null)
         {
@@ -41,9 +45,11 @@ internal static class TokenPut
                 ? null
                 : call.Caller?.RequireNoLaterExpiry(row) ?? TokenWrite.CheckScopes(call, name, row);
 
-            await (problem is not null
-                ? call.RejectAsync(problem)
-                : WritePath.RunAsync(call, new TokenWrite(name, row!, secret), request!.Body));
+            await (
+                problem is not null
+                    ? call.RejectAsync(problem)
+                    : WritePath.RunAsync(call, new TokenWrite(name, row!, secret), request!.Body)
+            );
         }
     }
 
@@ -55,16 +61,24 @@ internal static class TokenPut
         var role = reader.Text("role");
         if (reader.Fault is null && Rights.Read(role) is null)
         {
-            reader.Fail("role", role is null ? $"is missing: one of {string.Join(", ", Rights.Names)}" : $"is one of {string.Join(", ", Rights.Names)}, not '{role}'");
+            reader.Fail(
+                "role",
+                role is null
+                    ? $"is missing: one of {string.Join(", ", Rights.Names)}"
+                    : $"is one of {string.Join(", ", Rights.Names)}, not '{role}'"
+            );
         }
 
         var right = Rights.Read(role) ?? Right.None;
         var on = ReadScopes(reader);
         if (!on.IsEmpty && right is not (Right.Read or Right.Write))
         {
-            reader.Fail("on", right == Right.Site
-                ? "is not for the token of a site, which opens the tables that are shared with the site of its name"
-                : $"limits a token to rows, and one that may {role} is not about rows alone");
+            reader.Fail(
+                "on",
+                right == Right.Site
+                    ? "is not for the token of a site, which opens the tables that are shared with the site of its name"
+                    : $"limits a token to rows, and one that may {role} is not about rows alone"
+            );
         }
 
         var hash = reader.Text("sha256");
@@ -91,7 +105,7 @@ internal static class TokenPut
     private static DateTimeOffset? ReadExpiry(ObjectReader reader, DateTimeOffset now)
     {
         var ttl = reader.Text("ttl");
-var expires = reader.Text("expires");
+        var expires = reader.Text("expires");
         if (ttl is not null && expires is not null)
         {
             reader.Fail("ttl", "can't stand beside expires: state one of them");
@@ -127,7 +141,10 @@ var expires = reader.Text("expires");
 
         if (list.ValueKind != JsonValueKind.Array || list.GetArrayLength() is 0 or > MaxScopes)
         {
-            reader.Fail("on", $"is no list of 1 to {MaxScopes} tables, or beginnings of keys in them, as \"kv/app/\"; left out, the token is for all");
+            reader.Fail(
+                "on",
+                $"is no list of 1 to {MaxScopes} tables, or beginnings of keys in them, as \"kv/app/\"; left out, the token is for all"
+            );
             return [];
         }
 
@@ -135,9 +152,10 @@ var expires = reader.Text("expires");
         foreach (var item in list.EnumerateArray())
         {
             Scope scope = null!;
-            var error = item.ValueKind == JsonValueKind.String
-                ? Scope.Read(item.GetString()!, out scope)
-                : $"is {ColumnTypes.Describe(item)}: a string is expected";
+            var error =
+                item.ValueKind == JsonValueKind.String
+                    ? Scope.Read(item.GetString()!, out scope)
+                    : $"is {ColumnTypes.Describe(item)}: a string is expected";
             if (error is not null)
             {
                 reader.Fail(JsonPaths.Item("on", read.Count), error);

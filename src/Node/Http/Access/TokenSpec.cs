@@ -13,74 +13,110 @@ internal static class TokenSpec
     private static readonly Schema _role = Words(Rights.Names)
         .Described(
             "monitor sees how the cluster is, read also reads rows, write also writes them, and admin may "
-            + "do everything. site opens only the tables that are shared with the site of the token's name.");
+                + "do everything. site opens only the tables that are shared with the site of the token's name."
+        );
 
     private static readonly Schema _scopes = ArrayOf(Text)
         .Described(
-            "The rows that it is limited to: orders for a table, kv/app/ for keys with this prefix, $locks/app/ for locks. Absent for all.");
+            "The rows that it is limited to: orders for a table, kv/app/ for keys with this prefix, $locks/app/ for locks. Absent for all."
+        );
 
     private static readonly Parameter _name = InPath(
-        "name", Text.Matching("^[A-Za-z0-9_.:@-]{1,64}$"), "The token's name.");
+        "name",
+        Text.Matching("^[A-Za-z0-9_.:@-]{1,64}$"),
+        "The token's name."
+    );
 
-    private static readonly Schema _token = Named("Token", ObjectOf(
-        Required("name", Text),
-        Required("role", _role),
-        Optional("on", _scopes),
-        Optional("expires", Timestamp, "When it expires. Absent for never."),
-        Optional("roles", ArrayOf(Text),
-            "The roles with key ranges that etcd's API granted it. They add to its rights in kv."),
-        Required("revision", Long, "The revision that made it."))
-        .Described("A token, without its secret."));
-
-    private static readonly Schema _newToken = Named("NewToken", ObjectOf(
-        Required("role", _role),
-        Optional("on", _scopes.Between(1, TokenPut.MaxScopes)),
-        Optional("expires", Timestamp, "When it expires."),
-        Optional("ttl", Text, "How long it holds, from 1s to 365d, as 8h. It stands instead of expires."),
-        Optional(
-            "sha256",
-            Hex(64),
-            "The SHA-256 of a secret that the caller made, of 32 bytes of chance at least; the "
-            + "token is NAME.SECRET then. Left out, the node makes it and shows it, this once."))
-        .Closed());
-
-    private static readonly Schema _madeToken = Named("MadeToken", AllOf(
-        _token,
+    private static readonly Schema _token = Named(
+        "Token",
         ObjectOf(
-            Optional("token", Text, "The token, when the node made its secret. Not shown again, nor in the response to a retried request."))));
+                Required("name", Text),
+                Required("role", _role),
+                Optional("on", _scopes),
+                Optional("expires", Timestamp, "When it expires. Absent for never."),
+                Optional(
+                    "roles",
+                    ArrayOf(Text),
+                    "The roles with key ranges that etcd's API granted it. They add to its rights in kv."
+                ),
+                Required("revision", Long, "The revision that made it.")
+            )
+            .Described("A token, without its secret.")
+    );
 
-    public static EndpointSpec List() => new("listTokens", "All tokens that clients show, without their secrets.")
-    {
-        HeadId = "headListTokens",
-        Parameters = RequestHeaders.OfReads,
-        Responses = [new(200, "The tokens, by name.", Body.Json(ObjectOf(Required("revision", Long), Required("items", ArrayOf(_token)))))],
-    };
+    private static readonly Schema _newToken = Named(
+        "NewToken",
+        ObjectOf(
+                Required("role", _role),
+                Optional("on", _scopes.Between(1, TokenPut.MaxScopes)),
+                Optional("expires", Timestamp, "When it expires."),
+                Optional("ttl", Text, "How long it holds, from 1s to 365d, as 8h. It stands instead of expires."),
+                Optional(
+                    "sha256",
+                    Hex(64),
+                    "The SHA-256 of a secret that the caller made, of 32 bytes of chance at least; the "
+                        + "token is NAME.SECRET then. Left out, the node makes it and shows it, this once."
+                )
+            )
+            .Closed()
+    );
 
-    public static EndpointSpec Get() => new("getToken", "A token's rights.")
-    {
-        Parameters = [_name, .. RequestHeaders.OfReads],
-        Responses = [new(200, "The token, without its secret.", Body.Json(_token))],
-        Problems = [Absent],
-    };
+    private static readonly Schema _madeToken = Named(
+        "MadeToken",
+        AllOf(
+            _token,
+            ObjectOf(
+                Optional(
+                    "token",
+                    Text,
+                    "The token, when the node made its secret. Not shown again, nor in the response to a retried request."
+                )
+            )
+        )
+    );
 
-    public static EndpointSpec Put() => new(
-        "putToken", "Makes a token, or another one under its name: the old one is rejected from then on.")
-    {
-        Parameters = [_name, .. RequestHeaders.OfWrites],
-        Body = Body.Json(_newToken),
-        Responses =
-        [
-            new(201, "The name is new.", Body.Json(_madeToken), ETag, WriteCount, Replayed),
-            new(200, "It replaced another token.", Body.Json(_madeToken), ETag, WriteCount, Replayed),
-        ],
-        Problems = [NotSupported, DiskFull],
-    };
+    public static EndpointSpec List() =>
+        new("listTokens", "All tokens that clients show, without their secrets.")
+        {
+            HeadId = "headListTokens",
+            Parameters = RequestHeaders.OfReads,
+            Responses =
+            [
+                new(
+                    200,
+                    "The tokens, by name.",
+                    Body.Json(ObjectOf(Required("revision", Long), Required("items", ArrayOf(_token))))
+                ),
+            ],
+        };
 
-    public static EndpointSpec Delete() => new("deleteToken", "Revokes a token.")
-    {
-        Description = "From then on nodes reject it.",
-        Parameters = [_name, .. RequestHeaders.OfWrites],
-        Responses = [new(200, "It is revoked.", Body.Json(CommonSpec.DeletedRow), Replayed)],
-        Problems = [Absent, NotSupported, DiskFull],
-    };
+    public static EndpointSpec Get() =>
+        new("getToken", "A token's rights.")
+        {
+            Parameters = [_name, .. RequestHeaders.OfReads],
+            Responses = [new(200, "The token, without its secret.", Body.Json(_token))],
+            Problems = [Absent],
+        };
+
+    public static EndpointSpec Put() =>
+        new("putToken", "Makes a token, or another one under its name: the old one is rejected from then on.")
+        {
+            Parameters = [_name, .. RequestHeaders.OfWrites],
+            Body = Body.Json(_newToken),
+            Responses =
+            [
+                new(201, "The name is new.", Body.Json(_madeToken), ETag, WriteCount, Replayed),
+                new(200, "It replaced another token.", Body.Json(_madeToken), ETag, WriteCount, Replayed),
+            ],
+            Problems = [NotSupported, DiskFull],
+        };
+
+    public static EndpointSpec Delete() =>
+        new("deleteToken", "Revokes a token.")
+        {
+            Description = "From then on nodes reject it.",
+            Parameters = [_name, .. RequestHeaders.OfWrites],
+            Responses = [new(200, "It is revoked.", Body.Json(CommonSpec.DeletedRow), Replayed)],
+            Problems = [Absent, NotSupported, DiskFull],
+        };
 }

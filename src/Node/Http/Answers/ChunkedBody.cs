@@ -31,14 +31,20 @@ internal sealed class ChunkedBody(Stream body) : Stream
     }
 
     /// <inheritdoc/>
-    public override async ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default)
+    public override async ValueTask WriteAsync(
+        ReadOnlyMemory<byte> buffer,
+        CancellationToken cancellationToken = default
+    )
     {
         if (buffer.IsEmpty)
         {
             return;
         }
 
-        await body.WriteAsync(Encoding.ASCII.GetBytes(buffer.Length.ToString("x", CultureInfo.InvariantCulture) + "\r\n"), cancellationToken);
+        await body.WriteAsync(
+            Encoding.ASCII.GetBytes(buffer.Length.ToString("x", CultureInfo.InvariantCulture) + "\r\n"),
+            cancellationToken
+        );
         await body.WriteAsync(buffer, cancellationToken);
         await body.WriteAsync(_lineEnd, cancellationToken);
     }

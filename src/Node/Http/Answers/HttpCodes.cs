@@ -8,139 +8,148 @@ namespace RaftCluster.Node.Http;
 internal static class HttpCodes
 {
     /// <summary>The status of a problem.</summary>
-    public static int StatusOf(ProblemCode code) => code switch
-    {
-        ProblemCode.Malformed => StatusCodes.Status400BadRequest,
-        ProblemCode.Unauthenticated => StatusCodes.Status401Unauthorized,
-        ProblemCode.Forbidden or ProblemCode.ForeignOrigin => StatusCodes.Status403Forbidden,
-        ProblemCode.Absent => StatusCodes.Status404NotFound,
-        ProblemCode.TableAbsent => StatusCodes.Status404NotFound,
-        ProblemCode.NoSuchResource => StatusCodes.Status404NotFound,
-        ProblemCode.MethodNotAllowed => StatusCodes.Status405MethodNotAllowed,
-        ProblemCode.RequestTimeout => StatusCodes.Status408RequestTimeout,
-        ProblemCode.LeaseAbsent => StatusCodes.Status404NotFound,
-        ProblemCode.Conflict => StatusCodes.Status409Conflict,
-        ProblemCode.LeaseFull => StatusCodes.Status409Conflict,
-        ProblemCode.Held => StatusCodes.Status409Conflict,
-        ProblemCode.TableConflict => StatusCodes.Status409Conflict,
-        ProblemCode.LeaderNotChanged => StatusCodes.Status409Conflict,
-        ProblemCode.Compacted => StatusCodes.Status410Gone,
-        ProblemCode.Fenced => StatusCodes.Status412PreconditionFailed,
-        ProblemCode.PreconditionFailed => StatusCodes.Status412PreconditionFailed,
-        ProblemCode.TooLarge => StatusCodes.Status413PayloadTooLarge,
-        ProblemCode.UnsupportedMediaType => StatusCodes.Status415UnsupportedMediaType,
-        ProblemCode.IdempotencyKeyReused => StatusCodes.Status422UnprocessableEntity,
-        ProblemCode.NoSuchMember => StatusCodes.Status404NotFound,
-        ProblemCode.MemberExists => StatusCodes.Status409Conflict,
-        ProblemCode.AddressTaken => StatusCodes.Status409Conflict,
-        ProblemCode.ChangeInProgress => StatusCodes.Status409Conflict,
-        ProblemCode.WouldLoseQuorum => StatusCodes.Status409Conflict,
-        ProblemCode.LearnerBehind => StatusCodes.Status409Conflict,
-        ProblemCode.TooManyMembers => StatusCodes.Status409Conflict,
-        ProblemCode.Internal => StatusCodes.Status500InternalServerError,
-        ProblemCode.NotSupported => StatusCodes.Status501NotImplemented,
-        ProblemCode.Overloaded => StatusCodes.Status503ServiceUnavailable,
-        ProblemCode.TooFewCopies => StatusCodes.Status503ServiceUnavailable,
-        ProblemCode.CopiesTimeout => StatusCodes.Status504GatewayTimeout,
-        ProblemCode.ConflictOpen => StatusCodes.Status409Conflict,
-        ProblemCode.NotHome => StatusCodes.Status503ServiceUnavailable,
-        ProblemCode.TooManyVersions => StatusCodes.Status409Conflict,
-        ProblemCode.OutOfStep => StatusCodes.Status409Conflict,
-        ProblemCode.BackupFailed => StatusCodes.Status503ServiceUnavailable,
-        ProblemCode.AuditFailed => StatusCodes.Status503ServiceUnavailable,
-        ProblemCode.NoLeader => StatusCodes.Status503ServiceUnavailable,
-        ProblemCode.QuotaExceeded => StatusCodes.Status507InsufficientStorage,
-        ProblemCode.DiskFull => StatusCodes.Status507InsufficientStorage,
-        ProblemCode.NotCaughtUp => StatusCodes.Status503ServiceUnavailable,
-        ProblemCode.CommitTimeout => StatusCodes.Status504GatewayTimeout,
-        ProblemCode.DurabilityTimeout => StatusCodes.Status504GatewayTimeout,
-        _ => throw new InvariantException($"no status for {code}"),
-    };
+    public static int StatusOf(ProblemCode code) =>
+        code switch
+        {
+            ProblemCode.Malformed => StatusCodes.Status400BadRequest,
+            ProblemCode.Unauthenticated => StatusCodes.Status401Unauthorized,
+            ProblemCode.Forbidden or ProblemCode.ForeignOrigin => StatusCodes.Status403Forbidden,
+            ProblemCode.Absent => StatusCodes.Status404NotFound,
+            ProblemCode.TableAbsent => StatusCodes.Status404NotFound,
+            ProblemCode.NoSuchResource => StatusCodes.Status404NotFound,
+            ProblemCode.MethodNotAllowed => StatusCodes.Status405MethodNotAllowed,
+            ProblemCode.RequestTimeout => StatusCodes.Status408RequestTimeout,
+            ProblemCode.LeaseAbsent => StatusCodes.Status404NotFound,
+            ProblemCode.Conflict => StatusCodes.Status409Conflict,
+            ProblemCode.LeaseFull => StatusCodes.Status409Conflict,
+            ProblemCode.Held => StatusCodes.Status409Conflict,
+            ProblemCode.TableConflict => StatusCodes.Status409Conflict,
+            ProblemCode.LeaderNotChanged => StatusCodes.Status409Conflict,
+            ProblemCode.Compacted => StatusCodes.Status410Gone,
+            ProblemCode.Fenced => StatusCodes.Status412PreconditionFailed,
+            ProblemCode.PreconditionFailed => StatusCodes.Status412PreconditionFailed,
+            ProblemCode.TooLarge => StatusCodes.Status413PayloadTooLarge,
+            ProblemCode.UnsupportedMediaType => StatusCodes.Status415UnsupportedMediaType,
+            ProblemCode.IdempotencyKeyReused => StatusCodes.Status422UnprocessableEntity,
+            ProblemCode.NoSuchMember => StatusCodes.Status404NotFound,
+            ProblemCode.MemberExists => StatusCodes.Status409Conflict,
+            ProblemCode.AddressTaken => StatusCodes.Status409Conflict,
+            ProblemCode.ChangeInProgress => StatusCodes.Status409Conflict,
+            ProblemCode.WouldLoseQuorum => StatusCodes.Status409Conflict,
+            ProblemCode.LearnerBehind => StatusCodes.Status409Conflict,
+            ProblemCode.TooManyMembers => StatusCodes.Status409Conflict,
+            ProblemCode.Internal => StatusCodes.Status500InternalServerError,
+            ProblemCode.NotSupported => StatusCodes.Status501NotImplemented,
+            ProblemCode.Overloaded => StatusCodes.Status503ServiceUnavailable,
+            ProblemCode.TooFewCopies => StatusCodes.Status503ServiceUnavailable,
+            ProblemCode.CopiesTimeout => StatusCodes.Status504GatewayTimeout,
+            ProblemCode.ConflictOpen => StatusCodes.Status409Conflict,
+            ProblemCode.NotHome => StatusCodes.Status503ServiceUnavailable,
+            ProblemCode.TooManyVersions => StatusCodes.Status409Conflict,
+            ProblemCode.OutOfStep => StatusCodes.Status409Conflict,
+            ProblemCode.BackupFailed => StatusCodes.Status503ServiceUnavailable,
+            ProblemCode.AuditFailed => StatusCodes.Status503ServiceUnavailable,
+            ProblemCode.NoLeader => StatusCodes.Status503ServiceUnavailable,
+            ProblemCode.QuotaExceeded => StatusCodes.Status507InsufficientStorage,
+            ProblemCode.DiskFull => StatusCodes.Status507InsufficientStorage,
+            ProblemCode.NotCaughtUp => StatusCodes.Status503ServiceUnavailable,
+            ProblemCode.CommitTimeout => StatusCodes.Status504GatewayTimeout,
+            ProblemCode.DurabilityTimeout => StatusCodes.Status504GatewayTimeout,
+            _ => throw new InvariantException($"no status for {code}"),
+        };
 
     /// <summary>A problem's code and its title.</summary>
-    public static (string Code, string Title) Text(ProblemCode code) => code switch
-    {
-        ProblemCode.Malformed => ("malformed", "The request can't be understood"),
-        ProblemCode.Unauthenticated => ("unauthenticated", "A token is needed"),
-        ProblemCode.Forbidden => ("forbidden", "The token may not do that"),
-        ProblemCode.ForeignOrigin => ("foreign-origin", "The request comes from a web page of another origin"),
-        ProblemCode.Absent => ("absent", "There is no such row"),
-        ProblemCode.TableAbsent => ("table-absent", "There is no such table"),
-        ProblemCode.NoSuchResource => ("no-such-resource", "There is no such resource"),
-        ProblemCode.MethodNotAllowed => ("method-not-allowed", "The resource does not support this method"),
-        ProblemCode.RequestTimeout => ("request-timeout", "The request came too slowly"),
-        ProblemCode.LeaderNotChanged => ("leader-not-changed", "The leader can't be changed now"),
-        ProblemCode.Compacted => ("compacted", "That history was dropped"),
-        ProblemCode.PreconditionFailed => ("precondition-failed", "The precondition does not hold"),
-        ProblemCode.TooLarge => ("too-large", "The value, the request or the response is too long"),
-        ProblemCode.Conflict => ("conflict", "The existing value does not allow this change"),
-        ProblemCode.TableConflict => ("table-conflict", "The existing table does not allow this definition"),
-        ProblemCode.Fenced => ("fenced", "The lock is not held with that fence"),
-        ProblemCode.Held => ("held", "Another owner holds the lock"),
-        ProblemCode.LeaseAbsent => ("lease-absent", "There is no such lease"),
-        ProblemCode.LeaseFull => ("lease-full", "The lease has the most rows that it can have"),
-        ProblemCode.UnsupportedMediaType => ("unsupported-media-type", "The resource does not accept this media type"),
-        ProblemCode.IdempotencyKeyReused => ("idempotency-key-reused", "The key belongs to another request"),
-        ProblemCode.NoSuchMember => ("no-such-member", "There is no such member"),
-        ProblemCode.MemberExists => ("member-exists", "There is a member of this name"),
-        ProblemCode.AddressTaken => ("address-taken", "Another member has this address"),
-        ProblemCode.ChangeInProgress => ("change-in-progress", "Another change of the membership is under way"),
-        ProblemCode.WouldLoseQuorum => ("would-lose-quorum", "The cluster would lose its quorum"),
-        ProblemCode.LearnerBehind => ("learner-behind", "The learner has not caught up"),
-        ProblemCode.TooManyMembers => ("too-many-members", "The cluster has the most members that it can have"),
-        ProblemCode.Internal => ("internal", "The node failed"),
-        ProblemCode.NotSupported => ("not-supported", "This version does not support that"),
-        ProblemCode.Overloaded => ("overloaded", "Too many requests are waiting"),
-        ProblemCode.TooFewCopies => ("too-few-copies", "Too few replicas can be reached"),
-        ProblemCode.CopiesTimeout => ("copies-timeout", "Too few disks had the write in time"),
-        ProblemCode.ConflictOpen => ("conflict-open", "The row has several versions"),
-        ProblemCode.NotHome => ("not-home", "The row is written at another site"),
-        ProblemCode.TooManyVersions => ("too-many-versions", "The row has the most versions that it can have"),
-        ProblemCode.OutOfStep => ("out-of-step", "The upload does not follow the device's last one"),
-        ProblemCode.BackupFailed => ("backup-failed", "The backup could not be made"),
-        ProblemCode.AuditFailed => ("audit-failed", "The audit log can't be written"),
-        ProblemCode.QuotaExceeded => ("quota-exceeded", "The table would exceed its quota"),
-        ProblemCode.DiskFull => ("disk-full", "There is too little free space on a disk"),
-        ProblemCode.NoLeader => ("no-leader", "There is no leader, or none can be confirmed"),
-        ProblemCode.NotCaughtUp => ("not-caught-up", "This replica is not fresh enough"),
-        ProblemCode.CommitTimeout => ("commit-timeout", "The commit was not confirmed in time"),
-        ProblemCode.DurabilityTimeout => ("durability-timeout", "Committed, but not on every voter's disk in time"),
-        _ => throw new InvariantException($"no text for {code}"),
-    };
+    public static (string Code, string Title) Text(ProblemCode code) =>
+        code switch
+        {
+            ProblemCode.Malformed => ("malformed", "The request can't be understood"),
+            ProblemCode.Unauthenticated => ("unauthenticated", "A token is needed"),
+            ProblemCode.Forbidden => ("forbidden", "The token may not do that"),
+            ProblemCode.ForeignOrigin => ("foreign-origin", "The request comes from a web page of another origin"),
+            ProblemCode.Absent => ("absent", "There is no such row"),
+            ProblemCode.TableAbsent => ("table-absent", "There is no such table"),
+            ProblemCode.NoSuchResource => ("no-such-resource", "There is no such resource"),
+            ProblemCode.MethodNotAllowed => ("method-not-allowed", "The resource does not support this method"),
+            ProblemCode.RequestTimeout => ("request-timeout", "The request came too slowly"),
+            ProblemCode.LeaderNotChanged => ("leader-not-changed", "The leader can't be changed now"),
+            ProblemCode.Compacted => ("compacted", "That history was dropped"),
+            ProblemCode.PreconditionFailed => ("precondition-failed", "The precondition does not hold"),
+            ProblemCode.TooLarge => ("too-large", "The value, the request or the response is too long"),
+            ProblemCode.Conflict => ("conflict", "The existing value does not allow this change"),
+            ProblemCode.TableConflict => ("table-conflict", "The existing table does not allow this definition"),
+            ProblemCode.Fenced => ("fenced", "The lock is not held with that fence"),
+            ProblemCode.Held => ("held", "Another owner holds the lock"),
+            ProblemCode.LeaseAbsent => ("lease-absent", "There is no such lease"),
+            ProblemCode.LeaseFull => ("lease-full", "The lease has the most rows that it can have"),
+            ProblemCode.UnsupportedMediaType => (
+                "unsupported-media-type",
+                "The resource does not accept this media type"
+            ),
+            ProblemCode.IdempotencyKeyReused => ("idempotency-key-reused", "The key belongs to another request"),
+            ProblemCode.NoSuchMember => ("no-such-member", "There is no such member"),
+            ProblemCode.MemberExists => ("member-exists", "There is a member of this name"),
+            ProblemCode.AddressTaken => ("address-taken", "Another member has this address"),
+            ProblemCode.ChangeInProgress => ("change-in-progress", "Another change of the membership is under way"),
+            ProblemCode.WouldLoseQuorum => ("would-lose-quorum", "The cluster would lose its quorum"),
+            ProblemCode.LearnerBehind => ("learner-behind", "The learner has not caught up"),
+            ProblemCode.TooManyMembers => ("too-many-members", "The cluster has the most members that it can have"),
+            ProblemCode.Internal => ("internal", "The node failed"),
+            ProblemCode.NotSupported => ("not-supported", "This version does not support that"),
+            ProblemCode.Overloaded => ("overloaded", "Too many requests are waiting"),
+            ProblemCode.TooFewCopies => ("too-few-copies", "Too few replicas can be reached"),
+            ProblemCode.CopiesTimeout => ("copies-timeout", "Too few disks had the write in time"),
+            ProblemCode.ConflictOpen => ("conflict-open", "The row has several versions"),
+            ProblemCode.NotHome => ("not-home", "The row is written at another site"),
+            ProblemCode.TooManyVersions => ("too-many-versions", "The row has the most versions that it can have"),
+            ProblemCode.OutOfStep => ("out-of-step", "The upload does not follow the device's last one"),
+            ProblemCode.BackupFailed => ("backup-failed", "The backup could not be made"),
+            ProblemCode.AuditFailed => ("audit-failed", "The audit log can't be written"),
+            ProblemCode.QuotaExceeded => ("quota-exceeded", "The table would exceed its quota"),
+            ProblemCode.DiskFull => ("disk-full", "There is too little free space on a disk"),
+            ProblemCode.NoLeader => ("no-leader", "There is no leader, or none can be confirmed"),
+            ProblemCode.NotCaughtUp => ("not-caught-up", "This replica is not fresh enough"),
+            ProblemCode.CommitTimeout => ("commit-timeout", "The commit was not confirmed in time"),
+            ProblemCode.DurabilityTimeout => ("durability-timeout", "Committed, but not on every voter's disk in time"),
+            _ => throw new InvariantException($"no text for {code}"),
+        };
 
     /// <summary>The name of an outcome in the API.</summary>
-    public static string Text(ProblemOutcome outcome) => outcome switch
-    {
-        ProblemOutcome.NotApplied => "not-applied",
-        ProblemOutcome.Applied => "applied",
-        ProblemOutcome.Unknown => "unknown",
-        _ => throw new InvariantException($"no text for {outcome}"),
-    };
+    public static string Text(ProblemOutcome outcome) =>
+        outcome switch
+        {
+            ProblemOutcome.NotApplied => "not-applied",
+            ProblemOutcome.Applied => "applied",
+            ProblemOutcome.Unknown => "unknown",
+            _ => throw new InvariantException($"no text for {outcome}"),
+        };
 
     /// <summary>The name of a durability in the API.</summary>
-    public static string Text(Durability durability) => durability switch
-    {
-        Durability.Quorum => "quorum",
-        Durability.All => "all",
-        Durability.Leader => "leader",
-        _ => throw new InvariantException($"no text for {durability}"),
-    };
+    public static string Text(Durability durability) =>
+        durability switch
+        {
+            Durability.Quorum => "quorum",
+            Durability.All => "all",
+            Durability.Leader => "leader",
+            _ => throw new InvariantException($"no text for {durability}"),
+        };
 
     /// <summary>The name of a failover mode in the API.</summary>
-    public static string Text(FailoverMode mode) => mode switch
-    {
-        FailoverMode.Automatic => "automatic",
-        FailoverMode.Manual => "manual",
-        _ => throw new InvariantException($"no name for {mode}"),
-    };
+    public static string Text(FailoverMode mode) =>
+        mode switch
+        {
+            FailoverMode.Automatic => "automatic",
+            FailoverMode.Manual => "manual",
+            _ => throw new InvariantException($"no name for {mode}"),
+        };
 
     /// <summary>The name of a role in the API.</summary>
-    public static string Text(Role role) => role switch
-    {
-        Role.Follower => "follower",
-        Role.Candidate => "candidate",
-        Role.Leader => "leader",
-        Role.Learner => "learner",
-        _ => throw new InvariantException($"no text for {role}"),
-    };
+    public static string Text(Role role) =>
+        role switch
+        {
+            Role.Follower => "follower",
+            Role.Candidate => "candidate",
+            Role.Leader => "leader",
+            Role.Learner => "learner",
+            _ => throw new InvariantException($"no text for {role}"),
+        };
 }

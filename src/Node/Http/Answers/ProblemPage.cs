@@ -23,7 +23,9 @@ internal static class ProblemPage
             if (text == name)
             {
                 call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
-                return call.EndJsonAsync($"{{\"code\":\"{text}\",\"status\":{HttpCodes.StatusOf(code)},\"title\":\"{title}\"}}");
+                return call.EndJsonAsync(
+                    $"{{\"code\":\"{text}\",\"status\":{HttpCodes.StatusOf(code)},\"title\":\"{title}\"}}"
+                );
             }
         }
 

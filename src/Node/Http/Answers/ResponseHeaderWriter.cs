@@ -9,7 +9,12 @@ namespace RaftCluster.Node.Http;
 /// Sets the headers that every response carries. Their strings are cached while their values stay the same: most
 /// responses of a busy node differ only in the revision, and many reads not even in that.
 /// </summary>
-internal sealed class ResponseHeaderWriter(string node, IClusterStatus consensus, Freshness freshness, SessionHistory history)
+internal sealed class ResponseHeaderWriter(
+    string node,
+    IClusterStatus consensus,
+    Freshness freshness,
+    SessionHistory history
+)
 {
     private LeadershipText? _leadership;
     private RevisionText _revision = RevisionText.Of(0, history.Current);
@@ -34,7 +39,9 @@ internal sealed class ResponseHeaderWriter(string node, IClusterStatus consensus
         }
         else if (freshness.Staleness is { } staleness)
         {
-            headers[HeaderNames.Staleness] = ((long)Math.Ceiling(staleness.TotalMilliseconds)).ToString(CultureInfo.InvariantCulture);
+            headers[HeaderNames.Staleness] = ((long)Math.Ceiling(staleness.TotalMilliseconds)).ToString(
+                CultureInfo.InvariantCulture
+            );
         }
     }
 
@@ -67,7 +74,8 @@ internal sealed class ResponseHeaderWriter(string node, IClusterStatus consensus
                 leadership,
                 HttpCodes.Text(leadership.Role),
                 leadership.Leader?.Id,
-                leadership.Term.ToString(CultureInfo.InvariantCulture));
+                leadership.Term.ToString(CultureInfo.InvariantCulture)
+            );
             _leadership = text;
         }
 

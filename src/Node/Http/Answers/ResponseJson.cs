@@ -13,7 +13,10 @@ namespace RaftCluster.Node.Http;
 /// The JSON serializer context for responses that are records. The OpenAPI document derives their schemas from the same
 /// records.
 /// </summary>
-[JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull)]
+[JsonSourceGenerationOptions(
+    PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
+    DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull
+)]
 [JsonSerializable(typeof(ClusterBody))]
 [JsonSerializable(typeof(LeadershipBody))]
 [JsonSerializable(typeof(DrainedBody))]

@@ -21,55 +21,62 @@ namespace RaftCluster.Node.Http;
 internal static class ResultResponses
 {
     /// <summary>Writes the response for a result.</summary>
-    public static ValueTask WriteResponseAsync(Call call, Result result) => result switch
-    {
-        Result.Written written => RowResponses.WrittenAsync(call, written.Revision, written.Version, written.Lease, written.Existed),
-        Result.Transacted transacted => Transact.WriteResponseAsync(call, transacted, view: null),
-        Result.AnsweredElsewhere => default,
-        Result.Deleted deleted => RowResponses.DeletedAsync(call, deleted.Revision),
-        Result.Refused rejected => call.RejectAsync(rejected.Problem),
-        Result.Accepted accepted => WriteResponseAsync(call, accepted),
-        Result.Inserted inserted => WriteResponseAsync(call, inserted),
-        Result.RangeDeleted deleted => RowResponses.DeletedAsync(call, deleted.Revision, deleted.Count),
-        Result.Dropped dropped => OkAsync(call, dropped.Revision, $"\"deleted\":true,\"rows\":{dropped.Rows}"),
-        Result.LeaseGranted granted => WriteResponseAsync(call, granted),
-        Result.LockHeld held => WriteResponseAsync(call, held),
-        Result.LockReleased released => OkAsync(call, released.Revision, "\"released\":true"),
-        Result.Compacted compacted => CompactHistory.WriteResponseAsync(call, compacted),
-        Result.TokenMade created => WriteResponseAsync(call, created),
-        Result.Batched batched => PostBatch.WriteResponseAsync(call, batched),
-        Result.TableDefined defined => WriteTable.WriteResponseAsync(call, defined),
-        Result.TableFound found => ReadTable.WriteResponseAsync(call, found),
-        Result.TablesListed listed => ReadTables.WriteResponseAsync(call, listed),
-        Result.TokenFound found => ReadTokens.WriteResponseAsync(call, found),
-        Result.TokensListed listed => ReadTokens.WriteResponseAsync(call, listed),
-        Result.LockFound found => ReadLock.WriteResponseAsync(call, found),
-        Result.LocksListed listed => ReadLocks.WriteResponseAsync(call, listed),
-        Result.LeaseKept kept => RenewLease.WriteResponseAsync(call, kept),
-        Result.LeaseFound found => ReadLease.WriteResponseAsync(call, found),
-        Result.LeasesListed listed => ReadLeases.WriteResponseAsync(call, listed),
-        Result.MembersListed listed => ChangeMembers.WriteResponseAsync(call, listed),
-        Result.Led led => LeadershipResponse.WriteResponseAsync(call, led),
-        Result.BackupReady ready => SendBackup.WriteResponseAsync(call, ready),
-        Result.SitePageRead read => SiteFeed.WriteResponseAsync(call, read),
-        Result.SitesListed listed => SiteList.WriteResponseAsync(call, listed),
-        Result.VersionsFound found => VersionResponses.WriteResponseAsync(call, found),
-        Result.ConflictsListed listed => ConflictList.WriteResponseAsync(call, listed),
-        Result.CopyFound found => LeaderlessRowEndpoint.WriteResponseAsync(call, found),
-        Result.CopyWritten written => LeaderlessRowEndpoint.WriteResponseAsync(call, written),
-        Result.CopyRemoved removed => LeaderlessRowEndpoint.WriteResponseAsync(call, removed),
-        Result.CopyRange range => LeaderlessRowsEndpoint.WriteResponseAsync(call, range),
-        Result.CopiesListed listed => TableReplicas.WriteResponseAsync(call, listed),
-        Result.CopiesCompared compared => TableReplicas.WriteResponseAsync(call, compared),
-        Result.PlacementFound found => TablePlacement.WriteResponseAsync(call, found),
-        Result.HoldersFound found => TablePlacement.WriteResponseAsync(call, found),
-        Result.MovesPaused moves => TablePlacement.WriteResponseAsync(call, moves),
-        Result.RowsLoaded loaded => TablePlacement.WriteResponseAsync(call, loaded),
-        Result.NotLeader => RejectForwardedAsync(call),
-        Result.Redirect redirect => RedirectAsync(call, redirect.Leader),
-        Result.Abandoned => AbortAsync(call),
-        _ => RespondByFeatureAsync(call, result),
-    };
+    public static ValueTask WriteResponseAsync(Call call, Result result) =>
+        result switch
+        {
+            Result.Written written => RowResponses.WrittenAsync(
+                call,
+                written.Revision,
+                written.Version,
+                written.Lease,
+                written.Existed
+            ),
+            Result.Transacted transacted => Transact.WriteResponseAsync(call, transacted, view: null),
+            Result.AnsweredElsewhere => default,
+            Result.Deleted deleted => RowResponses.DeletedAsync(call, deleted.Revision),
+            Result.Refused rejected => call.RejectAsync(rejected.Problem),
+            Result.Accepted accepted => WriteResponseAsync(call, accepted),
+            Result.Inserted inserted => WriteResponseAsync(call, inserted),
+            Result.RangeDeleted deleted => RowResponses.DeletedAsync(call, deleted.Revision, deleted.Count),
+            Result.Dropped dropped => OkAsync(call, dropped.Revision, $"\"deleted\":true,\"rows\":{dropped.Rows}"),
+            Result.LeaseGranted granted => WriteResponseAsync(call, granted),
+            Result.LockHeld held => WriteResponseAsync(call, held),
+            Result.LockReleased released => OkAsync(call, released.Revision, "\"released\":true"),
+            Result.Compacted compacted => CompactHistory.WriteResponseAsync(call, compacted),
+            Result.TokenMade created => WriteResponseAsync(call, created),
+            Result.Batched batched => PostBatch.WriteResponseAsync(call, batched),
+            Result.TableDefined defined => WriteTable.WriteResponseAsync(call, defined),
+            Result.TableFound found => ReadTable.WriteResponseAsync(call, found),
+            Result.TablesListed listed => ReadTables.WriteResponseAsync(call, listed),
+            Result.TokenFound found => ReadTokens.WriteResponseAsync(call, found),
+            Result.TokensListed listed => ReadTokens.WriteResponseAsync(call, listed),
+            Result.LockFound found => ReadLock.WriteResponseAsync(call, found),
+            Result.LocksListed listed => ReadLocks.WriteResponseAsync(call, listed),
+            Result.LeaseKept kept => RenewLease.WriteResponseAsync(call, kept),
+            Result.LeaseFound found => ReadLease.WriteResponseAsync(call, found),
+            Result.LeasesListed listed => ReadLeases.WriteResponseAsync(call, listed),
+            Result.MembersListed listed => ChangeMembers.WriteResponseAsync(call, listed),
+            Result.Led led => LeadershipResponse.WriteResponseAsync(call, led),
+            Result.BackupReady ready => SendBackup.WriteResponseAsync(call, ready),
+            Result.SitePageRead read => SiteFeed.WriteResponseAsync(call, read),
+            Result.SitesListed listed => SiteList.WriteResponseAsync(call, listed),
+            Result.VersionsFound found => VersionResponses.WriteResponseAsync(call, found),
+            Result.ConflictsListed listed => ConflictList.WriteResponseAsync(call, listed),
+            Result.CopyFound found => LeaderlessRowEndpoint.WriteResponseAsync(call, found),
+            Result.CopyWritten written => LeaderlessRowEndpoint.WriteResponseAsync(call, written),
+            Result.CopyRemoved removed => LeaderlessRowEndpoint.WriteResponseAsync(call, removed),
+            Result.CopyRange range => LeaderlessRowsEndpoint.WriteResponseAsync(call, range),
+            Result.CopiesListed listed => TableReplicas.WriteResponseAsync(call, listed),
+            Result.CopiesCompared compared => TableReplicas.WriteResponseAsync(call, compared),
+            Result.PlacementFound found => TablePlacement.WriteResponseAsync(call, found),
+            Result.HoldersFound found => TablePlacement.WriteResponseAsync(call, found),
+            Result.MovesPaused moves => TablePlacement.WriteResponseAsync(call, moves),
+            Result.RowsLoaded loaded => TablePlacement.WriteResponseAsync(call, loaded),
+            Result.NotLeader => RejectForwardedAsync(call),
+            Result.Redirect redirect => RedirectAsync(call, redirect.Leader),
+            Result.Abandoned => AbortAsync(call),
+            _ => RespondByFeatureAsync(call, result),
+        };
 
     private static ValueTask RespondByFeatureAsync(Call call, Result result)
     {
@@ -88,7 +95,8 @@ internal static class ResultResponses
     private static ValueTask RejectForwardedAsync(Call call)
     {
         var responded = call.RejectAsync(
-            new Problem(ProblemCode.NoLeader, $"{call.Api.Options.Node} does not lead") { Retryable = true });
+            new Problem(ProblemCode.NoLeader, $"{call.Api.Options.Node} does not lead") { Retryable = true }
+        );
         call.Response.Headers[HeaderNames.ForwardRejected] = "true";
         return responded;
     }
@@ -99,7 +107,10 @@ internal static class ResultResponses
         var target = call.RawTarget;
         // A client normalizes the URL that it follows, so a key such as a/../b would address another row unless it is
         // escaped.
-        if (PercentEncoding.Decode(call.KeyText) is { } key && Encoding.UTF8.GetString(key).Split('/').Any(MayBeNormalized))
+        if (
+            PercentEncoding.Decode(call.KeyText) is { } key
+            && Encoding.UTF8.GetString(key).Split('/').Any(MayBeNormalized)
+        )
         {
             var end = call.Target.Path.Length;
             target = target[..(end - call.KeyText.Length)] + PercentEncoding.EncodeSegment(key) + target[end..];
@@ -130,14 +141,18 @@ internal static class ResultResponses
         // Nothing in such a key needs an escape.
         RowResponses.SetWritten(call, created.Revision, created.Version);
         call.Response.Headers.Location = $"/v1/tables/{created.Table}/rows/{created.Key}";
-        return call.EndJsonAsync($"{{\"revision\":{created.Revision},\"version\":{created.Version},\"key\":\"{created.Key}\"{RowResponses.Lease(created.Lease)}}}");
+        return call.EndJsonAsync(
+            $"{{\"revision\":{created.Revision},\"version\":{created.Version},\"key\":\"{created.Key}\"{RowResponses.Lease(created.Lease)}}}"
+        );
     }
 
     private static ValueTask WriteResponseAsync(Call call, Result.LeaseGranted lease)
     {
         call.SetHeaders(StatusCodes.Status201Created, lease.Revision);
         call.Response.Headers.Location = $"{LeasePath.Root}{lease.Id}";
-        return call.EndJsonAsync($"{{{ExactJson.OfId("id", lease.Id)},\"ttl\":\"{LeasePath.FormatTtl(lease.TtlMs)}\",\"revision\":{lease.Revision}}}");
+        return call.EndJsonAsync(
+            $"{{{ExactJson.OfId("id", lease.Id)},\"ttl\":\"{LeasePath.FormatTtl(lease.TtlMs)}\",\"revision\":{lease.Revision}}}"
+        );
     }
 
     private static ValueTask WriteResponseAsync(Call call, Result.LockHeld held)

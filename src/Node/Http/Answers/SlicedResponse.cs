@@ -52,14 +52,15 @@ internal static class SlicedResponse
     public static async ValueTask<bool> FlushAsync(Call call, bool holdsMemory)
     {
         var body = call.Response.BodyWriter;
-var stall = call.Api.LongestStall;
+        var stall = call.Api.LongestStall;
         var rejected = call.Api.Budgets.Responses.Rejected;
         // With the default, that is one more second for each 64 KiB.
         var allowedTime = stall * (1 + ((body.UnflushedBytes >> 16) / 60.0));
         var flush = body.FlushAsync();
-        await using var timer = holdsMemory && !flush.IsCompleted
-            ? call.Api.Time.CreateTimer(_ => AbortIfContended(call, rejected), null, allowedTime, stall / 10)
-            : null;
+        await using var timer =
+            holdsMemory && !flush.IsCompleted
+                ? call.Api.Time.CreateTimer(_ => AbortIfContended(call, rejected), null, allowedTime, stall / 10)
+                : null;
         return !(await flush).IsCompleted && !call.IsAborted && !call.Aborted.IsCancellationRequested;
     }
 

@@ -29,9 +29,9 @@ internal static class PostBatch
                 problem = Rejections.OfInput(fault);
             }
 
-            await (problem is not null
-                ? call.RejectAsync(problem)
-                : HomeRequest.BatchAsync(call, items, request!.Body));
+            await (
+                problem is not null ? call.RejectAsync(problem) : HomeRequest.BatchAsync(call, items, request!.Body)
+            );
         }
     }
 
@@ -67,7 +67,12 @@ internal static class PostBatch
             var status = HttpCodes.StatusOf(problem.Code);
             json.WriteNumber("status", status);
             json.WritePropertyName("problem");
-            call.WriteProblem(json, item.WithItemPath(problem), status, problem.Revision ?? call.Api.Store.Applied.Revision);
+            call.WriteProblem(
+                json,
+                item.WithItemPath(problem),
+                status,
+                problem.Revision ?? call.Api.Store.Applied.Revision
+            );
         }
         else if (outcome is null)
         {
@@ -79,23 +84,32 @@ internal static class PostBatch
         }
         else
         {
-            json.WriteNumber("status", item.CreatedRow(outcome) ? StatusCodes.Status201Created : StatusCodes.Status200OK);
+            json.WriteNumber(
+                "status",
+                item.CreatedRow(outcome) ? StatusCodes.Status201Created : StatusCodes.Status200OK
+            );
             item.Write(json, outcome);
         }
     }
 
-    private static Problem? RejectHeaders(RequestOptions options) 
-{
-if (options.IdempotencyKey is not null)
-{
-return Problem.Malformed(HeaderNames.IdempotencyKey, "Idempotency-Key is of one write; each item of a batch has an idempotencyKey of its own");
-}
+    private static Problem? RejectHeaders(RequestOptions options)
+    {
+        if (options.IdempotencyKey is not null)
+        {
+            return Problem.Malformed(
+                HeaderNames.IdempotencyKey,
+                "Idempotency-Key is of one write; each item of a batch has an idempotencyKey of its own"
+            );
+        }
 
-if (options.Condition is { } header)
-{
-return Problem.Malformed(header, $"{header} is about one row; an item that is a transaction has conditions of its own");
-}
+        if (options.Condition is { } header)
+        {
+            return Problem.Malformed(
+                header,
+                $"{header} is about one row; an item that is a transaction has conditions of its own"
+            );
+        }
 
-return null;
-}
+        return null;
+    }
 }

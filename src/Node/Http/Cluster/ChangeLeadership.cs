@@ -24,6 +24,8 @@ internal static class ChangeLeadership
     private static async ValueTask SetDrainedAsync(Call call, bool drained)
     {
         var (problem, node, body) = await LeadershipRequest.ReadAsync(call, "node");
-        await (problem is not null ? call.RejectAsync(problem) : LeadershipRequests.DrainAsync(call, node, drained, body));
+        await (
+            problem is not null ? call.RejectAsync(problem) : LeadershipRequests.DrainAsync(call, node, drained, body)
+        );
     }
 }

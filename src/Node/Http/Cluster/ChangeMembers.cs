@@ -12,9 +12,10 @@ internal static class ChangeMembers
     private const int MaximumBody = 4096;
 
     /// <summary>Handles <c>GET /v1/members</c>.</summary>
-    public static ValueTask ListAsync(Call call) => call.Query.RejectUnknown() is { } problem
-        ? call.RejectAsync(problem)
-        : ClusterRequests.ChangeMembersAsync(call, change: null, body: default);
+    public static ValueTask ListAsync(Call call) =>
+        call.Query.RejectUnknown() is { } problem
+            ? call.RejectAsync(problem)
+            : ClusterRequests.ChangeMembersAsync(call, change: null, body: default);
 
     /// <summary>Handles <c>POST /v1/members</c>.</summary>
     public static async ValueTask AddAsync(Call call)
@@ -37,9 +38,11 @@ internal static class ChangeMembers
         var (problem, body, fields) = CheckName(call) is { } fault ? (fault, [], null) : await ReadAsync(call);
         if (problem is null && MemberInput.SpecifiesPlacement(fields!))
         {
-            await (MemberInput.ReadPlacement(Routes.MemberOf(call), fields!, out var zone, out var weight) is { } error
-                ? call.RejectAsync(error)
-                : PlacementRequests.SetMemberAsync(call, Routes.MemberOf(call), zone, weight, body));
+            await (
+                MemberInput.ReadPlacement(Routes.MemberOf(call), fields!, out var zone, out var weight) is { } error
+                    ? call.RejectAsync(error)
+                    : PlacementRequests.SetMemberAsync(call, Routes.MemberOf(call), zone, weight, body)
+            );
             return;
         }
 
@@ -68,25 +71,32 @@ internal static class ChangeMembers
     }
 
     /// <summary>Handles <c>POST /v1/cluster/upgrade</c>.</summary>
-    public static ValueTask FinishUpgradeAsync(Call call) => call.Query.RejectUnknown() is { } problem
-        ? call.RejectAsync(problem)
-        : ClusterRequests.ChangeMembersAsync(call, new MemberChange.Raise(EntryCodec.Format), body: default);
+    public static ValueTask FinishUpgradeAsync(Call call) =>
+        call.Query.RejectUnknown() is { } problem
+            ? call.RejectAsync(problem)
+            : ClusterRequests.ChangeMembersAsync(call, new MemberChange.Raise(EntryCodec.Format), body: default);
 
     public static ValueTask WriteResponseAsync(Call call, Result.MembersListed members)
     {
         var body = JsonSerializer.SerializeToUtf8Bytes(members.Body, MembersJson.Default.MembersBody);
-        call.SetHeaders(members.IsAdded ? StatusCodes.Status201Created : StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
+        call.SetHeaders(
+            members.IsAdded ? StatusCodes.Status201Created : StatusCodes.Status200OK,
+            call.Api.Store.Applied.Revision
+        );
         call.Response.ContentType = "application/json";
         call.Response.Headers.CacheControl = "no-store";
         return call.EndAsync(body);
     }
 
-    private static Problem? CheckName(Call call) => Routes.MemberOf(call) is var id && NodeName.IsValid(id)
-        ? null
-        : Problem.Malformed("id", $"the id '{id}' is no member's name: {NodeName.Form}");
+    private static Problem? CheckName(Call call) =>
+        Routes.MemberOf(call) is var id && NodeName.IsValid(id)
+            ? null
+            : Problem.Malformed("id", $"the id '{id}' is no member's name: {NodeName.Form}");
 
     /// <summary>Returns the raw body, for forwarding to the leader, and its parsed fields.</summary>
-    private static async ValueTask<(Problem? Problem, byte[] Body, Dictionary<string, string>? Fields)> ReadAsync(Call call)
+    private static async ValueTask<(Problem? Problem, byte[] Body, Dictionary<string, string>? Fields)> ReadAsync(
+        Call call
+    )
     {
         if (call.Query.RejectUnknown() is { } unknown)
         {

@@ -15,7 +15,8 @@ internal sealed record ClusterBody(
     [Described(Words = typeof(Role))] string Role,
     [property: JsonIgnore(Condition = Never)] LeaderBody? Leader,
     [Described("Why this node can't connect to the leader although it receives its messages; null when it can.")]
-    [property: JsonIgnore(Condition = Never)] string? LeaderUnreachable,
+    [property: JsonIgnore(Condition = Never)]
+        string? LeaderUnreachable,
     long Term,
     [Described("The first entry in this node's log; earlier entries are in its rows alone.")] long FirstIndex,
     long LastIndex,
@@ -27,19 +28,24 @@ internal sealed record ClusterBody(
     [Described("The version of the product that this node runs.")] string Version,
     [Described("When its process started.")] DateTimeOffset Started,
     [Described("Its process id, on its own machine.")] int Pid,
-    [Described("Up to which version entries are proposed in the cluster: all members can apply them.")] int StateVersion,
+    [Described("Up to which version entries are proposed in the cluster: all members can apply them.")]
+        int StateVersion,
     [Described("Up to which version this node can apply entries.")] int OwnStateVersion,
     [Described("Says whether this node stands for election by itself.", Words = typeof(FailoverMode))] string Failover,
     [Described("Whether this node avoids leadership, for maintenance.")] bool Drained,
-    [Described("Why this node is being rebuilt from the others; absent when it is not. Until then it gives no vote and serves no read by itself.")]
-    string? Rebuilding,
+    [Described(
+        "Why this node is being rebuilt from the others; absent when it is not. Until then it gives no vote and serves no read by itself."
+    )]
+        string? Rebuilding,
     [Described("Of how many tables without a leader the others have yet to fill this node's replica.", Minimum = 0)]
-    int IncompleteCopies,
-    [Described("The entry by which the members are what they are; 0 while they are those the cluster began with.")] long ConfigurationIndex,
+        int IncompleteCopies,
+    [Described("The entry by which the members are what they are; 0 while they are those the cluster began with.")]
+        long ConfigurationIndex,
     DiskBody? Disk,
     ClusterMemberBody[] Members,
     BackupBody? Backup,
-    LoadBody Load);
+    LoadBody Load
+);
 
 [Described(Name = "Member")]
 internal sealed record ClusterMemberBody(
@@ -50,10 +56,17 @@ internal sealed record ClusterMemberBody(
     [property: JsonIgnore(Condition = Never)] long? MatchIndex,
     [property: JsonIgnore(Condition = Never)] long? Lag,
     [property: JsonIgnore(Condition = Never)] long? LastContactMs,
-    [Described("Up to which version it can apply entries, as it reported to this node; null while it has said nothing.")]
-    [property: JsonIgnore(Condition = Never)] int? StateVersion,
+    [Described(
+        "Up to which version it can apply entries, as it reported to this node; null while it has said nothing."
+    )]
+    [property: JsonIgnore(Condition = Never)]
+        int? StateVersion,
     [Described("Its disk space, as last reported; only the leader knows.")] RoomBody? Disk,
-    [Described("A snapshot on its way to this member, or into the queried node when it is this member; absent otherwise.")] SnapshotBody? Snapshot);
+    [Described(
+        "A snapshot on its way to this member, or into the queried node when it is this member; absent otherwise."
+    )]
+        SnapshotBody? Snapshot
+);
 
 internal sealed record RoomBody([Described("Its free bytes.", Minimum = 0)] long Free, bool Low);
 
@@ -61,7 +74,8 @@ internal sealed record SnapshotBody(
     long Index,
     long Bytes,
     long TotalBytes,
-    [Described("Whether the member's disk has no space for it. Only that member knows.")] bool LacksRoom);
+    [Described("Whether the member's disk has no space for it. Only that member knows.")] bool LacksRoom
+);
 
 [Described("The contents of a node's disk, by kind, in bytes; the sizes are at most 2 s old.", Name = "Disk")]
 internal sealed record DiskBody(
@@ -70,16 +84,20 @@ internal sealed record DiskBody(
     [Described("The free space.", Minimum = 0)] long Free,
     [Described("The space that is to stay free: --disk-reserve.", Minimum = 0)] long Reserve,
     [Described("The space that must be free beside the reserve, for rewriting files.", Minimum = 0)] long Working,
-    [Described("Whether there is less than both, or was and has not become an eighth of the reserve more: then only writes that free space are accepted.")]
-    bool Low,
+    [Described(
+        "Whether there is less than both, or was and has not become an eighth of the reserve more: then only writes that free space are accepted."
+    )]
+        bool Low,
     [Described("The log, the term and the vote.", Minimum = 0)] long Log,
     [Described("The log's next file, kept ready.", Minimum = 0)] long Spare,
     [Described("The rows with their history.", Minimum = 0)] long Rows,
     [Described("The replica of the tables without a leader, with its log.", Minimum = 0)] long Copies,
-    [Described("Snapshots that are being received, and what copies that are being sent hold alone.", Minimum = 0)] long Snapshots,
+    [Described("Snapshots that are being received, and what copies that are being sent hold alone.", Minimum = 0)]
+        long Snapshots,
     [Described("Logs and copies that were set aside as damaged.", Minimum = 0)] long Aside,
     [Described("The folder backups.", Minimum = 0)] long Backups,
-    [Described("All else.", Minimum = 0)] long Other);
+    [Described("All else.", Minimum = 0)] long Other
+);
 
 [Described("The backups that this node makes by itself; absent when it makes none.", Name = "Backup")]
 internal sealed record BackupBody(
@@ -90,14 +108,25 @@ internal sealed record BackupBody(
     [Described("The revision that it reaches.")] long? Revision,
     long? Bytes,
     [Described("When the next one is due.")] DateTime? Next,
-    [Described("Why the last try failed; null when it did not.")][property: JsonIgnore(Condition = Never)] string? Error);
+    [Described("Why the last try failed; null when it did not.")]
+    [property: JsonIgnore(Condition = Never)]
+        string? Error
+);
 
 [Described(
     "The requests for rows that clients sent to this node since its start, and how long "
-    + "they lately took. A forwarded request is counted on the node that forwarded it.",
-    Name = "Load")]
+        + "they lately took. A forwarded request is counted on the node that forwarded it.",
+    Name = "Load"
+)]
 internal sealed record LoadBody(
-    [Described("Those that only read; null when there were none.")][property: JsonIgnore(Condition = Never)] LatencyBody? Reads,
-    [Described("Those that were to change something; null when there were none.")][property: JsonIgnore(Condition = Never)] LatencyBody? Writes,
+    [Described("Those that only read; null when there were none.")]
+    [property: JsonIgnore(Condition = Never)]
+        LatencyBody? Reads,
+    [Described("Those that were to change something; null when there were none.")]
+    [property: JsonIgnore(Condition = Never)]
+        LatencyBody? Writes,
     [Described("How many of both returned a status of 500 or more.", Minimum = 0)] long Failed,
-    [Described("How long the log's syncs took; null when there were none.")][property: JsonIgnore(Condition = Never)] LatencyBody? Syncs);
+    [Described("How long the log's syncs took; null when there were none.")]
+    [property: JsonIgnore(Condition = Never)]
+        LatencyBody? Syncs
+);

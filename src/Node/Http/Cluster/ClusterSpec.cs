@@ -9,77 +9,115 @@ namespace RaftCluster.Node.Http;
 internal static class ClusterSpec
 {
     // A survey relays each member's JSON unchanged, including what a newer version added, so there is no record for it.
-    private static readonly Schema _clusterNodes = Named("ClusterNodes", ObjectOf(
-        Required("node", Text, "The node that queried the members."),
-        Required("at", Timestamp, "When it did, by its own clock: at most half a second ago."),
-        Required("nodes", ArrayOf(ObjectOf(
-            Required("id", Text),
-            Required("role", WordsOf<MemberRole>()),
-            Required("url", Url),
-            Required("tookMs", Number, "How long its response took, in milliseconds."),
-            Optional("view", TypeSchema.Of(ResponseJson.Default.ClusterBody), "Its response; absent when it gave none."),
-            Optional("report", TypeSchema.Of(ResponseJson.Default.NodeBody), "With reports: what it says of itself."),
-            Optional("clockOffsetMs", Number, "With a report: how far its clock is ahead of this node's."),
-            Optional("clockDoubtMs", Number, "How far off that may be."),
-            Optional("failure", Text, "Why there is no view; absent when there is one.")))))
-        .Described("Every member's status, collected by one of them."));
+    private static readonly Schema _clusterNodes = Named(
+        "ClusterNodes",
+        ObjectOf(
+                Required("node", Text, "The node that queried the members."),
+                Required("at", Timestamp, "When it did, by its own clock: at most half a second ago."),
+                Required(
+                    "nodes",
+                    ArrayOf(
+                        ObjectOf(
+                            Required("id", Text),
+                            Required("role", WordsOf<MemberRole>()),
+                            Required("url", Url),
+                            Required("tookMs", Number, "How long its response took, in milliseconds."),
+                            Optional(
+                                "view",
+                                TypeSchema.Of(ResponseJson.Default.ClusterBody),
+                                "Its response; absent when it gave none."
+                            ),
+                            Optional(
+                                "report",
+                                TypeSchema.Of(ResponseJson.Default.NodeBody),
+                                "With reports: what it says of itself."
+                            ),
+                            Optional(
+                                "clockOffsetMs",
+                                Number,
+                                "With a report: how far its clock is ahead of this node's."
+                            ),
+                            Optional("clockDoubtMs", Number, "How far off that may be."),
+                            Optional("failure", Text, "Why there is no view; absent when there is one.")
+                        )
+                    )
+                )
+            )
+            .Described("Every member's status, collected by one of them.")
+    );
 
-    public static EndpointSpec Get() => new("getCluster", "How this node sees the cluster.")
-    {
-        Parameters = RequestHeaders.OfNode,
-        Responses = [new(200, "Its view, now.", Body.Json(ResponseJson.Default.ClusterBody))],
-    };
+    public static EndpointSpec Get() =>
+        new("getCluster", "How this node sees the cluster.")
+        {
+            Parameters = RequestHeaders.OfNode,
+            Responses = [new(200, "Its view, now.", Body.Json(ResponseJson.Default.ClusterBody))],
+        };
 
-    public static EndpointSpec Survey() => new("getClusterNodes", "Every member's own view of the cluster, collected by this node.")
-    {
-        Parameters =
-            [Parameter.InQuery("reports", Bool, "Adds each member's report of itself."), .. RequestHeaders.OfNode],
-        Responses =
-        [
-            new(
-                200,
-                $"Each member's status, or the reason why it did not respond within {Api.MemberSurvey.TimeLimit.TotalSeconds} s.",
-                Body.Json(_clusterNodes)),
-        ],
-    };
+    public static EndpointSpec Survey() =>
+        new("getClusterNodes", "Every member's own view of the cluster, collected by this node.")
+        {
+            Parameters =
+            [
+                Parameter.InQuery("reports", Bool, "Adds each member's report of itself."),
+                .. RequestHeaders.OfNode,
+            ],
+            Responses =
+            [
+                new(
+                    200,
+                    $"Each member's status, or the reason why it did not respond within {Api.MemberSurvey.TimeLimit.TotalSeconds} s.",
+                    Body.Json(_clusterNodes)
+                ),
+            ],
+        };
 
-    public static EndpointSpec Transfer() => new("transferLeadership", "The leader hands over to a chosen node.")
-    {
-        Description = "Any node accepts this request.",
-        Parameters = RequestHeaders.OfNode,
-        Body = Naming("to", "The node that is to lead; the one that has the most of the log when none is named."),
-        Responses = [new(200, "That node leads.", Body.Json(ResponseJson.Default.LeadershipBody))],
-        Problems = [LeaderNotChanged, NoLeader],
-    };
+    public static EndpointSpec Transfer() =>
+        new("transferLeadership", "The leader hands over to a chosen node.")
+        {
+            Description = "Any node accepts this request.",
+            Parameters = RequestHeaders.OfNode,
+            Body = Naming("to", "The node that is to lead; the one that has the most of the log when none is named."),
+            Responses = [new(200, "That node leads.", Body.Json(ResponseJson.Default.LeadershipBody))],
+            Problems = [LeaderNotChanged, NoLeader],
+        };
 
-    public static EndpointSpec FailOver() => new(
-        "failOver", "A node stands for election, when there is no leader: with --failover manual the only way to a new leader.")
-    {
-        Parameters = RequestHeaders.OfNode,
-        Body = Naming("to", "The node that is to stand; the receiving node when none is named."),
-        Responses = [new(200, "That node leads.", Body.Json(ResponseJson.Default.LeadershipBody))],
-        Problems = [LeaderNotChanged, NoLeader],
-    };
+    public static EndpointSpec FailOver() =>
+        new(
+            "failOver",
+            "A node stands for election, when there is no leader: with --failover manual the only way to a new leader."
+        )
+        {
+            Parameters = RequestHeaders.OfNode,
+            Body = Naming("to", "The node that is to stand; the receiving node when none is named."),
+            Responses = [new(200, "That node leads.", Body.Json(ResponseJson.Default.LeadershipBody))],
+            Problems = [LeaderNotChanged, NoLeader],
+        };
 
-    public static EndpointSpec Drain() => new(
-        "drainNode",
-        "A node avoids leadership, for maintenance: it hands over, and does not stand for election until it is undrained.")
-    {
-        Description = "It votes and replicates, and stays drained over restarts.",
-        Parameters = RequestHeaders.OfNode,
-        Body = Naming("node", "The node; the receiving node when none is named."),
-        Responses = [new(200, "It is drained, and does not lead.", Body.Json(ResponseJson.Default.DrainedBody))],
-        Problems = [LeaderNotChanged, NoLeader],
-    };
+    public static EndpointSpec Drain() =>
+        new(
+            "drainNode",
+            "A node avoids leadership, for maintenance: it hands over, and does not stand for election until it is undrained."
+        )
+        {
+            Description = "It votes and replicates, and stays drained over restarts.",
+            Parameters = RequestHeaders.OfNode,
+            Body = Naming("node", "The node; the receiving node when none is named."),
+            Responses = [new(200, "It is drained, and does not lead.", Body.Json(ResponseJson.Default.DrainedBody))],
+            Problems = [LeaderNotChanged, NoLeader],
+        };
 
-    public static EndpointSpec Undrain() => new("undrainNode", "A drained node may lead again.")
-    {
-        Parameters = RequestHeaders.OfNode,
-        Body = Naming("node", "The node; the receiving node when none is named."),
-        Responses = [new(200, "It is not drained.", Body.Json(ResponseJson.Default.DrainedBody))],
-        Problems = [LeaderNotChanged, NoLeader],
-    };
+    public static EndpointSpec Undrain() =>
+        new("undrainNode", "A drained node may lead again.")
+        {
+            Parameters = RequestHeaders.OfNode,
+            Body = Naming("node", "The node; the receiving node when none is named."),
+            Responses = [new(200, "It is not drained.", Body.Json(ResponseJson.Default.DrainedBody))],
+            Problems = [LeaderNotChanged, NoLeader],
+        };
 
     private static Body Naming(string member, string description) =>
-        Body.Json(ObjectOf(Optional(member, Text.OrNull(), description)).Closed()) with { IsOptional = true };
+        Body.Json(ObjectOf(Optional(member, Text.OrNull(), description)).Closed()) with
+        {
+            IsOptional = true,
+        };
 }

@@ -23,10 +23,14 @@ internal static class ClusterSurvey
         }
 
         var api = call.Api;
-        var (at, responses) = await api.Survey.NewestAsync(api, (member, cancellation) => FetchAsync(api, member, cancellation)).WaitAsync(call.Aborted);
-        var reports = await Task.WhenAll(responses.Select(response => withReports && response.View is not null
-            ? ReportOfAsync(api, response)
-            : Task.FromResult<Report?>(null)));
+        var (at, responses) = await api
+            .Survey.NewestAsync(api, (member, cancellation) => FetchAsync(api, member, cancellation))
+            .WaitAsync(call.Aborted);
+        var reports = await Task.WhenAll(
+            responses.Select(response =>
+                withReports && response.View is not null ? ReportOfAsync(api, response) : Task.FromResult<Report?>(null)
+            )
+        );
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
         call.Response.ContentType = "application/json";
         call.Response.Headers.CacheControl = "no-store";
@@ -34,7 +38,9 @@ internal static class ClusterSurvey
     }
 
     private static ValueTask<byte[]> FetchAsync(HttpServices api, Member member, CancellationToken cancellation) =>
-        member.Id == api.Options.Node ? ClusterView.ReadAsync(api, cancellation) : api.Forwarder.QueryAsync(member, "/v1/cluster", cancellation);
+        member.Id == api.Options.Node
+            ? ClusterView.ReadAsync(api, cancellation)
+            : api.Forwarder.QueryAsync(member, "/v1/cluster", cancellation);
 
     /// <returns>Null when the member did not respond in time.</returns>
     private static async Task<Report?> ReportOfAsync(HttpServices api, MemberReply member)
@@ -47,10 +53,21 @@ internal static class ClusterSurvey
             var body = await api.Forwarder.QueryAsync(member.Status.Member, "/v1/node", limit.Token);
             var halfRoundTrip = api.Time.GetElapsedTime(started) / 2;
             using var json = JsonDocument.Parse(body);
-            return new Report(body, json.RootElement.GetProperty("now").GetDateTimeOffset() - (requestedAt + halfRoundTrip), halfRoundTrip);
+            return new Report(
+                body,
+                json.RootElement.GetProperty("now").GetDateTimeOffset() - (requestedAt + halfRoundTrip),
+                halfRoundTrip
+            );
         }
-        catch (Exception exception) when (exception is HttpRequestException or SocketException or IOException
-            or OperationCanceledException or JsonException or KeyNotFoundException)
+        catch (Exception exception)
+            when (exception
+                    is HttpRequestException
+                        or SocketException
+                        or IOException
+                        or OperationCanceledException
+                        or JsonException
+                        or KeyNotFoundException
+            )
         {
             return null;
         }

@@ -39,19 +39,43 @@ internal static class ClusterView
         // Read once, so that the index, the revision and the hash belong together.
         var applied = api.Store.Applied;
         var status = api.Consensus.Status;
-var load = api.Diagnosis.Load;
+        var load = api.Diagnosis.Load;
         var body = new ClusterBody(
-            IdOf(api), api.Options.Cluster, api.History.Epoch, status.Self.Id, HttpCodes.Text(status.Role), LeaderBody.Of(status.Leader),
-            status.LeaderUnreachable, status.Term,
-            status.FirstIndex, status.LastIndex, status.CommitIndex,
-            applied.Index, applied.Revision, KeptHistory.OldestRevision(api), applied.StateHash.ToString(),
-            Product.Version, Product.Started, Environment.ProcessId, status.StateVersion, status.LocalStateVersion,
-            HttpCodes.Text(status.Failover), status.IsDrained, status.Rebuilding, api.Leaderless?.IncompleteTables ?? 0,
+            IdOf(api),
+            api.Options.Cluster,
+            api.History.Epoch,
+            status.Self.Id,
+            HttpCodes.Text(status.Role),
+            LeaderBody.Of(status.Leader),
+            status.LeaderUnreachable,
+            status.Term,
+            status.FirstIndex,
+            status.LastIndex,
+            status.CommitIndex,
+            applied.Index,
+            applied.Revision,
+            KeptHistory.OldestRevision(api),
+            applied.StateHash.ToString(),
+            Product.Version,
+            Product.Started,
+            Environment.ProcessId,
+            status.StateVersion,
+            status.LocalStateVersion,
+            HttpCodes.Text(status.Failover),
+            status.IsDrained,
+            status.Rebuilding,
+            api.Leaderless?.IncompleteTables ?? 0,
             status.Configuration,
             Disk: usage is null ? null : ToBody(space!, usage),
             Members: [.. status.Members.Select(member => ToBody(member, status.LastIndex))],
             Backup: api.Backups.Report is { } report ? ToBody(report) : null,
-            Load: new(LatencyBody.Of(load.Reads.Read()), LatencyBody.Of(load.Writes.Read()), load.Failed, LatencyBody.Of(api.Diagnosis.Syncs.Read())));
+            Load: new(
+                LatencyBody.Of(load.Reads.Read()),
+                LatencyBody.Of(load.Writes.Read()),
+                load.Failed,
+                LatencyBody.Of(api.Diagnosis.Syncs.Read())
+            )
+        );
         return JsonSerializer.SerializeToUtf8Bytes(body, ResponseJson.Default.ClusterBody);
     }
 
@@ -59,25 +83,55 @@ var load = api.Diagnosis.Load;
     {
         var freeSpace = space.Current;
         return new(
-            space.Folder, freeSpace.Total, freeSpace.Free, freeSpace.Reserve, freeSpace.Working, freeSpace.IsLow,
-            usage.Log, usage.Spare, usage.Rows, usage.Copies, usage.Snapshots, usage.Aside, usage.Backups, usage.Other);
+            space.Folder,
+            freeSpace.Total,
+            freeSpace.Free,
+            freeSpace.Reserve,
+            freeSpace.Working,
+            freeSpace.IsLow,
+            usage.Log,
+            usage.Spare,
+            usage.Rows,
+            usage.Copies,
+            usage.Snapshots,
+            usage.Aside,
+            usage.Backups,
+            usage.Other
+        );
     }
 
     private static BackupBody ToBody(BackupReport report)
     {
         var (folder, newest, next, error) = report;
         var header = newest?.Header;
-        return new(folder, Path.GetFileName(newest?.Path), header?.Kind, header?.CreatedAt.UtcDateTime, header?.Revision, newest?.Bytes, next?.UtcDateTime, error);
+        return new(
+            folder,
+            Path.GetFileName(newest?.Path),
+            header?.Kind,
+            header?.CreatedAt.UtcDateTime,
+            header?.Revision,
+            newest?.Bytes,
+            next?.UtcDateTime,
+            error
+        );
     }
 
     private static ClusterMemberBody ToBody(MemberStatus status, long lastIndex)
     {
         var member = MemberBody.Of(status, lastIndex);
         return new(
-            member.Id, member.Role, member.Url, member.Peer, member.MatchIndex, member.Lag, member.LastContactMs, status.StateVersion,
+            member.Id,
+            member.Role,
+            member.Url,
+            member.Peer,
+            member.MatchIndex,
+            member.Lag,
+            member.LastContactMs,
+            status.StateVersion,
             Disk: status.DiskSpace is { } freeSpace ? new(freeSpace.Free, freeSpace.IsLow) : null,
             Snapshot: status.Snapshot is { } snapshot
                 ? new(snapshot.Index, snapshot.Sent, snapshot.Total, snapshot.LacksSpace)
-                : null);
+                : null
+        );
     }
 }

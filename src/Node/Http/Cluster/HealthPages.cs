@@ -26,16 +26,24 @@ internal static class HealthPages
             call,
             "readyz",
             excluded => leaderless ? health.LeaderlessChecks() : health.Checks(probesDisk: !excluded.Contains("store")),
-            Leaderless);
+            Leaderless
+        );
     }
 
     private static ValueTask RespondAsync(
-        Call call, string name, Func<List<string>, Check[]> runChecks, params string[] otherParameters)
+        Call call,
+        string name,
+        Func<List<string>, Check[]> runChecks,
+        params string[] otherParameters
+    )
     {
         // etcd's probes call the check of the leader "linearizable_read".
-        var excluded = call.Query.TakeAll("exclude").Select(
-            static check => check == "linearizable_read" ? "leader" : check).ToList();
-        var problem = call.Query.TakeFlag("verbose", out var verbose)
+        var excluded = call
+            .Query.TakeAll("exclude")
+            .Select(static check => check == "linearizable_read" ? "leader" : check)
+            .ToList();
+        var problem =
+            call.Query.TakeFlag("verbose", out var verbose)
             ?? call.Query.RejectUnknown(["verbose", "exclude", .. otherParameters]);
         if (problem is not null)
         {
@@ -57,9 +65,15 @@ internal static class HealthPages
             }
         }
 
-        text.Append(failed ? $"{name} failed\n" : verbose ? $"{name} passed\n" : "ok\n");
+        text.Append(
+            failed ? $"{name} failed\n"
+            : verbose ? $"{name} passed\n"
+            : "ok\n"
+        );
         call.SetHeaders(
-            failed ? StatusCodes.Status503ServiceUnavailable : StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
+            failed ? StatusCodes.Status503ServiceUnavailable : StatusCodes.Status200OK,
+            call.Api.Store.Applied.Revision
+        );
         call.Response.ContentType = "text/plain; charset=utf-8";
         call.Response.Headers.CacheControl = "no-store";
         if (failed)

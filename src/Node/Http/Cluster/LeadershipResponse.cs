@@ -16,9 +16,14 @@ internal static class LeadershipResponse
         call.Response.ContentType = "application/json";
         call.Response.Headers.CacheControl = "no-store";
         var leader = LeaderBody.Of(led.Leader);
-        return call.EndAsync(led.IsDrained is { } isDrained
-            ? JsonSerializer.SerializeToUtf8Bytes(new(call.Api.Options.Node, isDrained, leader, led.Term), ResponseJson.Default.DrainedBody)
-            : JsonSerializer.SerializeToUtf8Bytes(new(leader, led.Term), ResponseJson.Default.LeadershipBody));
+        return call.EndAsync(
+            led.IsDrained is { } isDrained
+                ? JsonSerializer.SerializeToUtf8Bytes(
+                    new(call.Api.Options.Node, isDrained, leader, led.Term),
+                    ResponseJson.Default.DrainedBody
+                )
+                : JsonSerializer.SerializeToUtf8Bytes(new(leader, led.Term), ResponseJson.Default.LeadershipBody)
+        );
     }
 }
 
@@ -26,10 +31,16 @@ internal static class LeadershipResponse
 internal sealed record LeadershipBody([property: JsonIgnore(Condition = Never)] LeaderBody? Leader, long Term);
 
 [Described(Name = "Drained")]
-internal sealed record DrainedBody(string Node, bool Drained, [property: JsonIgnore(Condition = Never)] LeaderBody? Leader, long Term);
+internal sealed record DrainedBody(
+    string Node,
+    bool Drained,
+    [property: JsonIgnore(Condition = Never)] LeaderBody? Leader,
+    long Term
+);
 
 [Described(Name = "Leader")]
 internal sealed record LeaderBody(string Id, [Described(IsUrl = true)] string Url)
 {
-    public static LeaderBody? Of(Member? leader) => leader is null ? null : new(leader.Id, Addresses.Format(leader.Url));
+    public static LeaderBody? Of(Member? leader) =>
+        leader is null ? null : new(leader.Id, Addresses.Format(leader.Url));
 }

@@ -17,39 +17,70 @@ internal static class MemberSpec
 
     private static readonly Parameter _id = InPath("id", Identifier, "A member's name.");
 
-    private static readonly Schema _newMember = Named("NewMember", ObjectOf(
-        Required("id", Identifier),
-        Required("url", _url),
-        Required("peer", _peer),
-        Optional("promote", _promote.Default("auto")),
-        Optional("role", Words("learner")))
-        .Closed());
+    private static readonly Schema _newMember = Named(
+        "NewMember",
+        ObjectOf(
+                Required("id", Identifier),
+                Required("url", _url),
+                Required("peer", _peer),
+                Optional("promote", _promote.Default("auto")),
+                Optional("role", Words("learner"))
+            )
+            .Closed()
+    );
 
-    private static readonly Schema _alteredMember = Named("AlteredMember", ObjectOf(
-        Optional("url", _url),
-        Optional("peer", _peer),
-        Optional("role", WordsOf<MemberRole>()),
-        Optional("promote", _promote),
-        Optional("zone", Identifier, "Its zone, for placed tables. Zone and weight change in a request of their own."),
-        Optional(
-            "weight", Int.AtLeast(0), "Its share of the partitions of placed tables, up to 10,000; 0 holds nothing."))
-        .Closed().AtLeast(1));
+    private static readonly Schema _alteredMember = Named(
+        "AlteredMember",
+        ObjectOf(
+                Optional("url", _url),
+                Optional("peer", _peer),
+                Optional("role", WordsOf<MemberRole>()),
+                Optional("promote", _promote),
+                Optional(
+                    "zone",
+                    Identifier,
+                    "Its zone, for placed tables. Zone and weight change in a request of their own."
+                ),
+                Optional(
+                    "weight",
+                    Int.AtLeast(0),
+                    "Its share of the partitions of placed tables, up to 10,000; 0 holds nothing."
+                )
+            )
+            .Closed()
+            .AtLeast(1)
+    );
 
-    public static EndpointSpec List() => new("listMembers", "The members, as the leader sees them.")
-    {
-        Parameters = RequestHeaders.OfLeader,
-        Responses = [new(200, "The members, as the leader sees them.", Body.Json(_members))],
-    };
+    public static EndpointSpec List() =>
+        new("listMembers", "The members, as the leader sees them.")
+        {
+            Parameters = RequestHeaders.OfLeader,
+            Responses = [new(200, "The members, as the leader sees them.", Body.Json(_members))],
+        };
 
-    public static EndpointSpec Add() => new("addMember", "Adds a member.")
-    {
-        Description =
-            "It begins as a learner, and is given a vote when it has caught up; retrying with the same addresses changes nothing.",
-        Parameters = RequestHeaders.OfLeader,
-        Body = Body.Json(_newMember),
-        Responses = [new(201, "It is a member.", Body.Json(_members)), new(200, "It was one already.", Body.Json(_members))],
-        Problems = [MemberExists, AddressTaken, TooManyMembers, ChangeInProgress, WouldLoseQuorum, NotSupported, CommitTimeout],
-    };
+    public static EndpointSpec Add() =>
+        new("addMember", "Adds a member.")
+        {
+            Description =
+                "It begins as a learner, and is given a vote when it has caught up; retrying with the same addresses changes nothing.",
+            Parameters = RequestHeaders.OfLeader,
+            Body = Body.Json(_newMember),
+            Responses =
+            [
+                new(201, "It is a member.", Body.Json(_members)),
+                new(200, "It was one already.", Body.Json(_members)),
+            ],
+            Problems =
+            [
+                MemberExists,
+                AddressTaken,
+                TooManyMembers,
+                ChangeInProgress,
+                WouldLoseQuorum,
+                NotSupported,
+                CommitTimeout,
+            ],
+        };
 
     public static EndpointSpec Alter() =>
         new("alterMember", "Changes a member's addresses, role, promotion, zone or weight.")
@@ -58,31 +89,42 @@ internal static class MemberSpec
             Body = Body.Json(_alteredMember),
             Responses = [new(200, "It is so.", Body.Json(_members))],
             Problems =
-        [
-            NoSuchMember, AddressTaken, LearnerBehind, TooManyMembers, ChangeInProgress, WouldLoseQuorum, NotSupported, CommitTimeout,
-        ],
+            [
+                NoSuchMember,
+                AddressTaken,
+                LearnerBehind,
+                TooManyMembers,
+                ChangeInProgress,
+                WouldLoseQuorum,
+                NotSupported,
+                CommitTimeout,
+            ],
         };
 
-    public static EndpointSpec FinishUpgrade() => new("finishUpgrade", "Raises the state version to the newest.")
-    {
-        Description = "Every member must run the newest version. Older versions can't run in the cluster afterwards.",
-        Parameters = RequestHeaders.OfLeader,
-        Responses = [new(200, "The cluster has the newest state version.", Body.Json(_members))],
-        Problems = [ChangeInProgress, NotSupported, CommitTimeout],
-    };
+    public static EndpointSpec FinishUpgrade() =>
+        new("finishUpgrade", "Raises the state version to the newest.")
+        {
+            Description =
+                "Every member must run the newest version. Older versions can't run in the cluster afterwards.",
+            Parameters = RequestHeaders.OfLeader,
+            Responses = [new(200, "The cluster has the newest state version.", Body.Json(_members))],
+            Problems = [ChangeInProgress, NotSupported, CommitTimeout],
+        };
 
-    public static EndpointSpec Remove() => new("removeMember", "Removes a member: it stops itself when it learns of the removal.")
-    {
-        Parameters =
-        [
-            _id,
-            InQuery(
-                "dead",
-                Bool,
-                "If the member does not respond, it is removed without a hand-over. Rows that only it has are lost."),
-            .. RequestHeaders.OfLeader,
-        ],
-        Responses = [new(200, "It is a member no more.", Body.Json(_members))],
-        Problems = [NoSuchMember, ChangeInProgress, WouldLoseQuorum, NotSupported, CommitTimeout],
-    };
+    public static EndpointSpec Remove() =>
+        new("removeMember", "Removes a member: it stops itself when it learns of the removal.")
+        {
+            Parameters =
+            [
+                _id,
+                InQuery(
+                    "dead",
+                    Bool,
+                    "If the member does not respond, it is removed without a hand-over. Rows that only it has are lost."
+                ),
+                .. RequestHeaders.OfLeader,
+            ],
+            Responses = [new(200, "It is a member no more.", Body.Json(_members))],
+            Problems = [NoSuchMember, ChangeInProgress, WouldLoseQuorum, NotSupported, CommitTimeout],
+        };
 }

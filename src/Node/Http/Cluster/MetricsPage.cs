@@ -16,7 +16,9 @@ internal static class MetricsPage
             return;
         }
 
-        var isOpenMetrics = call.Request.Headers.Accept.ToString().Contains(OpenMetrics, StringComparison.OrdinalIgnoreCase);
+        var isOpenMetrics = call
+            .Request.Headers.Accept.ToString()
+            .Contains(OpenMetrics, StringComparison.OrdinalIgnoreCase);
         // Collect the complete page before sending any of it, so that a failure gives an error and not half a page.
         using var page = new MemoryStream();
         using (await call.Node.ScrapeQueue.AcquireAsync(call.Caller?.Name ?? "", cost: 1, call.Aborted))

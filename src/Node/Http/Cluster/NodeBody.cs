@@ -15,15 +15,19 @@ internal sealed record NodeBody(
     int Processors,
     DateTimeOffset StartedAt,
     [Described("The time on its clock.")] DateTimeOffset Now,
-    [Described("Where Linux takes its time from.")][property: JsonIgnore(Condition = Never)] string? ClockSource,
-    [Described("How long the log's syncs took. Each write waits for one.")][property: JsonIgnore(Condition = Never)] LatencyBody? Sync,
+    [Described("Where Linux takes its time from.")] [property: JsonIgnore(Condition = Never)] string? ClockSource,
+    [Described("How long the log's syncs took. Each write waits for one.")]
+    [property: JsonIgnore(Condition = Never)]
+        LatencyBody? Sync,
     PeerBody[] Peers,
     HistoryBody History,
     [Described("The time of the cluster's first write, if it knows one. Different times mean two histories.")]
-    DateTimeOffset? FirstWriteAt,
+        DateTimeOffset? FirstWriteAt,
     [Described("The time of the last write that it has applied, if any.")] DateTimeOffset? LastWriteAt,
     [Described("The replica of the tables without a leader, if there are any.")] OwnCopyBody? Copies,
-    [Described("The certificate that it shows; null without TLS.")][property: JsonIgnore(Condition = Never)] CertificateBody? Certificate,
+    [Described("The certificate that it shows; null without TLS.")]
+    [property: JsonIgnore(Condition = Never)]
+        CertificateBody? Certificate,
     decimal ElectionTimeoutMs,
     decimal HeartbeatIntervalMs,
     decimal MaxClockSkewMs,
@@ -31,7 +35,9 @@ internal sealed record NodeBody(
     [property: JsonIgnore(Condition = Never)] long? KeepRevisions,
     [Described("The size of the heap, from which its budgets follow.")] long HeapBytes,
     [Described("The roots memory and files, each followed by its pools.")] BudgetBody[] Budgets,
-    [Described("The options that were specified at its start; values of secrets are (hidden).")] Dictionary<string, string> Options);
+    [Described("The options that were specified at its start; values of secrets are (hidden).")]
+        Dictionary<string, string> Options
+);
 
 internal sealed record BudgetBody(
     string Name,
@@ -39,22 +45,33 @@ internal sealed record BudgetBody(
     long Used,
     [Described("What it has, whatever the other pools use.")] long Guaranteed,
     long Maximum,
-    [Described("How many reservations it has rejected since the node's start.")] long Rejected);
+    [Described("How many reservations it has rejected since the node's start.")] long Rejected
+);
 
 internal sealed record PeerBody(
     string Id,
     [Described("How long it took to respond to heartbeats; null when this node sent it none.")]
-    [property: JsonIgnore(Condition = Never)] LatencyBody? RoundTrip);
+    [property: JsonIgnore(Condition = Never)]
+        LatencyBody? RoundTrip
+);
 
 internal sealed record HistoryBody(long OldestRevision, long Revision, DateTimeOffset? OldestAt);
 
-internal sealed record OwnCopyBody(int Incomplete, double CompareEveryMs, CopyPeerBody[] Peers,
+internal sealed record OwnCopyBody(
+    int Incomplete,
+    double CompareEveryMs,
+    CopyPeerBody[] Peers,
     [Described("On the leader: how each placed table stands.")] PlacedBody[] Placed,
-    [Described("The files in its data folder with rows that it has set aside.")] string[] LostFiles);
+    [Described("The files in its data folder with rows that it has set aside.")] string[] LostFiles
+);
 
 internal sealed record PlacedBody(
-    string Table, [Described("The partitions that move, or wait to.")] int Unsettled, bool Paused, string[] Warnings,
-    [Described("The partitions of which the leader reaches no majority of the owners.")] int Unavailable);
+    string Table,
+    [Described("The partitions that move, or wait to.")] int Unsettled,
+    bool Paused,
+    string[] Warnings,
+    [Described("The partitions of which the leader reaches no majority of the owners.")] int Unavailable
+);
 
 internal sealed record CopyPeerBody(string Node, int Hints, double ComparedAgoMs);
 
@@ -62,10 +79,21 @@ internal sealed record CertificateBody(string Subject, DateTime NotBefore, DateT
 
 [Described("How long something took lately, of the last 1,024 times, in milliseconds.", Name = "Latency")]
 internal sealed record LatencyBody(
-    [Described("How often it was done since the node's start.", Minimum = 0)] long Count, decimal P50Ms, decimal P99Ms, decimal MaxMs)
+    [Described("How often it was done since the node's start.", Minimum = 0)] long Count,
+    decimal P50Ms,
+    decimal P99Ms,
+    decimal MaxMs
+)
 {
     public static LatencyBody? Of(Latency? latency) =>
-        latency is null ? null : new(latency.Count, Milliseconds(latency.Median), Milliseconds(latency.High), Milliseconds(latency.MaxDuration));
+        latency is null
+            ? null
+            : new(
+                latency.Count,
+                Milliseconds(latency.Median),
+                Milliseconds(latency.High),
+                Milliseconds(latency.MaxDuration)
+            );
 
     public static decimal Milliseconds(TimeSpan time) => Math.Round((decimal)time.TotalMilliseconds, 3);
 }

@@ -9,59 +9,74 @@ namespace RaftCluster.Node.Http;
 /// <summary>Describes a node's report, log, health and metrics.</summary>
 internal static class NodeSpec
 {
-    private static readonly Parameter _verbose = InQuery("verbose", Bool, "A line for each check.") with { MayBeEmpty = true };
-    private static readonly Parameter _exclude =
-        InQuery("exclude", ArrayOf(Text),
-            "A check that does not count; may be repeated. An unknown name excludes nothing.");
-
-    public static EndpointSpec Get() => new("getNode", "This node's versions, measurements, and settings without secrets.")
+    private static readonly Parameter _verbose = InQuery("verbose", Bool, "A line for each check.") with
     {
-        Parameters = RequestHeaders.OfNode,
-        Responses = [new(200, "The node's report.", Body.Json(ResponseJson.Default.NodeBody))],
+        MayBeEmpty = true,
     };
+    private static readonly Parameter _exclude = InQuery(
+        "exclude",
+        ArrayOf(Text),
+        "A check that does not count; may be repeated. An unknown name excludes nothing."
+    );
 
-    public static EndpointSpec GetLog() => new("getNodeLog", "The newest lines of this node's log.")
-    {
-        Parameters = [InQuery("lines", Int.Between(1, LogRing.Capacity).Default(LogRing.Capacity), "How many at most."), .. RequestHeaders.OfNode],
-        Responses = [new(200, "The lines.", Body.Of(Text, "text/plain"))],
-    };
+    public static EndpointSpec Get() =>
+        new("getNode", "This node's versions, measurements, and settings without secrets.")
+        {
+            Parameters = RequestHeaders.OfNode,
+            Responses = [new(200, "The node's report.", Body.Json(ResponseJson.Default.NodeBody))],
+        };
 
-    public static EndpointSpec GetLive() => new("getLivez", "Whether the process works.")
-    {
-        Parameters = [_exclude, _verbose],
-        Responses = [new(200, "It does.", Body.Of(Text, "text/plain"))],
-    };
+    public static EndpointSpec GetLog() =>
+        new("getNodeLog", "The newest lines of this node's log.")
+        {
+            Parameters =
+            [
+                InQuery("lines", Int.Between(1, LogRing.Capacity).Default(LogRing.Capacity), "How many at most."),
+                .. RequestHeaders.OfNode,
+            ],
+            Responses = [new(200, "The lines.", Body.Of(Text, "text/plain"))],
+        };
 
-    public static EndpointSpec GetReady() => new("getReadyz", "Whether the node can serve.")
-    {
-        Parameters =
-        [
-            _exclude,
-            _verbose,
-            InQuery("leaderless", Bool, "Checks whether it can serve tables without a leader.") with
-            {
-                MayBeEmpty = true,
-            },
-        ],
-        Responses =
-        [
-            new(200, "It can.", Body.Of(Text, "text/plain")),
-            new(503, "It can't: a line for each check that fails.", Body.Of(Text, "text/plain"), RetryAfter),
-        ],
-    };
+    public static EndpointSpec GetLive() =>
+        new("getLivez", "Whether the process works.")
+        {
+            Parameters = [_exclude, _verbose],
+            Responses = [new(200, "It does.", Body.Of(Text, "text/plain"))],
+        };
 
-    public static EndpointSpec GetMetrics() => new("getMetrics", "This node's metrics, for a Prometheus server.")
-    {
-        Description =
-            "Served in any state of the cluster. As OpenMetrics, with "
-            + "exemplars, when the request accepts application/openmetrics-text.",
-        Parameters = RequestHeaders.OfNode,
-        Responses =
-        [
-            new(
-                200,
-                "The metrics, as docs/reference/metrics.md lists them.",
-                Body.Of(Text, "text/plain", "application/openmetrics-text")),
-        ],
-    };
+    public static EndpointSpec GetReady() =>
+        new("getReadyz", "Whether the node can serve.")
+        {
+            Parameters =
+            [
+                _exclude,
+                _verbose,
+                InQuery("leaderless", Bool, "Checks whether it can serve tables without a leader.") with
+                {
+                    MayBeEmpty = true,
+                },
+            ],
+            Responses =
+            [
+                new(200, "It can.", Body.Of(Text, "text/plain")),
+                new(503, "It can't: a line for each check that fails.", Body.Of(Text, "text/plain"), RetryAfter),
+            ],
+        };
+
+    public static EndpointSpec GetMetrics() =>
+        new("getMetrics", "This node's metrics, for a Prometheus server.")
+        {
+            Description =
+                "Served in any state of the cluster. As OpenMetrics, with "
+                + "exemplars, when the request accepts application/openmetrics-text.",
+            Parameters = RequestHeaders.OfNode,
+            Responses =
+            [
+                new(
+                    200,
+                    "The metrics, as docs/reference/metrics.md lists them.",
+                    Body.Of(Text, "text/plain", "application/openmetrics-text")
+                ),
+            ],
+        };
 }

@@ -57,20 +57,28 @@ internal static class NodeView
     private static NodeBody Read(HttpServices api)
     {
         var options = api.Options;
-var history = KeptHistory.Of(api);
-var status = api.Consensus.Status;
+        var history = KeptHistory.Of(api);
+        var status = api.Consensus.Status;
         var peers = status.Members.Where(member => member.Member.Id != options.Node);
         return new(
-            options.Node, Product.Version, ProtocolRange.Newest,
-            RuntimeInformation.FrameworkDescription, RuntimeInformation.OSDescription, Environment.ProcessorCount,
-            api.Diagnosis.StartedAt, api.Diagnosis.Now, NodeDiagnosis.ClockSource(),
+            options.Node,
+            Product.Version,
+            ProtocolRange.Newest,
+            RuntimeInformation.FrameworkDescription,
+            RuntimeInformation.OSDescription,
+            Environment.ProcessorCount,
+            api.Diagnosis.StartedAt,
+            api.Diagnosis.Now,
+            NodeDiagnosis.ClockSource(),
             Sync: LatencyBody.Of(api.Diagnosis.Syncs.Read()),
             Peers: [.. peers.Select(peer => new PeerBody(peer.Member.Id, LatencyBody.Of(peer.RoundTrips?.Read())))],
             History: new(history.Oldest, history.Newest, history.OldestAt),
             FirstWriteAt: TimeOf(status.FirstWriteTime),
             LastWriteAt: TimeOf(api.Store.Applied.Time),
             Copies: ReadReplica(api),
-            Certificate: options.Security.Certificates?.Certificate is { } own ? new(own.Subject, own.NotBefore.ToUniversalTime(), own.NotAfter.ToUniversalTime()) : null,
+            Certificate: options.Security.Certificates?.Certificate is { } own
+                ? new(own.Subject, own.NotBefore.ToUniversalTime(), own.NotAfter.ToUniversalTime())
+                : null,
             ElectionTimeoutMs: LatencyBody.Milliseconds(options.ElectionTimeout),
             HeartbeatIntervalMs: LatencyBody.Milliseconds(options.HeartbeatInterval),
             MaxClockSkewMs: LatencyBody.Milliseconds(options.MaxClockSkew),
@@ -78,12 +86,22 @@ var status = api.Consensus.Status;
             KeepRevisions: options.KeepRevisions,
             HeapBytes: api.Budgets.Plan.Heap,
             Budgets: [.. api.Budgets.All.Select(ToBody)],
-            Options: options.SpecifiedValues.ToDictionary(option => option.Name, option => OptionRedaction.Redact(option.Name, option.Value)));
+            Options: options.SpecifiedValues.ToDictionary(
+                option => option.Name,
+                option => OptionRedaction.Redact(option.Name, option.Value)
+            )
+        );
     }
 
-    private static BudgetBody ToBody(MemoryBudget pool) => new(
-        pool.Name, pool.Unit == BudgetUnit.Bytes ? "bytes" : "files",
-        pool.Used, pool.Guaranteed, pool.Limit, pool.Rejected);
+    private static BudgetBody ToBody(MemoryBudget pool) =>
+        new(
+            pool.Name,
+            pool.Unit == BudgetUnit.Bytes ? "bytes" : "files",
+            pool.Used,
+            pool.Guaranteed,
+            pool.Limit,
+            pool.Rejected
+        );
 
     private static DateTimeOffset? TimeOf(long microseconds) =>
         microseconds > 0 ? UnixTime.FromMicroseconds(microseconds) : null;
@@ -94,25 +112,42 @@ var status = api.Consensus.Status;
             : null;
 
     private static OwnCopyBody ReadReplica(
-        HttpServices api, RaftCluster.Node.Replication.Leaderless.LeaderlessNode node,
-        IReadOnlyDictionary<string, int> waiting) => new(
-        node.IncompleteTables,
-        api.Options.CompareEvery.TotalMilliseconds,
-        [.. node.ComparisonAges.Select(
-            peer => new CopyPeerBody(
-                peer.Node, waiting.GetValueOrDefault(peer.Node), Math.Round(peer.Age.TotalMilliseconds)))],
-        [.. node.Tables.Placed.Where(_ => api.Consensus.Leadership.Role == RaftCluster.Node.Consensus.Role.Leader)
-            .Select(node.Placement.Report).OfType<RaftCluster.Node.Replication.Leaderless.PlacementReport>()
-            .Select(one => new PlacedBody(
-                one.Table.Name, one.Moving + one.Waiting, one.IsPaused, [.. one.Warnings],
-                one.CountUnavailable(ReachableMembers(api))))],
-        node.LostFiles);
+        HttpServices api,
+        RaftCluster.Node.Replication.Leaderless.LeaderlessNode node,
+        IReadOnlyDictionary<string, int> waiting
+    ) =>
+        new(
+            node.IncompleteTables,
+            api.Options.CompareEvery.TotalMilliseconds,
+            [
+                .. node.ComparisonAges.Select(peer => new CopyPeerBody(
+                    peer.Node,
+                    waiting.GetValueOrDefault(peer.Node),
+                    Math.Round(peer.Age.TotalMilliseconds)
+                )),
+            ],
+            [
+                .. node
+                    .Tables.Placed.Where(_ => api.Consensus.Leadership.Role == RaftCluster.Node.Consensus.Role.Leader)
+                    .Select(node.Placement.Report)
+                    .OfType<RaftCluster.Node.Replication.Leaderless.PlacementReport>()
+                    .Select(one => new PlacedBody(
+                        one.Table.Name,
+                        one.Moving + one.Waiting,
+                        one.IsPaused,
+                        [.. one.Warnings],
+                        one.CountUnavailable(ReachableMembers(api))
+                    )),
+            ],
+            node.LostFiles
+        );
 
     /// <summary>This node, and the members that responded to it within five election timeouts.</summary>
     private static HashSet<string> ReachableMembers(HttpServices api) =>
-    [
-        api.Options.Node,
-        .. api.Consensus.Status.Members
-            .Where(member => member.LastContact < 5 * api.Options.ElectionTimeout).Select(member => member.Member.Id),
-    ];
+        [
+            api.Options.Node,
+            .. api
+                .Consensus.Status.Members.Where(member => member.LastContact < 5 * api.Options.ElectionTimeout)
+                .Select(member => member.Member.Id),
+        ];
 }

@@ -17,16 +17,22 @@ internal static class SendBackup
     /// <summary>Handles the request.</summary>
     public static async ValueTask RespondAsync(Call call)
     {
-        if ((ReadSince(call, out var since) ?? call.Query.RejectUnknown(Since) ?? CheckOptions(call.Options)) is { } error)
+        if (
+            (ReadSince(call, out var since) ?? call.Query.RejectUnknown(Since) ?? CheckOptions(call.Options)) is
+            { } error
+        )
         {
             await call.RejectAsync(error);
             return;
         }
 
         // Older clients reject the newest format, and name no format in Accept.
-        var readsNewest = call.Request.GetTypedHeaders().Accept.Any(type =>
-            NameValueHeaderValue.Find(type.Parameters, "format") is { } format
-            && Numbers.Read(format.GetUnescapedValue().ToString(), BackupFormat.Version, int.MaxValue) is not null);
+        var readsNewest = call
+            .Request.GetTypedHeaders()
+            .Accept.Any(type =>
+                NameValueHeaderValue.Find(type.Parameters, "format") is { } format
+                && Numbers.Read(format.GetUnescapedValue().ToString(), BackupFormat.Version, int.MaxValue) is not null
+            );
         await BackupRequest.RunAsync(call, since, readsNewest);
     }
 
@@ -78,7 +84,8 @@ internal static class SendBackup
         return since is null ? Problem.Malformed(Since, "since is not a revision: an integer is expected") : null;
     }
 
-    private static Problem? CheckOptions(RequestOptions options) => options.Condition is { } header
-        ? Problem.Malformed(header, $"{header} is about one row; a backup has no entity tag")
-        : null;
+    private static Problem? CheckOptions(RequestOptions options) =>
+        options.Condition is { } header
+            ? Problem.Malformed(header, $"{header} is about one row; a backup has no entity tag")
+            : null;
 }

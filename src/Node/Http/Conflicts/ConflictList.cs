@@ -21,13 +21,23 @@ internal static class ConflictList
         var name = call.Query.Take("table") ?? "";
         var limit = MaxRows;
         var prefixProblem = call.Query.TakeBound("prefix", out var prefix);
-        var problem = call.Query.TakeBound("start", out var start)
+        var problem =
+            call.Query.TakeBound("start", out var start)
             ?? prefixProblem
-            ?? (call.Query.Take("limit") is not { } text ? null
+            ?? (
+                call.Query.Take("limit") is not { } text ? null
                 : Numbers.Read(text, 1, MaxRows) is { } stated && (limit = (int)stated) > 0 ? null
-                : Problem.Malformed("limit", $"limit is an integer from 1 to {MaxRows}, not '{text}'"))
+                : Problem.Malformed("limit", $"limit is an integer from 1 to {MaxRows}, not '{text}'")
+            )
             ?? call.Query.RejectUnknown("table", "prefix", "start", "limit")
-            ?? (name.Length == 0 ? Problem.Malformed("table", "table is missing: the name of a shared table, or of one without a leader") : TableChecks.Check("table", name));
+            ?? (
+                name.Length == 0
+                    ? Problem.Malformed(
+                        "table",
+                        "table is missing: the name of a shared table, or of one without a leader"
+                    )
+                    : TableChecks.Check("table", name)
+            );
         return problem is not null
             ? call.RejectAsync(problem)
             : ConflictRequests.ListAsync(call, name, prefix ?? [], start, limit);
@@ -38,7 +48,7 @@ internal static class ConflictList
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
         var shape = new RowShape(page.Table.Definition);
         var count = 0;
-var length = 0L;
+        var length = 0L;
         while (count < page.Items.Count && length < ConflictRequests.MaxBytes)
         {
             length += VersionResponses.LengthOf(page.Items[count++], shape);

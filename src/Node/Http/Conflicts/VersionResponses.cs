@@ -26,7 +26,10 @@ internal static class VersionResponses
     /// long.
     /// </summary>
     public static long LengthOf(ShownConflict row, RowShape shape) =>
-        row.Key.Length + row.Context.Length + row.Length + (row.Versions.Count * (OverheadPerVersion + shape.MaxAddedBytes));
+        row.Key.Length
+        + row.Context.Length
+        + row.Length
+        + (row.Versions.Count * (OverheadPerVersion + shape.MaxAddedBytes));
 
     /// <summary>Writes a row's context and versions into an open JSON object.</summary>
     public static void Write(Utf8JsonWriter json, ShownConflict row, RowShape shape)
@@ -63,12 +66,15 @@ internal static class VersionResponses
             json.WriteNumber("ttlMs", left);
         }
 
-        json.WriteString("state", version.State switch
-        {
-            VersionState.Current => "current",
-            VersionState.Open => "open",
-            _ => "lost",
-        });
+        json.WriteString(
+            "state",
+            version.State switch
+            {
+                VersionState.Current => "current",
+                VersionState.Open => "open",
+                _ => "lost",
+            }
+        );
         json.WriteEndObject();
     }
 }

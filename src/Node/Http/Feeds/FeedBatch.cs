@@ -41,7 +41,10 @@ internal sealed class FeedBatch(Call call, Feed feed, FeedWriter writer, string 
             }
 
             var isAtEventBoundary = !feed.IsInsideTransaction && feed.Next > 0;
-            var isFull = withRows || step is FeedStep.AtEnd or FeedStep.Compacted || writer.Written >= MaxBatchBytes
+            var isFull =
+                withRows
+                || step is FeedStep.AtEnd or FeedStep.Compacted
+                || writer.Written >= MaxBatchBytes
                 || writer.LacksMemory;
             if (isAtEventBoundary && isFull && (withRows || writer.Events > 0))
             {
@@ -102,11 +105,12 @@ internal sealed class FeedBatch(Call call, Feed feed, FeedWriter writer, string 
             return true;
         }
 
-        await call.RejectAsync(new Problem(
-            ProblemCode.Overloaded, "events that readers have not taken yet take all the memory for them")
-        {
-            Retryable = true,
-        });
+        await call.RejectAsync(
+            new Problem(ProblemCode.Overloaded, "events that readers have not taken yet take all the memory for them")
+            {
+                Retryable = true,
+            }
+        );
         return false;
     }
 
@@ -122,7 +126,9 @@ internal sealed class FeedBatch(Call call, Feed feed, FeedWriter writer, string 
     {
         try
         {
-            return !(await writer.FlushAsync().AsTask().WaitAsync(_hub.Limits.Stall, _hub.Time, call.Aborted)).IsCompleted;
+            return !(
+                await writer.FlushAsync().AsTask().WaitAsync(_hub.Limits.Stall, _hub.Time, call.Aborted)
+            ).IsCompleted;
         }
         catch (TimeoutException)
         {

@@ -23,13 +23,16 @@ internal static class FeedForms
         ("application/json", FeedForm.Batch),
     ];
 
-    /// <summary>The form that the Accept header names first, or <paramref name="defaultForm"/> when it names none.</summary>
-    public static FeedForm Of(string accept, FeedForm defaultForm) => _types
-        .Select(known => (At: accept.IndexOf(known.Type, StringComparison.OrdinalIgnoreCase), known.Form))
-        .Where(named => named.At >= 0)
-        .OrderBy(named => named.At)
-        .Select(named => named.Form)
-        .FirstOrDefault(defaultForm);
+    /// <summary>
+    /// The form that the Accept header names first, or <paramref name="defaultForm"/> when it names none.
+    /// </summary>
+    public static FeedForm Of(string accept, FeedForm defaultForm) =>
+        _types
+            .Select(known => (At: accept.IndexOf(known.Type, StringComparison.OrdinalIgnoreCase), known.Form))
+            .Where(named => named.At >= 0)
+            .OrderBy(named => named.At)
+            .Select(named => named.Form)
+            .FirstOrDefault(defaultForm);
 
     /// <summary>The media type of a form.</summary>
     public static string TypeOf(FeedForm form) => Array.Find(_types, known => known.Form == form).Type;

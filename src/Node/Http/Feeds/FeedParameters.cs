@@ -14,7 +14,11 @@ internal static class FeedParameters
     public static readonly string[] Parameters = ["from", "table", "prefix", "op", "format"];
 
     private static readonly (string Name, ChangeOperation Operation)[] _operations =
-        [("insert", ChangeOperation.Insert), ("update", ChangeOperation.Update), ("delete", ChangeOperation.Delete)];
+    [
+        ("insert", ChangeOperation.Insert),
+        ("update", ChangeOperation.Update),
+        ("delete", ChangeOperation.Delete),
+    ];
 
     /// <summary>Parses the query, and the position at which a reconnecting reader continues.</summary>
     /// <param name="query">The parameters.</param>
@@ -23,7 +27,11 @@ internal static class FeedParameters
     /// <param name="feed">The parsed query.</param>
     /// <returns>The error; null if the request is valid.</returns>
     public static Problem? Read(
-        in QueryParameters query, IHeaderDictionary headers, History history, out FeedQuery? feed)
+        in QueryParameters query,
+        IHeaderDictionary headers,
+        History history,
+        out FeedQuery? feed
+    )
     {
         feed = null;
         byte[]? prefix = null;
@@ -31,7 +39,8 @@ internal static class FeedParameters
         ChangeOperation[] operations = [];
         long? last = null;
         var isDebezium = false;
-        var problem = ReadFrom(in query, out var from)
+        var problem =
+            ReadFrom(in query, out var from)
             ?? ReadLast(headers, history, out last)
             ?? ReadTable(in query, out table)
             ?? query.TakeBound("prefix", out prefix, table ?? TableNames.KeyValue)
@@ -91,11 +100,15 @@ internal static class FeedParameters
             return Problem.Malformed(
                 HeaderNames.LastEventId,
                 $"Last-Event-ID is of another history: this is {history}, begun from a backup or by a recovery, and may hold other "
-                    + "things under the same revision; start again, with from=0 for all rows");
+                    + "things under the same revision; start again, with from=0 for all rows"
+            );
         }
 
         return last is null
-            ? Problem.Malformed(HeaderNames.LastEventId, "Last-Event-ID is not a revision: send back the id of the last event")
+            ? Problem.Malformed(
+                HeaderNames.LastEventId,
+                "Last-Event-ID is not a revision: send back the id of the last event"
+            )
             : null;
     }
 
@@ -105,7 +118,10 @@ internal static class FeedParameters
         var length = table is null ? 1 : Encoding.UTF8.GetByteCount(table);
         return length is >= 1 and <= FieldLimits.MaximumTableLength
             ? null
-            : Problem.Malformed("table", $"table has {length} bytes: a table's name has 1 to {FieldLimits.MaximumTableLength}");
+            : Problem.Malformed(
+                "table",
+                $"table has {length} bytes: a table's name has 1 to {FieldLimits.MaximumTableLength}"
+            );
     }
 
     private static Problem? ReadOperations(in QueryParameters query, out ChangeOperation[] operations)
@@ -119,7 +135,10 @@ internal static class FeedParameters
         var names = text.Split(',');
         operations = [.. _operations.Where(known => names.Contains(known.Name)).Select(known => known.Operation)];
         return Array.Find(names, name => !Array.Exists(_operations, known => known.Name == name)) is { } unknown
-            ? Problem.Malformed("op", $"op is a list of {string.Join(", ", _operations.Select(known => known.Name))}, not '{unknown}'")
+            ? Problem.Malformed(
+                "op",
+                $"op is a list of {string.Join(", ", _operations.Select(known => known.Name))}, not '{unknown}'"
+            )
             : null;
     }
 }

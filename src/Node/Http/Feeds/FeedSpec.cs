@@ -9,97 +9,136 @@ namespace RaftCluster.Node.Http.Feeds;
 /// <summary>Describes <c>/v1/changes</c>.</summary>
 internal static class FeedSpec
 {
-    private static readonly Schema _row = AnyObject.OrNull()
+    private static readonly Schema _row = AnyObject
+        .OrNull()
         .Described(
             "null for none; the row itself for a JSON row of a table; otherwise its "
-            + "value and content type. null also where it was dropped from the history.");
+                + "value and content type. null also where it was dropped from the history."
+        );
 
-    private static readonly Schema _change = Named("Change", ObjectOf(
-        Required("op", Words("insert", "update", "delete", "snapshot")),
-        Required("table", Text),
-        Required("key", Text),
-        CommonSpec.Key64,
-        Required("before", _row),
-        Required("after", _row),
-        Optional("lease", Long, "The lease that the row is attached to, if it is."),
-        CommonSpec.AsText("lease"),
-        Optional("site", Text, "In a shared table: the site that wrote the change."),
-        Optional("revision", Long, "With snapshot: the revision of the row's last change.")));
+    private static readonly Schema _change = Named(
+        "Change",
+        ObjectOf(
+            Required("op", Words("insert", "update", "delete", "snapshot")),
+            Required("table", Text),
+            Required("key", Text),
+            CommonSpec.Key64,
+            Required("before", _row),
+            Required("after", _row),
+            Optional("lease", Long, "The lease that the row is attached to, if it is."),
+            CommonSpec.AsText("lease"),
+            Optional("site", Text, "In a shared table: the site that wrote the change."),
+            Optional("revision", Long, "With snapshot: the revision of the row's last change.")
+        )
+    );
 
-    private static readonly Schema _changeEvent = Named("ChangeEvent", ObjectOf(
-        Required("revision", Long),
-        Required("term", Long),
-        Required("index", Long),
-        Required("at", Timestamp, "When a leader accepted the transaction."),
-        Required("changes", ArrayOf(_change))));
+    private static readonly Schema _changeEvent = Named(
+        "ChangeEvent",
+        ObjectOf(
+            Required("revision", Long),
+            Required("term", Long),
+            Required("index", Long),
+            Required("at", Timestamp, "When a leader accepted the transaction."),
+            Required("changes", ArrayOf(_change))
+        )
+    );
 
-    private static readonly Schema _envelope = Named("DebeziumEnvelope", ObjectOf(
-        Required("before", AnyObject.OrNull()),
-        Required("after", AnyObject.OrNull()),
-        Required("source", AnyObject, "The cluster's name, and the change's table, key and revision."),
-        Required("op", Words("c", "u", "d", "r")),
-        Required("ts_ms", Long)));
+    private static readonly Schema _envelope = Named(
+        "DebeziumEnvelope",
+        ObjectOf(
+            Required("before", AnyObject.OrNull()),
+            Required("after", AnyObject.OrNull()),
+            Required("source", AnyObject, "The cluster's name, and the change's table, key and revision."),
+            Required("op", Words("c", "u", "d", "r")),
+            Required("ts_ms", Long)
+        )
+    );
 
-    private static readonly Schema _changeBatch = Named("ChangeBatch", ObjectOf(
-        Required("events", ArrayOf(OneOf(_changeEvent, _envelope))),
-        Required("next", Long, "Where the next batch begins.")));
+    private static readonly Schema _changeBatch = Named(
+        "ChangeBatch",
+        ObjectOf(
+            Required("events", ArrayOf(OneOf(_changeEvent, _envelope))),
+            Required("next", Long, "Where the next batch begins.")
+        )
+    );
 
-    private static readonly Schema _notice = Named("FeedNotice", OneOf(
-        ObjectOf(Required("event", Exactly("progress")), Required("revision", Long)),
-        ObjectOf(Required("event", Exactly("closed")), Required("reason", Text), Required("detail", Text), Required("next", Long)),
-        AllOf(ObjectOf(Required("event", Exactly("error"))), ProblemSpec.Details))
-        .Described("An event of a feed that is no transaction."));
+    private static readonly Schema _notice = Named(
+        "FeedNotice",
+        OneOf(
+                ObjectOf(Required("event", Exactly("progress")), Required("revision", Long)),
+                ObjectOf(
+                    Required("event", Exactly("closed")),
+                    Required("reason", Text),
+                    Required("detail", Text),
+                    Required("next", Long)
+                ),
+                AllOf(ObjectOf(Required("event", Exactly("error"))), ProblemSpec.Details)
+            )
+            .Described("An event of a feed that is no transaction.")
+    );
 
-    public static EndpointSpec Follow() => new("followChanges", "Follows what each transaction did to which row.")
-    {
-        Parameters =
-        [
-            InQuery(
-                "from",
-                Amount,
-                "The first revision; one in the future is waited for. 0: every row as it is now first, then "
-                + "every change after that. Without it and Last-Event-ID, the feed begins with the next change."),
-            InHeader(
-                HeaderNames.LastEventId,
-                Text.Matching("^[0-9]+(@[0-9]+-[0-9a-f]{8})?$"),
-                "The id of the last event that was seen: the feed continues after it, whatever from says. One "
-                + "of another history is rejected: after a backup was restored, ids are of the new epoch."),
-            InQuery("table", Text, "Only changes of this table; kv is the table of /v1/kv."),
-            InQuery("prefix", Text, "Only changes of keys with this prefix."),
-            InQuery(
-                "op",
-                Text.Examples("insert,update"),
-                "Only these kinds of changes, comma separated. The rows of from=0 come in any case."),
-            InQuery(
-                "format",
-                Words("json", "debezium"),
-                "debezium: each change is an event of its own, in Debezium's envelope. Lines are then the default, "
-                + "and have no notices between them."),
-            InHeader(
-                "Accept",
-                Text,
-                "text/event-stream (default), application/x-ndjson: a feed without an end. "
-                + "application/json: one batch, of the events that are there or that come within the wait."),
-            .. RequestHeaders.OfNode,
-        ],
-        Responses =
-        [
-            new(
-                200,
-                "Every event is one transaction, complete except for the changes that the filters leave out, in the order "
-                + "of revisions, from this node's own history. Server-Sent Events: event change with the revision as "
-                + "its id (and, from epoch 2 on, with a mark of the history behind it); progress, at least every 10 s, "
-                + "with the revision that the feed has come to; closed, when the reader does not keep up or the node "
-                + "stops, with next, the revision to continue from; error, with a problem, when what comes next was "
-                + "compacted. Lines: the data alone; that of progress, closed and error names itself in a member event.",
-                Body.Of(Text, "text/event-stream").OrLinesOf(OneOf(_changeEvent, _envelope, _notice)).Or(
-                    Body.Json(_changeBatch))),
-            new(
-                204,
-                "Nothing came within the wait (application/json only).",
-                null,
-                new Header(HeaderNames.Next, Long, "Where the next batch begins.")) { IsOfGetOnly = true },
-        ],
-        Problems = [Compacted, NotCaughtUp, Overloaded],
-    };
+    public static EndpointSpec Follow() =>
+        new("followChanges", "Follows what each transaction did to which row.")
+        {
+            Parameters =
+            [
+                InQuery(
+                    "from",
+                    Amount,
+                    "The first revision; one in the future is waited for. 0: every row as it is now first, then "
+                        + "every change after that. Without it and Last-Event-ID, the feed begins with the next change."
+                ),
+                InHeader(
+                    HeaderNames.LastEventId,
+                    Text.Matching("^[0-9]+(@[0-9]+-[0-9a-f]{8})?$"),
+                    "The id of the last event that was seen: the feed continues after it, whatever from says. One "
+                        + "of another history is rejected: after a backup was restored, ids are of the new epoch."
+                ),
+                InQuery("table", Text, "Only changes of this table; kv is the table of /v1/kv."),
+                InQuery("prefix", Text, "Only changes of keys with this prefix."),
+                InQuery(
+                    "op",
+                    Text.Examples("insert,update"),
+                    "Only these kinds of changes, comma separated. The rows of from=0 come in any case."
+                ),
+                InQuery(
+                    "format",
+                    Words("json", "debezium"),
+                    "debezium: each change is an event of its own, in Debezium's envelope. Lines are then the default, "
+                        + "and have no notices between them."
+                ),
+                InHeader(
+                    "Accept",
+                    Text,
+                    "text/event-stream (default), application/x-ndjson: a feed without an end. "
+                        + "application/json: one batch, of the events that are there or that come within the wait."
+                ),
+                .. RequestHeaders.OfNode,
+            ],
+            Responses =
+            [
+                new(
+                    200,
+                    "Every event is one transaction, complete except for the changes that the filters leave out, in the order "
+                        + "of revisions, from this node's own history. Server-Sent Events: event change with the revision as "
+                        + "its id (and, from epoch 2 on, with a mark of the history behind it); progress, at least every 10 s, "
+                        + "with the revision that the feed has come to; closed, when the reader does not keep up or the node "
+                        + "stops, with next, the revision to continue from; error, with a problem, when what comes next was "
+                        + "compacted. Lines: the data alone; that of progress, closed and error names itself in a member event.",
+                    Body.Of(Text, "text/event-stream")
+                        .OrLinesOf(OneOf(_changeEvent, _envelope, _notice))
+                        .Or(Body.Json(_changeBatch))
+                ),
+                new(
+                    204,
+                    "Nothing came within the wait (application/json only).",
+                    null,
+                    new Header(HeaderNames.Next, Long, "Where the next batch begins.")
+                )
+                {
+                    IsOfGetOnly = true,
+                },
+            ],
+            Problems = [Compacted, NotCaughtUp, Overloaded],
+        };
 }

@@ -25,7 +25,11 @@ internal sealed class FeedStream(Call call, Feed feed, FeedWriter writer)
         await using var onDisconnect = call.Aborted.UnsafeRegister(static state => ((Feed)state!).Wake(), feed);
         // A random first delay spreads the notices of readers that connected together.
         await using var progressTimer = _hub.Time.CreateTimer(
-            static state => ((FeedStream)state!).RequestProgress(), this, interval * Random.Shared.NextDouble(), interval);
+            static state => ((FeedStream)state!).RequestProgress(),
+            this,
+            interval * Random.Shared.NextDouble(),
+            interval
+        );
         writer.Begin();
         var isSendingRows = feed.Next == 0;
         var isBehind = true;
@@ -101,7 +105,7 @@ internal sealed class FeedStream(Call call, Feed feed, FeedWriter writer)
     private void WriteProgress()
     {
         var sent = feed.Next - 1;
-var applied = _hub.Store.Applied.Revision;
+        var applied = _hub.Store.Applied.Revision;
         writer.Progress(Math.Min(sent, applied), resumable: sent <= applied);
     }
 
@@ -170,7 +174,10 @@ var applied = _hub.Store.Applied.Revision;
         if (!feed.IsInsideTransaction)
         {
             writer.Closed(feed.Next, "slow", Slow);
-            if (await WaitForFlushAsync(pendingFlush) is { IsCompleted: false } && await WaitForFlushAsync(writer.FlushAsync().AsTask()) is not null)
+            if (
+                await WaitForFlushAsync(pendingFlush) is { IsCompleted: false }
+                && await WaitForFlushAsync(writer.FlushAsync().AsTask()) is not null
+            )
             {
                 return;
             }

@@ -15,7 +15,8 @@ namespace RaftCluster.Node.Http.Feeds;
 /// bytes against a memory budget.
 /// </summary>
 internal sealed class FeedWriter(PipeWriter body, FeedForm form, string mark, ResponseSlice share)
-    : IFeedOutput, IBufferWriter<byte>
+    : IFeedOutput,
+        IBufferWriter<byte>
 {
     /// <inheritdoc/>
     public long Written { get; private set; }
@@ -111,27 +112,39 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string mark, Re
     }
 
     /// <inheritdoc/>
-    public void EndEvent() => this.Write(form switch
-    {
-        FeedForm.Events => RenderedEvent.FrameEnd,
-        FeedForm.Lines => "\n"u8,
-        _ => default,
-    });
+    public void EndEvent() =>
+        this.Write(
+            form switch
+            {
+                FeedForm.Events => RenderedEvent.FrameEnd,
+                FeedForm.Lines => "\n"u8,
+                _ => default,
+            }
+        );
 
     /// <summary>Writes a notice with the revision that the feed has reached.</summary>
     /// <param name="revision">The revision.</param>
     /// <param name="resumable">Whether a reconnecting reader may continue after it.</param>
     public void Progress(long revision, bool resumable) =>
-        WriteNotice("progress", resumable ? revision : null, string.Create(CultureInfo.InvariantCulture, $"\"revision\":{revision}"));
+        WriteNotice(
+            "progress",
+            resumable ? revision : null,
+            string.Create(CultureInfo.InvariantCulture, $"\"revision\":{revision}")
+        );
 
     /// <summary>Writes the notice that the feed ends, and where a new one should continue.</summary>
     /// <param name="next">The first revision that was not sent; 0 when the rows have to be sent again.</param>
     /// <param name="reason">Why, in a word.</param>
     /// <param name="detail">Why, in a sentence.</param>
-    public void Closed(long next, string reason, string detail) => WriteNotice(
-        "closed",
-        next > 0 ? next - 1 : null,
-        string.Create(CultureInfo.InvariantCulture, $"\"reason\":\"{reason}\",\"detail\":\"{detail}\",\"next\":{next}"));
+    public void Closed(long next, string reason, string detail) =>
+        WriteNotice(
+            "closed",
+            next > 0 ? next - 1 : null,
+            string.Create(
+                CultureInfo.InvariantCulture,
+                $"\"reason\":\"{reason}\",\"detail\":\"{detail}\",\"next\":{next}"
+            )
+        );
 
     /// <summary>Writes an error notice.</summary>
     public void Error(Call call, Problem problem, long revision)
@@ -204,7 +217,11 @@ internal sealed class FeedWriter(PipeWriter body, FeedForm form, string mark, Re
             text.Append("event: ").Append(name).Append("\ndata: ");
         }
 
-        text.Append("{\"event\":\"").Append(name).Append("\",").Append(members).Append(form == FeedForm.Events ? "}\n\n" : "}\n");
+        text.Append("{\"event\":\"")
+            .Append(name)
+            .Append("\",")
+            .Append(members)
+            .Append(form == FeedForm.Events ? "}\n\n" : "}\n");
         this.Write(Encoding.UTF8.GetBytes(text.ToString()));
     }
 }

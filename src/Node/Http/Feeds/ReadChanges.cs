@@ -12,8 +12,7 @@ internal static class ReadChanges
     /// <summary>Handles the request.</summary>
     public static ValueTask RespondAsync(Call call)
     {
-        var problem = FeedParameters.Read(
-            in call.Query, call.Request.Headers, call.Api.History, out var query);
+        var problem = FeedParameters.Read(in call.Query, call.Request.Headers, call.Api.History, out var query);
         problem ??= call.Options.Condition is { } header
             ? Problem.Malformed(header, $"{header} is about one row; a feed has no entity tag")
             : null;
@@ -22,7 +21,9 @@ internal static class ReadChanges
             return call.RejectAsync(problem!);
         }
 
-        return query is { FromField: HeaderNames.LastEventId, From: { } next } && next - 1 > call.Api.Store.Applied.Revision
+        return
+            query is { FromField: HeaderNames.LastEventId, From: { } next }
+            && next - 1 > call.Api.Store.Applied.Revision
             ? RespondAheadAsync(call, query, next - 1)
             : RespondAsync(call, query);
     }
@@ -41,7 +42,7 @@ internal static class ReadChanges
     {
         var defaultForm = query.IsDebezium ? FeedForm.Lines : FeedForm.Events;
         var api = call.Api;
-var form = FeedForms.Of(call.Request.Headers.Accept.ToString(), defaultForm);
+        var form = FeedForms.Of(call.Request.Headers.Accept.ToString(), defaultForm);
         if (query.Check(call, out var revision) is { } problem)
         {
             return call.RejectAsync(problem);
@@ -53,7 +54,9 @@ var form = FeedForms.Of(call.Request.Headers.Accept.ToString(), defaultForm);
             return default;
         }
 
-        return FeedQuery.Enter(api.Feeds) is { } full ? call.RejectAsync(full) : FollowAsync(call, query, form, revision);
+        return FeedQuery.Enter(api.Feeds) is { } full
+            ? call.RejectAsync(full)
+            : FollowAsync(call, query, form, revision);
     }
 
     private static async ValueTask FollowAsync(Call call, FeedQuery query, FeedForm form, long revision)

@@ -11,7 +11,12 @@ internal static class ForwardSpan
 {
     /// <summary>Forwards the request, and records the result in the span.</summary>
     public static async ValueTask<Forwarded> ForwardAsync(
-        Forwarder forwarder, Call call, Member leader, ReadOnlyMemory<byte> body, Deadline deadline)
+        Forwarder forwarder,
+        Call call,
+        Member leader,
+        ReadOnlyMemory<byte> body,
+        Deadline deadline
+    )
     {
         using var span = NodeTrace.Begin(Spans.Forward, ActivityKind.Client);
         var forwarded = await forwarder.RelayAsync(call, leader, body, deadline);
@@ -20,8 +25,7 @@ internal static class ForwardSpan
             return forwarded;
         }
 
-        _ = span
-            .SetTag(SpanAttributes.Method, call.Method)
+        _ = span.SetTag(SpanAttributes.Method, call.Method)
             .SetTag(SpanAttributes.ServerAddress, leader.Url.Host)
             .SetTag(SpanAttributes.ServerPort, leader.Url.Port)
             .SetTag(SpanAttributes.Leader, leader.Id)
@@ -38,10 +42,11 @@ internal static class ForwardSpan
         return forwarded;
     }
 
-    private static string NameOf(Forwarded forwarded) => forwarded switch
-    {
-        Forwarded.Answered => "answered",
-        Forwarded.NothingDone => "nothing-done",
-        _ => "unknown",
-    };
+    private static string NameOf(Forwarded forwarded) =>
+        forwarded switch
+        {
+            Forwarded.Answered => "answered",
+            Forwarded.NothingDone => "nothing-done",
+            _ => "unknown",
+        };
 }

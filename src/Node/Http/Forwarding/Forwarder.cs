@@ -22,7 +22,10 @@ internal sealed class Forwarder : IDisposable
     /// <summary>Responses up to this length are buffered completely before the client sees any of them.</summary>
     private const int MaxBufferedBytes = 64 << 10;
 
-    private static readonly UriCreationOptions _verbatim = new() { DangerousDisablePathAndQueryCanonicalization = true };
+    private static readonly UriCreationOptions _verbatim = new()
+    {
+        DangerousDisablePathAndQueryCanonicalization = true,
+    };
 
     private readonly HttpMessageInvoker _http;
     private readonly string _node;
@@ -42,23 +45,29 @@ internal sealed class Forwarder : IDisposable
     public Forwarder(NodeOptions options, TimeProvider time, Func<IEnumerable<Member>> members)
     {
         _node = options.Node;
-_security = options.Security;
-_time = time;
-        _http = new HttpMessageInvoker(options.Network ?? _security.Secure(new SocketsHttpHandler
-        {
-            UseProxy = false,
-            UseCookies = false,
-            AllowAutoRedirect = false,
-            ActivityHeadersPropagator = null,
-            AutomaticDecompression = DecompressionMethods.None,
-            ConnectTimeout = TimeSpan.FromSeconds(2),
-            EnableMultipleHttp2Connections = true,
-            // A leader that was cut off leaves connections that look alive.
-            KeepAlivePingDelay = TimeSpan.FromSeconds(5),
-            KeepAlivePingTimeout = TimeSpan.FromSeconds(5),
-            KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests,
-            PooledConnectionIdleTimeout = Timeout.InfiniteTimeSpan,
-        }, members));
+        _security = options.Security;
+        _time = time;
+        _http = new HttpMessageInvoker(
+            options.Network
+                ?? _security.Secure(
+                    new SocketsHttpHandler
+                    {
+                        UseProxy = false,
+                        UseCookies = false,
+                        AllowAutoRedirect = false,
+                        ActivityHeadersPropagator = null,
+                        AutomaticDecompression = DecompressionMethods.None,
+                        ConnectTimeout = TimeSpan.FromSeconds(2),
+                        EnableMultipleHttp2Connections = true,
+                        // A leader that was cut off leaves connections that look alive.
+                        KeepAlivePingDelay = TimeSpan.FromSeconds(5),
+                        KeepAlivePingTimeout = TimeSpan.FromSeconds(5),
+                        KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests,
+                        PooledConnectionIdleTimeout = Timeout.InfiniteTimeSpan,
+                    },
+                    members
+                )
+        );
         foreach (var other in options.Members.Where(member => member.Id != options.Node))
         {
             BackgroundTasks.Start("forwarding connection", end => KeepConnectedAsync(other, end), _stopping.Token);
@@ -67,13 +76,22 @@ _time = time;
 
     /// <summary>Sends a request to the leader and relays its response.</summary>
     public ValueTask<Forwarded> SendAsync(Call call, Member leader, ReadOnlyMemory<byte> body, Deadline deadline) =>
-        NodeTrace.IsOn ? ForwardSpan.ForwardAsync(this, call, leader, body, deadline) : RelayAsync(call, leader, body, deadline);
+        NodeTrace.IsOn
+            ? ForwardSpan.ForwardAsync(this, call, leader, body, deadline)
+            : RelayAsync(call, leader, body, deadline);
 
-    internal async ValueTask<Forwarded> RelayAsync(Call call, Member leader, ReadOnlyMemory<byte> body, Deadline deadline)
+    internal async ValueTask<Forwarded> RelayAsync(
+        Call call,
+        Member leader,
+        ReadOnlyMemory<byte> body,
+        Deadline deadline
+    )
     {
         using var content = call.IsWrite ? new ForwardedBody(body) : null;
         using var request = new HttpRequestMessage(
-            new HttpMethod(call.Method), new Uri(Addresses.Format(_security.AddressOf(leader.Url)) + call.RawTarget, _verbatim))
+            new HttpMethod(call.Method),
+            new Uri(Addresses.Format(_security.AddressOf(leader.Url)) + call.RawTarget, _verbatim)
+        )
         {
             Version = HttpVersion.Version20,
             VersionPolicy = HttpVersionPolicy.RequestVersionExact,
@@ -99,7 +117,11 @@ _time = time;
 
             // For a retry whose first attempt may have been applied, an error settles nothing unless it is the stored
             // outcome.
-            if (Write.IsInDoubt(call) && !response.IsSuccessStatusCode && !response.Headers.Contains(HeaderNames.Replayed))
+            if (
+                Write.IsInDoubt(call)
+                && !response.IsSuccessStatusCode
+                && !response.Headers.Contains(HeaderNames.Replayed)
+            )
             {
                 response.Dispose();
                 return Forwarded.Unknown;
@@ -111,7 +133,8 @@ _time = time;
             }
         }
         // A connection that breaks while it is being opened throws the socket's exception unwrapped.
-        catch (Exception failed) when (failed is HttpRequestException or SocketException or IOException or OperationCanceledException)
+        catch (Exception failed)
+            when (failed is HttpRequestException or SocketException or IOException or OperationCanceledException)
         {
             return content is { HasStarted: false } ? Forwarded.NothingDone : Forwarded.Unknown;
         }
@@ -150,7 +173,10 @@ _time = time;
     /// </exception>
     public async ValueTask<byte[]> QueryAsync(Member other, string target, CancellationToken limit)
     {
-        using var request = new HttpRequestMessage(HttpMethod.Get, new Uri(Addresses.Format(_security.AddressOf(other.Url)) + target, _verbatim))
+        using var request = new HttpRequestMessage(
+            HttpMethod.Get,
+            new Uri(Addresses.Format(_security.AddressOf(other.Url)) + target, _verbatim)
+        )
         {
             Version = HttpVersion.Version20,
             VersionPolicy = HttpVersionPolicy.RequestVersionExact,
@@ -169,7 +195,10 @@ _time = time;
     /// <param name="credentials">The client's credentials.</param>
     public HttpRequestMessage PostTo(Member leader, string path, Credentials credentials)
     {
-        var request = new HttpRequestMessage(HttpMethod.Post, new Uri(Addresses.Format(_security.AddressOf(leader.Url)) + path, _verbatim))
+        var request = new HttpRequestMessage(
+            HttpMethod.Post,
+            new Uri(Addresses.Format(_security.AddressOf(leader.Url)) + path, _verbatim)
+        )
         {
             Version = HttpVersion.Version20,
             VersionPolicy = HttpVersionPolicy.RequestVersionExact,
@@ -191,7 +220,10 @@ _time = time;
     /// </summary>
     /// <returns>The socket, or why there is none.</returns>
     public async ValueTask<(WebSocket? Socket, Problem? Refusal)> OpenSocketAsync(
-        Call call, Member leader, Credentials credentials)
+        Call call,
+        Member leader,
+        Credentials credentials
+    )
     {
         using var model = PostTo(leader, call.Target.Path, credentials);
         var socket = new ClientWebSocket
@@ -219,7 +251,8 @@ _time = time;
     }
 
     /// <summary>Sends a request that <see cref="PostTo"/> created.</summary>
-    public Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellation) => _http.SendAsync(request, cancellation);
+    public Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellation) =>
+        _http.SendAsync(request, cancellation);
 
     /// <summary>Starts probing the leader's HTTP port, until this is disposed.</summary>
     public LeaderApiWatch Watch(IClusterStatus cluster, ILogger log)
@@ -227,7 +260,8 @@ _time = time;
         var watch = new LeaderApiWatch(
             () => cluster.Status.Leader is { } leader && leader.Id != _node ? leader : null,
             (leader, end) => ProbeAsync(leader, _probeTimeout, end),
-            log);
+            log
+        );
         BackgroundTasks.Start("reach of the leader's HTTP port", end => watch.RunAsync(_time, end), _stopping.Token);
         return watch;
     }
@@ -238,7 +272,10 @@ _time = time;
     {
         try
         {
-            using var request = new HttpRequestMessage(HttpMethod.Head, new Uri(_security.AddressOf(other.Url), "/livez"))
+            using var request = new HttpRequestMessage(
+                HttpMethod.Head,
+                new Uri(_security.AddressOf(other.Url), "/livez")
+            )
             {
                 Version = HttpVersion.Version20,
                 VersionPolicy = HttpVersionPolicy.RequestVersionExact,
@@ -251,8 +288,10 @@ _time = time;
             using var response = await _http.SendAsync(request, limit.Token);
             return null;
         }
-        catch (Exception exception) when (exception is HttpRequestException or SocketException or IOException or ObjectDisposedException
-            || (exception is OperationCanceledException && !end.IsCancellationRequested))
+        catch (Exception exception)
+            when (exception is HttpRequestException or SocketException or IOException or ObjectDisposedException
+                || (exception is OperationCanceledException && !end.IsCancellationRequested)
+            )
         {
             return exception switch
             {
@@ -298,8 +337,10 @@ _time = time;
     {
         foreach (var (name, values) in call.Request.Headers)
         {
-            if (RequestOptionNames.Headers.TryGetValue(name, out var option)
-                && option is not (RequestOption.Wait or RequestOption.ForwardedBy or RequestOption.OfAnswers))
+            if (
+                RequestOptionNames.Headers.TryGetValue(name, out var option)
+                && option is not (RequestOption.Wait or RequestOption.ForwardedBy or RequestOption.OfAnswers)
+            )
             {
                 request.Headers.TryAddWithoutValidation(name, (IEnumerable<string?>)values);
             }

@@ -10,7 +10,10 @@ namespace RaftCluster.Node.Http;
 /// <param name="probe">Returns why no connection to a node can be made; null when it is not known to fail.</param>
 /// <param name="log">Gets a warning when the leader becomes unreachable.</param>
 internal sealed partial class LeaderApiWatch(
-    Func<Member?> leader, Func<Member, CancellationToken, Task<string?>> probe, ILogger log)
+    Func<Member?> leader,
+    Func<Member, CancellationToken, Task<string?>> probe,
+    ILogger log
+)
 {
     private const int FailuresInARow = 3;
 

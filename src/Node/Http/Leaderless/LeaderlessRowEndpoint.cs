@@ -20,7 +20,8 @@ internal static class LeaderlessRowEndpoint
     {
         RowOptions options = default;
         var allVersions = false;
-        var problem = Routes.ReadKey(call, out var key)
+        var problem =
+            Routes.ReadKey(call, out var key)
             ?? (call.Query.Take("rev") is null ? null : ReplicaRejections.NoHistory())
             ?? ReplicaOptions.OfRead(call, table, ReplicaParameters.TakeN(call), out options)
             ?? call.Query.TakeFlag("conflicts", out allVersions)
@@ -40,7 +41,8 @@ internal static class LeaderlessRowEndpoint
         RowOptions options = default;
         long? ttl = null;
         var isImport = false;
-        var problem = ReplicaOptions.OfWrite(call, table, ReplicaParameters.TakeN(call), out options)
+        var problem =
+            ReplicaOptions.OfWrite(call, table, ReplicaParameters.TakeN(call), out options)
             ?? ReplicaParameters.RejectLease(call)
             ?? (key is null ? null : call.Query.TakeFlag("import", out isImport))
             ?? ReplicaParameters.ReadTtl(call, out ttl)
@@ -49,7 +51,10 @@ internal static class LeaderlessRowEndpoint
         if (problem is null)
         {
             (problem, request) = await JsonRequest.ReadAsync(
-                call, RowLimits.MaxJsonBody(call, isImport), JsonRequest.Types);
+                call,
+                RowLimits.MaxJsonBody(call, isImport),
+                JsonRequest.Types
+            );
             problem ??= RequestBody.ReserveForDefaults(call, table);
         }
 
@@ -60,10 +65,20 @@ internal static class LeaderlessRowEndpoint
                 return;
             }
 
-            await (problem is not null
-                ? call.RejectAsync(problem)
-                : ReplicaRowRequests.PutAsync(
-                    call, table, key, request!.Json, ttl, ReplicaParameters.RetryInfoOf(call), options, isImport));
+            await (
+                problem is not null
+                    ? call.RejectAsync(problem)
+                    : ReplicaRowRequests.PutAsync(
+                        call,
+                        table,
+                        key,
+                        request!.Json,
+                        ttl,
+                        ReplicaParameters.RetryInfoOf(call),
+                        options,
+                        isImport
+                    )
+            );
         }
     }
 
@@ -71,7 +86,8 @@ internal static class LeaderlessRowEndpoint
     public static async ValueTask DeleteAsync(Call call, Table table)
     {
         RowOptions options = default;
-        var problem = Routes.ReadKey(call, out var key)
+        var problem =
+            Routes.ReadKey(call, out var key)
             ?? ReplicaOptions.OfWrite(call, table, ReplicaParameters.TakeN(call), out options)
             ?? call.Query.RejectUnknown();
         if (problem is not null)
@@ -89,7 +105,8 @@ internal static class LeaderlessRowEndpoint
     {
         RowOptions options = default;
         long? ttl = null;
-        var problem = Routes.ReadKey(call, out var key)
+        var problem =
+            Routes.ReadKey(call, out var key)
             ?? ReplicaOptions.OfWrite(call, table, ReplicaParameters.TakeN(call), out options)
             ?? ReplicaParameters.ReadTtl(call, out ttl)
             ?? call.Query.RejectUnknown("ttl");
@@ -97,7 +114,11 @@ internal static class LeaderlessRowEndpoint
         if (problem is null && HasBody(call))
         {
             (problem, request) = await JsonRequest.ReadAsync(
-                call, call.Api.Options.MaxValue, JsonRequest.PatchTypes, requiresType: true);
+                call,
+                call.Api.Options.MaxValue,
+                JsonRequest.PatchTypes,
+                requiresType: true
+            );
             problem ??= RequestBody.ReserveForDefaults(call, table);
         }
 
@@ -107,17 +128,35 @@ internal static class LeaderlessRowEndpoint
             {
                 await call.RejectAsync(problem);
             }
-            else if (request is null
-                || (ttl is not null && request.Json is { ValueKind: JsonValueKind.Object } json
-                    && json.GetPropertyCount() == 0))
+            else if (
+                request is null
+                || (
+                    ttl is not null
+                    && request.Json is { ValueKind: JsonValueKind.Object } json
+                    && json.GetPropertyCount() == 0
+                )
+            )
             {
                 await ReplicaRowRequests.MoveExpiryAsync(
-                    call, table, key, ttl, ReplicaParameters.RetryInfoOf(call), options);
+                    call,
+                    table,
+                    key,
+                    ttl,
+                    ReplicaParameters.RetryInfoOf(call),
+                    options
+                );
             }
             else if (!await OwnerForwarding.TryAsync(call, table, key, request.Body))
             {
                 await ReplicaRowRequests.PatchAsync(
-                    call, table, key, request.Json, ttl, ReplicaParameters.RetryInfoOf(call), options);
+                    call,
+                    table,
+                    key,
+                    request.Json,
+                    ttl,
+                    ReplicaParameters.RetryInfoOf(call),
+                    options
+                );
             }
         }
     }
@@ -126,13 +165,16 @@ internal static class LeaderlessRowEndpoint
     {
         var (table, found) = result;
         var row = found.Row;
-        if (Conditional.SetHeaders(
-            call,
-            row.Revision,
-            row.Version,
-            call.Api.Store.Applied.Revision,
-            // Concurrent writes may have the same time, and a merge may add what is older than the last write.
-            mayBeUnchanged: false))
+        if (
+            Conditional.SetHeaders(
+                call,
+                row.Revision,
+                row.Version,
+                call.Api.Store.Applied.Revision,
+                // Concurrent writes may have the same time, and a merge may add what is older than the last write.
+                mayBeUnchanged: false
+            )
+        )
         {
             return default;
         }
@@ -169,7 +211,8 @@ internal static class LeaderlessRowEndpoint
     {
         var written = result.Outcome;
         var row = written.Row;
-        var status = row.Version == 1 && !written.IsExpiryChange ? StatusCodes.Status201Created : StatusCodes.Status200OK;
+        var status =
+            row.Version == 1 && !written.IsExpiryChange ? StatusCodes.Status201Created : StatusCodes.Status200OK;
         SetHeaders(call, status, written.Replicas, written.IsEnough);
         if (row.Conflicts > 0)
         {
@@ -192,7 +235,8 @@ internal static class LeaderlessRowEndpoint
         }
 
         return call.EndJsonAsync(
-            $"{{\"revision\":{row.Revision},\"version\":{row.Version}{key},\"created\":{row.Created}{Expiry(row)}{Sums(written)}}}");
+            $"{{\"revision\":{row.Revision},\"version\":{row.Version}{key},\"created\":{row.Created}{Expiry(row)}{Sums(written)}}}"
+        );
     }
 
     public static ValueTask WriteResponseAsync(Call call, Result.CopyRemoved result)
@@ -200,23 +244,30 @@ internal static class LeaderlessRowEndpoint
         var removed = result.Outcome;
         SetHeaders(call, StatusCodes.Status200OK, removed.Replicas, removed.IsEnough);
         return call.EndJsonAsync(
-            $"{{\"revision\":{removed.Time},\"deleted\":{(removed.RemainingVersions == 0 ? "true" : "false")}}}");
+            $"{{\"revision\":{removed.Time},\"deleted\":{(removed.RemainingVersions == 0 ? "true" : "false")}}}"
+        );
     }
 
     private static bool HasBody(Call call) =>
         call.Request.ContentLength != 0
-            && call.Request.HttpContext.Features.Get<IHttpRequestBodyDetectionFeature>()?.CanHaveBody != false;
+        && call.Request.HttpContext.Features.Get<IHttpRequestBodyDetectionFeature>()?.CanHaveBody != false;
 
     private static string Sums(RowOutcome.Written written) =>
-        written.Sums?.Where(static sum => !sum.IsEmpty).Select(
-            static sum => Encoding.ASCII.GetString(sum.Span)).ToList() is [_, ..] sums
+        written
+            .Sums?.Where(static sum => !sum.IsEmpty)
+            .Select(static sum => Encoding.ASCII.GetString(sum.Span))
+            .ToList()
+            is [_, ..] sums
             ? $",\"sums\":[{string.Join(',', sums)}]"
             : "";
 
     private static void SetHeaders(Call call, int status, CopyCount replicas, bool isEnough)
     {
         call.SetHeaders(isEnough ? status : StatusCodes.Status202Accepted, call.Api.Store.Applied.Revision);
-        call.Response.Headers[HeaderNames.Copies] = string.Create(CultureInfo.InvariantCulture, $"{replicas.Acknowledged}/{replicas.Total}");
+        call.Response.Headers[HeaderNames.Copies] = string.Create(
+            CultureInfo.InvariantCulture,
+            $"{replicas.Acknowledged}/{replicas.Total}"
+        );
         if (replicas.StandIns > 0 && !isEnough)
         {
             call.Response.Headers[HeaderNames.StandIns] = replicas.StandIns.ToString(CultureInfo.InvariantCulture);

@@ -8,20 +8,20 @@ namespace RaftCluster.Node.Http.Leaderless;
 internal static class LeaderlessRowsEndpoint
 {
     /// <summary>Lists rows.</summary>
-    public static ValueTask GetAsync(Call call, Table table) 
-{
-if (ReplicaOptions.OfRead(call, table, ReplicaParameters.TakeN(call), out var options) is { } wrong)
-{
-return call.RejectAsync(wrong);
-}
+    public static ValueTask GetAsync(Call call, Table table)
+    {
+        if (ReplicaOptions.OfRead(call, table, ReplicaParameters.TakeN(call), out var options) is { } wrong)
+        {
+            return call.RejectAsync(wrong);
+        }
 
-if (RangeParameters.Read(in call.Query, table.Name, call.Api.History, out var query) is { } problem)
-{
-return call.RejectAsync(problem);
-}
+        if (RangeParameters.Read(in call.Query, table.Name, call.Api.History, out var query) is { } problem)
+        {
+            return call.RejectAsync(problem);
+        }
 
-return ReplicaScan.RunAsync(call, table, query, options);
-}
+        return ReplicaScan.RunAsync(call, table, query, options);
+    }
 
     public static async ValueTask WriteResponseAsync(Call call, Result.CopyRange range)
     {
@@ -29,7 +29,9 @@ return ReplicaScan.RunAsync(call, table, query, options);
         var revision = call.Api.Store.Applied.Revision;
         call.SetHeaders(StatusCodes.Status200OK, revision);
         call.Response.Headers.XContentTypeOptions = "nosniff";
-        var lines = call.Request.Headers.Accept.ToString().Contains("application/x-ndjson", StringComparison.OrdinalIgnoreCase);
+        var lines = call
+            .Request.Headers.Accept.ToString()
+            .Contains("application/x-ndjson", StringComparison.OrdinalIgnoreCase);
         call.Response.ContentType = lines ? "application/x-ndjson" : "application/json";
         if (call.IsHead)
         {
@@ -78,5 +80,6 @@ return ReplicaScan.RunAsync(call, table, query, options);
     public static ValueTask PostAsync(Call call, Table table) => LeaderlessRowEndpoint.PutAsync(call, table, key: null);
 
     /// <summary>Rejects the delete of a range.</summary>
-    public static ValueTask DeleteAsync(Call call, Table table) => call.RejectAsync(ReplicaRejections.NoRangeDelete(table));
+    public static ValueTask DeleteAsync(Call call, Table table) =>
+        call.RejectAsync(ReplicaRejections.NoRangeDelete(table));
 }

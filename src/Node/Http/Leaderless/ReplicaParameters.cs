@@ -24,7 +24,12 @@ internal static class ReplicaParameters
             default:
                 var count = CountOf(value);
                 (options.W, options.R) = option == RequestOption.W ? (count, options.R) : (options.W, count);
-                return count is null ? Problem.Malformed(name, $"{name} is a number of replicas, from 1 on, or 'majority' or 'all', not '{value}'") : null;
+                return count is null
+                    ? Problem.Malformed(
+                        name,
+                        $"{name} is a number of replicas, from 1 on, or 'majority' or 'all', not '{value}'"
+                    )
+                    : null;
         }
     }
 
@@ -40,10 +45,13 @@ internal static class ReplicaParameters
     }
 
     /// <summary>Rejects a put that names a lease; null when it names none.</summary>
-    public static Problem? RejectLease(Call call) => call.Query.Take("lease") is null
-        ? null
-        : Problem.Malformed(
-            "lease", "lease applies only to tables with a leader; here a row goes by itself after ttl, as in ttl=30m");
+    public static Problem? RejectLease(Call call) =>
+        call.Query.Take("lease") is null
+            ? null
+            : Problem.Malformed(
+                "lease",
+                "lease applies only to tables with a leader; here a row goes by itself after ttl, as in ttl=30m"
+            );
 
     /// <summary>What the client reports about earlier attempts; null if it reports nothing.</summary>
     public static Repetition? RetryInfoOf(Call call) =>
@@ -54,10 +62,11 @@ internal static class ReplicaParameters
     /// </summary>
     public static int? TakeN(Call call) => call.Query.Take("n") is { } n ? CountOf(n) ?? 0 : null;
 
-    private static int? CountOf(string value) => value switch
-    {
-        "all" => RowOptions.All,
-        "majority" or "quorum" => RowOptions.Majority,
-        _ => (int?)Numbers.Read(value, 1, int.MaxValue),
-    };
+    private static int? CountOf(string value) =>
+        value switch
+        {
+            "all" => RowOptions.All,
+            "majority" or "quorum" => RowOptions.Majority,
+            _ => (int?)Numbers.Read(value, 1, int.MaxValue),
+        };
 }

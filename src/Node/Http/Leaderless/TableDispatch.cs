@@ -25,9 +25,12 @@ internal static class TableDispatch
                 return FindNewestAsync(call, leaderless);
             }
 
-            return UnknownTable(call) is { } name ? DispatchByNewestDefinitionAsync(call, name, leader, leaderless) : leader(call);
+            return UnknownTable(call) is { } name
+                ? DispatchByNewestDefinitionAsync(call, name, leader, leaderless)
+                : leader(call);
         };
-        return call => FindLeaderless(call) is { } table ? leaderless(call, table)
+        return call =>
+            FindLeaderless(call) is { } table ? leaderless(call, table)
             : HomeRequest.TryRespond(call, local, out var response) ? response
             : local(call);
     }
@@ -35,9 +38,13 @@ internal static class TableDispatch
     /// <summary>
     /// Rejects options that are only valid for a table without a leader; null if the request has none.
     /// </summary>
-    public static Problem? Reject(Call call) => FirstLeaderlessOption(call) is { } option
-        ? Problem.Malformed(option, $"{option} is about the replicas of a table without a leader, and this is none; nothing was done")
-        : null;
+    public static Problem? Reject(Call call) =>
+        FirstLeaderlessOption(call) is { } option
+            ? Problem.Malformed(
+                option,
+                $"{option} is about the replicas of a table without a leader, and this is none; nothing was done"
+            )
+            : null;
 
     private static string? FirstLeaderlessOption(Call call) =>
         call.Options.Copies?.First ?? (call.Query.Has("conflicts") ? "conflicts" : null);
@@ -48,19 +55,29 @@ internal static class TableDispatch
     /// </summary>
     private static string? UnknownTable(Call call) =>
         (HttpMethods.IsPatch(call.Method) || call.Query.Has("ttl"))
-        && TablePath.Read(call, out var name) is null && TableNames.HasObjects(name)
+        && TablePath.Read(call, out var name) is null
+        && TableNames.HasObjects(name)
         && RequestRouter.Find(call.Api, name) is null
             ? name
             : null;
 
-    private static async ValueTask DispatchByNewestDefinitionAsync(Call call, string name, Handler leader, LeaderlessHandler leaderless) =>
-        await (await RequestRouter.FindNewestAsync(call, name) is { Definition.Leaderless: not null } table
-            ? leaderless(call, table)
-            : leader(call));
+    private static async ValueTask DispatchByNewestDefinitionAsync(
+        Call call,
+        string name,
+        Handler leader,
+        LeaderlessHandler leaderless
+    ) =>
+        await (
+            await RequestRouter.FindNewestAsync(call, name) is { Definition.Leaderless: not null } table
+                ? leaderless(call, table)
+                : leader(call)
+        );
 
     /// <summary>The table in the path, when it has no leader as far as this node knows.</summary>
     private static Table? FindLeaderless(Call call) =>
-        RequestRouter.HasLeaderless(call.Api) && TablePath.Read(call, out var name) is null ? RequestRouter.Leaderless(call.Api, name) : null;
+        RequestRouter.HasLeaderless(call.Api) && TablePath.Read(call, out var name) is null
+            ? RequestRouter.Leaderless(call.Api, name)
+            : null;
 
     /// <summary>
     /// The request has an option for tables without a leader, but this node knows no such table. Either it was just
@@ -75,13 +92,15 @@ internal static class TableDispatch
         }
 
         var newest = await RequestRouter.FindNewestAsync(call, name);
-        await (newest switch
-        {
-            null => call.RejectAsync(TableChecks.Absent(name)),
-            { Definition.Leaderless: not null } table => leaderless(call, table),
-            { Definition.Sites.IsEmpty: false } shared when call.Options.Copies is null or { Resolve: not null } =>
-                SharedRow.RespondAsync(call, shared),
-            _ => call.RejectAsync(Reject(call)!),
-        });
+        await (
+            newest switch
+            {
+                null => call.RejectAsync(TableChecks.Absent(name)),
+                { Definition.Leaderless: not null } table => leaderless(call, table),
+                { Definition.Sites.IsEmpty: false } shared when call.Options.Copies is null or { Resolve: not null } =>
+                    SharedRow.RespondAsync(call, shared),
+                _ => call.RejectAsync(Reject(call)!),
+            }
+        );
     }
 }

@@ -23,7 +23,8 @@ internal static class TablePlacement
     public static ValueTask GetAsync(Call call)
     {
         var includesLayout = false;
-        var problem = TablePath.Read(call, out var table)
+        var problem =
+            TablePath.Read(call, out var table)
             ?? call.Query.TakeFlag("layout", out includesLayout)
             ?? call.Query.RejectUnknown("layout");
         return problem is not null
@@ -35,7 +36,8 @@ internal static class TablePlacement
     public static ValueTask GetHoldersAsync(Call call)
     {
         byte[] key = [];
-        var problem = TablePath.Read(call, out var table) ?? Routes.ReadKey(call, out key) ?? call.Query.RejectUnknown();
+        var problem =
+            TablePath.Read(call, out var table) ?? Routes.ReadKey(call, out key) ?? call.Query.RejectUnknown();
         return problem is not null ? call.RejectAsync(problem) : PlacementRequests.LocateAsync(call, table, key);
     }
 
@@ -47,12 +49,16 @@ internal static class TablePlacement
             : await JsonRequest.ReadAsync(call, MaximumBody, JsonRequest.Types);
         using (request)
         {
-            await (request?.Json is { ValueKind: JsonValueKind.Object } json && json.GetPropertyCount() == 1
+            await (
+                request?.Json is { ValueKind: JsonValueKind.Object } json
+                && json.GetPropertyCount() == 1
                 && json.TryGetProperty("paused", out var paused)
                 && paused.ValueKind is JsonValueKind.True or JsonValueKind.False
                     ? PlacementRequests.PauseAsync(call, paused.GetBoolean(), request.Body)
                     : call.RejectAsync(
-                        problem ?? Problem.Malformed("body", """the body is {"paused":true} or {"paused":false}""")));
+                        problem ?? Problem.Malformed("body", """the body is {"paused":true} or {"paused":false}""")
+                    )
+            );
         }
     }
 
@@ -83,7 +89,8 @@ internal static class TablePlacement
     {
         var report = found.Report;
         var layouts = report.Layout.Partitions.Select(
-            (layout, at) => new PartitionBody(at, Names(layout.Owners), Names(layout.Next)));
+            (layout, at) => new PartitionBody(at, Names(layout.Owners), Names(layout.Next))
+        );
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
         var body = new PlacementBody(
             report.Table.Name,
@@ -94,11 +101,19 @@ internal static class TablePlacement
             report.Waiting,
             report.Degraded,
             report.IsPaused,
-            [.. report.Members.Select(share => new ShareBody(
-                share.Member.Disk.Node, share.Member.Zone, share.Member.Weight, share.Partitions, share.Incoming))],
+            [
+                .. report.Members.Select(share => new ShareBody(
+                    share.Member.Disk.Node,
+                    share.Member.Zone,
+                    share.Member.Weight,
+                    share.Partitions,
+                    share.Incoming
+                )),
+            ],
             [.. report.Warnings],
             [.. report.WaitsFor],
-            found.ShowsLayout ? [.. layouts] : null);
+            found.ShowsLayout ? [.. layouts] : null
+        );
         return ResponseJson.EndAsync(call, body, ResponseJson.Default.PlacementBody);
     }
 
@@ -132,19 +147,23 @@ internal sealed record PlacementBody(
     ShareBody[] Members,
     [Described("What an operator should know, each with its cause.")] string[] Warnings,
     [Described("The members that hold up moves or a removal: they do not respond, or their disks are low.")]
-    string[] WaitsFor,
-    [Described("Each partition, if layout=true requests that.")] PartitionBody[]? Layout);
+        string[] WaitsFor,
+    [Described("Each partition, if layout=true requests that.")] PartitionBody[]? Layout
+);
 
 internal sealed record ShareBody(
     string Node,
     string Zone,
     int Weight,
     [Described("The partitions that it holds.")] int Partitions,
-    [Described("The partitions that it is being filled with.")] int Incoming);
+    [Described("The partitions that it is being filled with.")] int Incoming
+);
 
 internal sealed record PartitionBody(
-    int Partition, string[] Holders,
-    [Described("The owners after its move; empty when it does not move.")] string[] Next);
+    int Partition,
+    string[] Holders,
+    [Described("The owners after its move; empty when it does not move.")] string[] Next
+);
 
 [Described(Name = "RowHolders")]
 internal sealed record HoldersBody(
@@ -152,7 +171,8 @@ internal sealed record HoldersBody(
     [Described("Rises when the partition's owners change.")] long Step,
     string[] Holders,
     [Described("The owners after its move; empty when it does not move.")] string[] Next,
-    [Described("The members that take sloppy writes for absent owners, in their order.")] string[] StandIns);
+    [Described("The members that take sloppy writes for absent owners, in their order.")] string[] StandIns
+);
 
 [Described(Name = "LoadedRows")]
 internal sealed record LoadedBody([Described("The rows that were of tables which wait for them.")] int Loaded);

@@ -12,45 +12,65 @@ internal static class TableReplicas
 {
     /// <summary>Reports the state of each node's replica.</summary>
     public static ValueTask GetAsync(Call call) =>
-        ReadTable(call, out var table) is { } problem ? call.RejectAsync(problem) : ReplicaTableRequests.SurveyAsync(call, table);
+        ReadTable(call, out var table) is { } problem
+            ? call.RejectAsync(problem)
+            : ReplicaTableRequests.SurveyAsync(call, table);
 
     public static ValueTask WriteResponseAsync(Call call, Result.CopiesListed listed)
     {
         var (table, waiting, replicas) = listed;
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
-        var items = Array.ConvertAll(replicas, replica => new CopyBody(
-            replica.Node, Answers: replica.State is not null, replica.State?.Rows, replica.State?.Deleted, replica.State?.IsComplete,
-            replica.State?.Hash.ToString("x16", CultureInfo.InvariantCulture), waiting.GetValueOrDefault(replica.Node),
-            replica.State?.HintedRows));
+        var items = Array.ConvertAll(
+            replicas,
+            replica => new CopyBody(
+                replica.Node,
+                Answers: replica.State is not null,
+                replica.State?.Rows,
+                replica.State?.Deleted,
+                replica.State?.IsComplete,
+                replica.State?.Hash.ToString("x16", CultureInfo.InvariantCulture),
+                waiting.GetValueOrDefault(replica.Node),
+                replica.State?.HintedRows
+            )
+        );
         return ResponseJson.EndAsync(call, new(table, items), ResponseJson.Default.CopiesBody);
     }
 
     /// <summary>Compares the replicas now.</summary>
-    public static ValueTask PostAsync(Call call) 
-{
-if (call.Query.TakeFlag("accept-loss", out var acceptsLoss) is { } invalid)
-{
-return call.RejectAsync(invalid);
-}
+    public static ValueTask PostAsync(Call call)
+    {
+        if (call.Query.TakeFlag("accept-loss", out var acceptsLoss) is { } invalid)
+        {
+            return call.RejectAsync(invalid);
+        }
 
-if (ReadTable(call, out var table) is { } problem)
-{
-return call.RejectAsync(problem);
-}
+        if (ReadTable(call, out var table) is { } problem)
+        {
+            return call.RejectAsync(problem);
+        }
 
-return ReplicaTableRequests.CompareAsync(call, table, acceptsLoss);
-}
+        return ReplicaTableRequests.CompareAsync(call, table, acceptsLoss);
+    }
 
     public static ValueTask WriteResponseAsync(Call call, Result.CopiesCompared compared)
     {
         var (table, results) = compared;
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
-        var items = Array.ConvertAll(results, other => new ComparisonBody(
-            other.Node, Whole: other.Result is { IsFinished: true, IsOneWay: false }, other.Result.Rows, other.Result.Fetched, other.Result.Sent));
+        var items = Array.ConvertAll(
+            results,
+            other => new ComparisonBody(
+                other.Node,
+                Whole: other.Result is { IsFinished: true, IsOneWay: false },
+                other.Result.Rows,
+                other.Result.Fetched,
+                other.Result.Sent
+            )
+        );
         return ResponseJson.EndAsync(call, new(table, call.Api.Options.Node, items), ResponseJson.Default.ComparedBody);
     }
 
-    private static Problem? ReadTable(Call call, out string table) => TablePath.Read(call, out table) ?? call.Query.RejectUnknown();
+    private static Problem? ReadTable(Call call, out string table) =>
+        TablePath.Read(call, out table) ?? call.Query.RejectUnknown();
 }
 
 [Described(Name = "TableCopies")]
@@ -61,11 +81,15 @@ internal sealed record CopyBody(
     [Described("Whether the node responded.")] bool Answers,
     long? Rows,
     [Described("Rows that it remembers as removed.")] long? Deleted,
-    [Described("Whether it has all that it ever acknowledged. Otherwise it serves no reads until the other replicas have filled it.")] bool? Complete,
+    [Described(
+        "Whether it has all that it ever acknowledged. Otherwise it serves no reads until the other replicas have filled it."
+    )]
+        bool? Complete,
     [Described("Equal replicas have the same hash.")] string? Hash,
     [Described("Rows that the node which responds keeps for it.")] long Waiting,
     [Described("Of a placed table: its records of partitions that it does not hold. It brings them to their owners.")]
-    long? Strays);
+        long? Strays
+);
 
 [Described(Name = "ComparedCopies")]
 internal sealed record ComparedBody(string Table, string Node, ComparisonBody[] Compared);
@@ -75,4 +99,5 @@ internal sealed record ComparisonBody(
     [Described("Whether the comparison came to its end.")] bool Whole,
     long Rows,
     [Described("Rows that the node which responds lacked, or had older.")] long Fetched,
-    [Described("Rows that the other lacked, or had older.")] long Sent);
+    [Described("Rows that the other lacked, or had older.")] long Sent
+);

@@ -11,8 +11,10 @@ internal static class EndLease
     /// <summary>Handles the request.</summary>
     public static ValueTask RespondAsync(Call call)
     {
-        var problem = LeasePath.Read(call, out var id) ?? call.Query.RejectUnknown()
-            ?? LeasePath.RejectOptions(call.Options);
-        return problem is not null ? call.RejectAsync(problem) : WritePath.RunAsync(call, new LeaseEnd(id), body: default);
+        var problem =
+            LeasePath.Read(call, out var id) ?? call.Query.RejectUnknown() ?? LeasePath.RejectOptions(call.Options);
+        return problem is not null
+            ? call.RejectAsync(problem)
+            : WritePath.RunAsync(call, new LeaseEnd(id), body: default);
     }
 }

@@ -50,10 +50,12 @@ internal static class GrantLease
         if (reader.Fault is not null || ttl is null)
         {
             return Rejections.OfInput(
-                reader.Fault ?? new Fault("ttl", "is missing: how long the lease lasts without a renewal"));
+                reader.Fault ?? new Fault("ttl", "is missing: how long the lease lasts without a renewal")
+            );
         }
 
-        var problem = LeaseChecks.ReadTtl(ttl, out var milliseconds) ?? (owner is null ? null : LeaseChecks.CheckOwner(owner));
+        var problem =
+            LeaseChecks.ReadTtl(ttl, out var milliseconds) ?? (owner is null ? null : LeaseChecks.CheckOwner(owner));
         grant = new Operation.GrantLease(milliseconds, owner);
         return problem;
     }

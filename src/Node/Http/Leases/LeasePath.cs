@@ -8,6 +8,7 @@ internal static class LeasePath
 {
     /// <summary>The prefix of their paths.</summary>
     public const string Root = "/v1/leases/";
+
     /// <summary>Reads the lease's id from the path.</summary>
     /// <returns>The error; null if it is valid.</returns>
     public static Problem? Read(Call call, out long id)
@@ -21,20 +22,23 @@ internal static class LeasePath
     /// Rejects options that make no sense for a lease or a lock: a condition on an entity tag, or a response before the
     /// commit.
     /// </summary>
-    public static Problem? RejectOptions(RequestOptions options) 
-{
-if (options.Condition is { } header)
-{
-return Problem.Malformed(header, $"{header} is about a row; leases and locks have no entity tag");
-}
+    public static Problem? RejectOptions(RequestOptions options)
+    {
+        if (options.Condition is { } header)
+        {
+            return Problem.Malformed(header, $"{header} is about a row; leases and locks have no entity tag");
+        }
 
-if (options.Durability == Consensus.Durability.Leader)
-{
-return Problem.Malformed(HeaderNames.Durability, "a lease or a lock that may be lost again is none: quorum or all");
-}
+        if (options.Durability == Consensus.Durability.Leader)
+        {
+            return Problem.Malformed(
+                HeaderNames.Durability,
+                "a lease or a lock that may be lost again is none: quorum or all"
+            );
+        }
 
-return null;
-}
+        return null;
+    }
 
     /// <summary>Formats milliseconds as a duration, such as <c>10s</c>.</summary>
     public static string FormatTtl(long milliseconds) => Duration.Format(TimeSpan.FromMilliseconds(milliseconds));

@@ -16,11 +16,9 @@ internal static class ReadLease
     /// <summary>Handles the request.</summary>
     public static ValueTask RespondAsync(Call call)
     {
-        var problem = LeasePath.Read(call, out var id) ?? call.Query.RejectUnknown()
-            ?? LeasePath.RejectOptions(call.Options);
-        return problem is not null
-            ? call.RejectAsync(problem)
-            : LeaseRequests.ReadAsync(call, id);
+        var problem =
+            LeasePath.Read(call, out var id) ?? call.Query.RejectUnknown() ?? LeasePath.RejectOptions(call.Options);
+        return problem is not null ? call.RejectAsync(problem) : LeaseRequests.ReadAsync(call, id);
     }
 
     public static ValueTask WriteResponseAsync(Call call, Result.LeaseFound found)
@@ -35,7 +33,8 @@ internal static class ReadLease
             lease.Owner,
             rows.Where(row => row.Table != SystemTables.Locks).Select(LeasedRowBody.Of),
             rows.Where(row => row.Table == SystemTables.Locks).Select(row => Encoding.UTF8.GetString(row.Key.Span)),
-            hasMore);
+            hasMore
+        );
         return ResponseJson.EndAsync(call, body, ResponseJson.Default.LeaseStateBody);
     }
 }
@@ -49,7 +48,8 @@ internal sealed record LeaseStateBody(
     string? Owner,
     IEnumerable<LeasedRowBody> Rows,
     IEnumerable<string> Locks,
-    [Described("Whether there are more than the 1,000 that are listed.")] bool More);
+    [Described("Whether there are more than the 1,000 that are listed.")] bool More
+);
 
 internal sealed record LeasedRowBody(string Table, string Key, [Described(CommonSpec.Key64Text)] byte[]? Key64)
 {

@@ -13,8 +13,8 @@ internal static class ReadLeases
     public static ValueTask RespondAsync(Call call)
     {
         var ids = call.Query.Take("ids");
-var start = call.Query.Take("start");
-var limit = call.Query.Take("limit");
+        var start = call.Query.Take("start");
+        var limit = call.Query.Take("limit");
         if ((call.Query.RejectUnknown("ids", "start", "limit") ?? LeasePath.RejectOptions(call.Options)) is { } problem)
         {
             return call.RejectAsync(problem);
@@ -26,10 +26,13 @@ var limit = call.Query.Take("limit");
             return call.RejectAsync(Problem.Malformed("start", "start is not a lease: an integer from 1 is expected"));
         }
 
-        if ((limit is null ? LeaseListing.MaxPageSize : Numbers.Read(limit, 1, LeaseListing.MaxPageSize)) is not { } max)
+        if (
+            (limit is null ? LeaseListing.MaxPageSize : Numbers.Read(limit, 1, LeaseListing.MaxPageSize)) is not { } max
+        )
         {
             return call.RejectAsync(
-                Problem.Malformed("limit", $"limit is an integer from 1 to {LeaseListing.MaxPageSize}"));
+                Problem.Malformed("limit", $"limit is an integer from 1 to {LeaseListing.MaxPageSize}")
+            );
         }
 
         if (ids is null)
@@ -39,9 +42,12 @@ var limit = call.Query.Take("limit");
 
         var leaseIds = ids.Split(',').Select(static id => Numbers.Read(id, 1, long.MaxValue) ?? 0).ToHashSet();
         return leaseIds.Contains(0) || leaseIds.Count > LeaseListing.MaxIds || (start ?? limit) is not null
-            ? call.RejectAsync(Problem.Malformed(
-                "ids",
-                $"ids are 1 to {LeaseListing.MaxIds} leases with commas between them, and go without start and limit"))
+            ? call.RejectAsync(
+                Problem.Malformed(
+                    "ids",
+                    $"ids are 1 to {LeaseListing.MaxIds} leases with commas between them, and go without start and limit"
+                )
+            )
             : LeaseListing.ByIdsAsync(call, leaseIds);
     }
 
@@ -49,7 +55,12 @@ var limit = call.Query.Take("limit");
     {
         call.SetHeaders(StatusCodes.Status200OK, page.Revision);
         var items = page.Items.Select(static lease => new ListedLeaseBody(
-            lease.Id, ExactJson.TextOf(lease.Id), LeasePath.FormatTtl(lease.TtlMs), lease.RemainingMs, lease.Owner));
+            lease.Id,
+            ExactJson.TextOf(lease.Id),
+            LeasePath.FormatTtl(lease.TtlMs),
+            lease.RemainingMs,
+            lease.Owner
+        ));
         var next = page.Next?.ToString(CultureInfo.InvariantCulture);
         return ResponseJson.EndAsync(call, new(page.Revision, items, next), ResponseJson.Default.LeaseListBody);
     }
@@ -64,18 +75,21 @@ var limit = call.Query.Take("limit");
             ids,
             revision,
             (leader, leaseIds, end) =>
-                call.Api.Forwarder.QueryAsync(leader, $"/v1/leases?ids={string.Join(',', leaseIds)}", end));
+                call.Api.Forwarder.QueryAsync(leader, $"/v1/leases?ids={string.Join(',', leaseIds)}", end)
+        );
 }
 
 [Described(Name = "LeaseList")]
 internal sealed record LeaseListBody(
     long Revision,
     IEnumerable<ListedLeaseBody> Items,
-    [Described("The start of the next page; absent on the last one.")] string? Next);
+    [Described("The start of the next page; absent on the last one.")] string? Next
+);
 
 internal sealed record ListedLeaseBody(
     long Id,
     [Described(CommonSpec.IdText)] string? IdText,
     [Described(IsDuration = true)] string Ttl,
     long RemainingMs,
-    string? Owner);
+    string? Owner
+);

@@ -12,17 +12,16 @@ internal static class RenewLease
     /// <summary>Handles the request.</summary>
     public static ValueTask RespondAsync(Call call)
     {
-        var problem = LeasePath.Read(call, out var id) ?? call.Query.RejectUnknown()
-            ?? LeasePath.RejectOptions(call.Options);
-        return problem is not null
-            ? call.RejectAsync(problem)
-            : LeaseRequests.KeepAliveAsync(call, id);
+        var problem =
+            LeasePath.Read(call, out var id) ?? call.Query.RejectUnknown() ?? LeasePath.RejectOptions(call.Options);
+        return problem is not null ? call.RejectAsync(problem) : LeaseRequests.KeepAliveAsync(call, id);
     }
 
     public static ValueTask WriteResponseAsync(Call call, Result.LeaseKept lease)
     {
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
         return call.EndJsonAsync(
-            $"{{{ExactJson.OfId("id", lease.Id)},\"ttl\":\"{Duration.Format(lease.Ttl)}\",\"remainingMs\":{(long)lease.Remaining.TotalMilliseconds}}}");
+            $"{{{ExactJson.OfId("id", lease.Id)},\"ttl\":\"{Duration.Format(lease.Ttl)}\",\"remainingMs\":{(long)lease.Remaining.TotalMilliseconds}}}"
+        );
     }
 }

@@ -25,9 +25,18 @@ internal sealed class ApiListener : IDisposable
     /// <param name="protection">The TLS settings; null for plaintext only.</param>
     /// <exception cref="IOException">The address can't be listened on.</exception>
     public static async Task<ApiListener> StartAsync(
-        IPEndPoint address, RequestHandler handler, ILoggerFactory logging, TimeProvider time, ConnectionSlots places, PortProtection? protection = null)
+        IPEndPoint address,
+        RequestHandler handler,
+        ILoggerFactory logging,
+        TimeProvider time,
+        ConnectionSlots places,
+        PortProtection? protection = null
+    )
     {
-        var sockets = new BoundedTransport(BareServer.CreateSocketTransport(logging, MemoryPlan.OfProcess.ClientReadAhead), places);
+        var sockets = new BoundedTransport(
+            BareServer.CreateSocketTransport(logging, MemoryPlan.OfProcess.ClientReadAhead),
+            places
+        );
         var options = Options();
         if (protection is not null)
         {
@@ -41,7 +50,9 @@ internal sealed class ApiListener : IDisposable
             return new ApiListener(await BareServer.StartAsync(options, sockets, new ApiApplication(handler), logging));
         }
 
-        WireProtocol[] separateProtocols = protection is null ? [WireProtocol.Http2] : [WireProtocol.Http2, WireProtocol.Tls];
+        WireProtocol[] separateProtocols = protection is null
+            ? [WireProtocol.Http2]
+            : [WireProtocol.Http2, WireProtocol.Tls];
         options.Listen(address, listen => Clear(listen, HttpProtocols.Http1));
         options.Listen(new ProtocolEndPoint(address, WireProtocol.Http2), listen => Clear(listen, HttpProtocols.Http2));
         if (protection is not null)

@@ -26,11 +26,17 @@ internal static class AuthorityField
     /// </returns>
     public static (Range At, string Value)? Find(ReadOnlySpan<byte> block)
     {
-        for (var at = 0; at < block.Length;)
+        for (var at = 0; at < block.Length; )
         {
             // The prefix length of an indexed field, a literal with indexing, a table size update, or a literal without
             // indexing.
-            var bits = block[at] switch { >= 0x80 => 7, >= 0x40 => 6, >= 0x20 => 5, _ => 4 };
+            var bits = block[at] switch
+            {
+                >= 0x80 => 7,
+                >= 0x40 => 6,
+                >= 0x20 => 5,
+                _ => 4,
+            };
             if (!TryReadNumber(block, ref at, bits, out var index))
             {
                 return null;
@@ -54,7 +60,9 @@ internal static class AuthorityField
 
             if (index == AuthorityIndex)
             {
-                return (isHuffman ? Decode(text) : Encoding.ASCII.GetString(text)) is { } value ? (begin..at, value) : null;
+                return (isHuffman ? Decode(text) : Encoding.ASCII.GetString(text)) is { } value
+                    ? (begin..at, value)
+                    : null;
             }
         }
 
@@ -89,7 +97,12 @@ internal static class AuthorityField
         return true;
     }
 
-    private static bool TryReadText(ReadOnlySpan<byte> block, ref int at, out bool isHuffman, out ReadOnlySpan<byte> text)
+    private static bool TryReadText(
+        ReadOnlySpan<byte> block,
+        ref int at,
+        out bool isHuffman,
+        out ReadOnlySpan<byte> text
+    )
     {
         isHuffman = at < block.Length && block[at] >= 0x80;
         text = default;
@@ -107,7 +120,7 @@ internal static class AuthorityField
     {
         var text = new StringBuilder(coded.Length * 8 / 5);
         var code = 0;
-var length = 0;
+        var length = 0;
         for (var bit = 0; bit < coded.Length * 8; bit++)
         {
             code = (code << 1) | ((coded[bit >> 3] >> (7 - (bit & 7))) & 1);
@@ -128,7 +141,7 @@ var length = 0;
             {
                 text.Append(Symbols[symbol]);
                 code = 0;
-length = 0;
+                length = 0;
             }
             else if (length >= MaxCodeLength)
             {

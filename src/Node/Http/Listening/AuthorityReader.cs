@@ -39,11 +39,15 @@ internal sealed class AuthorityReader(PipeReader input) : PipeReader
     private bool IsEmpty => _consumed == _frames.WrittenCount;
 
     /// <summary>The connection middleware that installs the reader.</summary>
-    public static ConnectionDelegate Before(ConnectionDelegate next) => connection =>
-    {
-        connection.Transport = new DuplexPipe(new AuthorityReader(connection.Transport.Input), connection.Transport.Output);
-        return next(connection);
-    };
+    public static ConnectionDelegate Before(ConnectionDelegate next) =>
+        connection =>
+        {
+            connection.Transport = new DuplexPipe(
+                new AuthorityReader(connection.Transport.Input),
+                connection.Transport.Output
+            );
+            return next(connection);
+        };
 
     /// <inheritdoc/>
     public override ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
@@ -108,13 +112,13 @@ internal sealed class AuthorityReader(PipeReader input) : PipeReader
     private async ValueTask<ReadResult> ReadFramesAsync(CancellationToken stop)
     {
         var isCanceled = false;
-var isCompleted = false;
+        var isCompleted = false;
         while (_isExamined && !isCanceled && !isCompleted)
         {
             var read = await input.ReadAsync(stop);
             BufferFrames(read);
             isCanceled = read.IsCanceled;
-isCompleted = read.IsCompleted;
+            isCompleted = read.IsCompleted;
         }
 
         return CurrentResult(isCanceled, isCompleted);
@@ -232,8 +236,8 @@ isCompleted = read.IsCompleted;
         ];
         var length = changed.Length - HeaderLength;
         changed[0] = (byte)(length >> 16);
-changed[1] = (byte)(length >> 8);
-changed[2] = (byte)length;
+        changed[1] = (byte)(length >> 8);
+        changed[2] = (byte)length;
         return changed;
     }
 }

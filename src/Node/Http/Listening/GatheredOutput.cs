@@ -13,44 +13,51 @@ namespace RaftCluster.Node.Http.Listening;
 internal static class GatheredOutput
 {
     private static readonly PipeOptions _options = new(
-        readerScheduler: new BehindWaitingWork(), writerScheduler: PipeScheduler.ThreadPool, useSynchronizationContext: false);
+        readerScheduler: new BehindWaitingWork(),
+        writerScheduler: PipeScheduler.ThreadPool,
+        useSynchronizationContext: false
+    );
 
     /// <summary>How long a client has to read the last responses of a connection that ends.</summary>
     private static readonly TimeSpan _drainTimeout = TimeSpan.FromMinutes(1);
 
     /// <summary>The connection middleware that installs the batching.</summary>
-    public static ConnectionDelegate Before(ConnectionDelegate next) => async connection =>
-    {
-        if (connection.Features.Get<ITlsApplicationProtocolFeature>() is { } tls && !tls.ApplicationProtocol.Span.SequenceEqual("h2"u8))
+    public static ConnectionDelegate Before(ConnectionDelegate next) =>
+        async connection =>
         {
-            await next(connection);
-            return;
-        }
+            if (
+                connection.Features.Get<ITlsApplicationProtocolFeature>() is { } tls
+                && !tls.ApplicationProtocol.Span.SequenceEqual("h2"u8)
+            )
+            {
+                await next(connection);
+                return;
+            }
 
-        var transport = connection.Transport;
-var responses = new Pipe(_options);
-        var sending = SendAsync(responses.Reader, transport.Output);
-        connection.Transport = new DuplexPipe(transport.Input, responses.Writer);
-        try
-        {
-            await next(connection);
-        }
-        finally
-        {
-            await responses.Writer.CompleteAsync();
+            var transport = connection.Transport;
+            var responses = new Pipe(_options);
+            var sending = SendAsync(responses.Reader, transport.Output);
+            connection.Transport = new DuplexPipe(transport.Input, responses.Writer);
             try
             {
-                await sending.WaitAsync(_drainTimeout);
+                await next(connection);
             }
-            catch (TimeoutException)
+            finally
             {
-                connection.Abort();
-                await sending;
-            }
+                await responses.Writer.CompleteAsync();
+                try
+                {
+                    await sending.WaitAsync(_drainTimeout);
+                }
+                catch (TimeoutException)
+                {
+                    connection.Abort();
+                    await sending;
+                }
 
-            connection.Transport = transport;
-        }
-    };
+                connection.Transport = transport;
+            }
+        };
 
     private static async Task SendAsync(PipeReader responses, PipeWriter output)
     {
@@ -66,8 +73,7 @@ var responses = new Pipe(_options);
                 }
 
                 responses.AdvanceTo(read.Buffer.End);
-            }
-            while (!(await output.FlushAsync()).IsCompleted && !read.IsCompleted);
+            } while (!(await output.FlushAsync()).IsCompleted && !read.IsCompleted);
         }
         catch (Exception gone) when (gone is IOException or OperationCanceledException)
         {

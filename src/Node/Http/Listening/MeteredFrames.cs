@@ -98,7 +98,7 @@ internal sealed class MeteredFrames(PipeReader input, UnreadBytes unread) : Mete
     private void CountFrame()
     {
         var kind = _start[3];
-var flags = _start[4];
+        var flags = _start[4];
         var stream = BinaryPrimitives.ReadInt32BigEndian(_start.AsSpan(5)) & int.MaxValue;
         if (kind is Headers or Continuation)
         {

@@ -19,17 +19,19 @@ internal abstract class MeteredInput(PipeReader input) : PipeReader
     /// <summary>The connection middleware that installs the meter.</summary>
     /// <param name="next">The server.</param>
     /// <param name="isHttp2">Whether a connection without TLS speaks HTTP/2.</param>
-    public static ConnectionDelegate Before(ConnectionDelegate next, bool isHttp2) => connection =>
-    {
-        var tls = connection.Features.Get<ITlsApplicationProtocolFeature>();
-        var held = connection.Features.Get<TrackedConnection>()!;
-        var transport = connection.Transport;
-        MeteredInput metered = tls?.ApplicationProtocol.Span.SequenceEqual("h2"u8) ?? isHttp2
-            ? new MeteredFrames(transport.Input, held.CountUnread())
-            : new MeteredHeads(transport.Input, held);
-        connection.Transport = new DuplexPipe(metered, transport.Output);
-        return next(connection);
-    };
+    public static ConnectionDelegate Before(ConnectionDelegate next, bool isHttp2) =>
+        connection =>
+        {
+            var tls = connection.Features.Get<ITlsApplicationProtocolFeature>();
+            var held = connection.Features.Get<TrackedConnection>()!;
+            var transport = connection.Transport;
+            MeteredInput metered =
+                tls?.ApplicationProtocol.Span.SequenceEqual("h2"u8) ?? isHttp2
+                    ? new MeteredFrames(transport.Input, held.CountUnread())
+                    : new MeteredHeads(transport.Input, held);
+            connection.Transport = new DuplexPipe(metered, transport.Output);
+            return next(connection);
+        };
 
     /// <inheritdoc/>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]

@@ -19,7 +19,9 @@ internal enum WireProtocol : byte
 /// <summary>Detects a connection's protocol from its first bytes, without consuming them.</summary>
 internal static class ProtocolDetector
 {
-    /// <summary>The first line of HTTP/2's connection preface (RFC 9113, 3.4). No HTTP/1 request has this verb.</summary>
+    /// <summary>
+    /// The first line of HTTP/2's connection preface (RFC 9113, 3.4). No HTTP/1 request has this verb.
+    /// </summary>
     private static ReadOnlySpan<byte> Http2 => "PRI * HTTP/2.0\r\n"u8;
 
     /// <summary>
@@ -53,20 +55,20 @@ internal static class ProtocolDetector
         prefix = prefix[..(int)Math.Min(buffer.Length, prefix.Length)];
         buffer.Slice(0, prefix.Length).CopyTo(prefix);
         if (prefix.StartsWith(Http2))
-{
-return WireProtocol.Http2;
-}
+        {
+            return WireProtocol.Http2;
+        }
 
-if (prefix.StartsWith(Tls))
-{
-return WireProtocol.Tls;
-}
+        if (prefix.StartsWith(Tls))
+        {
+            return WireProtocol.Tls;
+        }
 
-if (Http2.StartsWith(prefix) || Tls.StartsWith(prefix))
-{
-return null;
-}
+        if (Http2.StartsWith(prefix) || Tls.StartsWith(prefix))
+        {
+            return null;
+        }
 
-return WireProtocol.Other;
+        return WireProtocol.Other;
     }
 }

@@ -14,15 +14,17 @@ namespace RaftCluster.Node.Http.Listening;
 /// The protocols that have their own listener. All others go to the listener that owns the socket.
 /// </param>
 /// <param name="time">The clock.</param>
-internal sealed class SharedPort(IReadOnlyCollection<WireProtocol> separateProtocols, TimeProvider time) : IAsyncDisposable
+internal sealed class SharedPort(IReadOnlyCollection<WireProtocol> separateProtocols, TimeProvider time)
+    : IAsyncDisposable
 {
     /// <summary>
     /// How long a new connection may send nothing. Kestrel's own limits apply only after it is dispatched.
     /// </summary>
     private static readonly TimeSpan _firstBytesTimeout = TimeSpan.FromMinutes(2);
 
-    private readonly Dictionary<WireProtocol, Channel<ConnectionContext>> _queues =
-        separateProtocols.Append(WireProtocol.Other).ToDictionary(protocol => protocol, _ => Channel.CreateUnbounded<ConnectionContext>());
+    private readonly Dictionary<WireProtocol, Channel<ConnectionContext>> _queues = separateProtocols
+        .Append(WireProtocol.Other)
+        .ToDictionary(protocol => protocol, _ => Channel.CreateUnbounded<ConnectionContext>());
 
     private readonly CancellationTokenSource _stop = new();
     private IConnectionListener? _sockets;
@@ -39,7 +41,8 @@ internal sealed class SharedPort(IReadOnlyCollection<WireProtocol> separateProto
     }
 
     /// <returns>The listener for one of the separate protocols.</returns>
-    public IConnectionListener ListenerFor(ProtocolEndPoint endPoint) => new ProtocolListener(this, endPoint, _queues[endPoint.Protocol].Reader);
+    public IConnectionListener ListenerFor(ProtocolEndPoint endPoint) =>
+        new ProtocolListener(this, endPoint, _queues[endPoint.Protocol].Reader);
 
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
@@ -91,7 +94,10 @@ internal sealed class SharedPort(IReadOnlyCollection<WireProtocol> separateProto
             using var limit = new CancellationTokenSource(_firstBytesTimeout, time);
             using var stop = CancellationTokenSource.CreateLinkedTokenSource(limit.Token, _stop.Token);
             var protocol = await ProtocolDetector.ReadAsync(connection.Transport.Input, stop.Token);
-            if (protocol is not { } detected || !_queues.GetValueOrDefault(detected, _queues[WireProtocol.Other]).Writer.TryWrite(connection))
+            if (
+                protocol is not { } detected
+                || !_queues.GetValueOrDefault(detected, _queues[WireProtocol.Other]).Writer.TryWrite(connection)
+            )
             {
                 await connection.DisposeAsync();
             }
@@ -130,7 +136,11 @@ internal sealed class SharedPort(IReadOnlyCollection<WireProtocol> separateProto
         }
     }
 
-    private sealed class ProtocolListener(SharedPort port, EndPoint endPoint, ChannelReader<ConnectionContext> connections) : IConnectionListener
+    private sealed class ProtocolListener(
+        SharedPort port,
+        EndPoint endPoint,
+        ChannelReader<ConnectionContext> connections
+    ) : IConnectionListener
     {
         public EndPoint EndPoint => endPoint;
 
@@ -147,7 +157,8 @@ internal sealed class SharedPort(IReadOnlyCollection<WireProtocol> separateProto
             return null;
         }
 
-        public ValueTask UnbindAsync(CancellationToken cancellationToken = default) => port.StopAsync(cancellationToken);
+        public ValueTask UnbindAsync(CancellationToken cancellationToken = default) =>
+            port.StopAsync(cancellationToken);
 
         public async ValueTask DisposeAsync()
         {

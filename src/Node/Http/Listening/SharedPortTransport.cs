@@ -14,8 +14,11 @@ namespace RaftCluster.Node.Http.Listening;
 /// <param name="separateProtocols">The protocols that have their own endpoint (<see cref="ProtocolEndPoint"/>).</param>
 /// <param name="time">The clock.</param>
 internal sealed class SharedPortTransport(
-    BoundedTransport sockets, IEnumerable<IPEndPoint> shared, IReadOnlyCollection<WireProtocol> separateProtocols, TimeProvider time)
-    : IConnectionListenerFactory, IConnectionListenerFactorySelector
+    BoundedTransport sockets,
+    IEnumerable<IPEndPoint> shared,
+    IReadOnlyCollection<WireProtocol> separateProtocols,
+    TimeProvider time
+) : IConnectionListenerFactory, IConnectionListenerFactorySelector
 {
     private readonly HashSet<IPEndPoint> _shared = [.. shared];
     private readonly ConcurrentDictionary<IPEndPoint, SharedPort> _ports = new();
@@ -24,7 +27,10 @@ internal sealed class SharedPortTransport(
     public bool CanBind(EndPoint endpoint) => endpoint is ProtocolEndPoint || sockets.CanBind(endpoint);
 
     /// <inheritdoc/>
-    public async ValueTask<IConnectionListener> BindAsync(EndPoint endpoint, CancellationToken cancellationToken = default)
+    public async ValueTask<IConnectionListener> BindAsync(
+        EndPoint endpoint,
+        CancellationToken cancellationToken = default
+    )
     {
         switch (endpoint)
         {
@@ -39,5 +45,6 @@ internal sealed class SharedPortTransport(
         }
     }
 
-    private SharedPort PortOf(IPEndPoint address) => _ports.GetOrAdd(address, _ => new SharedPort(separateProtocols, time));
+    private SharedPort PortOf(IPEndPoint address) =>
+        _ports.GetOrAdd(address, _ => new SharedPort(separateProtocols, time));
 }

@@ -11,5 +11,7 @@ internal static class AcquireLock
 {
     /// <summary>Handles the request.</summary>
     public static ValueTask RespondAsync(Call call) =>
-        LockRequest.Read(call, out var acquire, out var wait) is { } problem ? call.RejectAsync(problem) : LockRequests.AcquireAsync(call, acquire, wait);
+        LockRequest.Read(call, out var acquire, out var wait) is { } problem
+            ? call.RejectAsync(problem)
+            : LockRequests.AcquireAsync(call, acquire, wait);
 }

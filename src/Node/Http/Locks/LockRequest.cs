@@ -20,8 +20,16 @@ internal static class LockRequest
         problem ??= nextProblem;
         var owner = call.Query.Take("owner");
         problem ??= owner is null ? null : LeaseChecks.CheckOwner(owner);
-        nextProblem = LockRequests.BindGuards(call.Api, name, call.Query.TakeAll("guard"), call.Query.Take("guard-table"), out var guards);
-        problem ??= nextProblem ?? call.Query.RejectUnknown("ttl", "owner", "guard", "guard-table")
+        nextProblem = LockRequests.BindGuards(
+            call.Api,
+            name,
+            call.Query.TakeAll("guard"),
+            call.Query.Take("guard-table"),
+            out var guards
+        );
+        problem ??=
+            nextProblem
+            ?? call.Query.RejectUnknown("ttl", "owner", "guard", "guard-table")
             ?? LeasePath.RejectOptions(options);
         if (problem is null && options.WaitParameter is not null && !options.IsForwarded)
         {
@@ -31,7 +39,12 @@ internal static class LockRequest
         }
 
         acquire = new Operation.AcquireLock(
-            name, owner ?? (problem is null ? NewOwner(call) : ""), ttl, Queue: wait > TimeSpan.Zero, guards);
+            name,
+            owner ?? (problem is null ? NewOwner(call) : ""),
+            ttl,
+            Queue: wait > TimeSpan.Zero,
+            guards
+        );
         return problem;
     }
 

@@ -5,14 +5,16 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http.Locks;
 
-/// <summary><c>GET /v1/locks/{name}</c>: who holds a lock, who waits for it in which order, and what it guards.</summary>
+/// <summary>
+/// <c>GET /v1/locks/{name}</c>: who holds a lock, who waits for it in which order, and what it guards.
+/// </summary>
 internal static class ReadLock
 {
     /// <summary>Handles the request.</summary>
     public static ValueTask RespondAsync(Call call)
     {
-        var problem = LockPath.Read(call, out var name) ?? call.Query.RejectUnknown()
-            ?? LeasePath.RejectOptions(call.Options);
+        var problem =
+            LockPath.Read(call, out var name) ?? call.Query.RejectUnknown() ?? LeasePath.RejectOptions(call.Options);
         return problem is not null ? call.RejectAsync(problem) : ReadPath.RunAsync(call, new LockLookup(name));
     }
 
@@ -27,14 +29,21 @@ internal static class ReadLock
             row.Holder is { } holder ? Instant.Format(holder.Since) : null,
             row.Fence,
             row.Guards,
-            row.Waiters.Select(static waiter => new WaiterBody(waiter.Owner, waiter.Lease, Instant.Format(waiter.Since))),
-            found.Revision);
+            row.Waiters.Select(static waiter => new WaiterBody(
+                waiter.Owner,
+                waiter.Lease,
+                Instant.Format(waiter.Since)
+            )),
+            found.Revision
+        );
         return ResponseJson.EndAsync(call, body, ResponseJson.Default.LockStateBody);
     }
 }
 
 [Described(
-    "owner, lease and since are absent when it is not held; fence is then the last one given.", Name = "LockState")]
+    "owner, lease and since are absent when it is not held; fence is then the last one given.",
+    Name = "LockState"
+)]
 internal sealed record LockStateBody(
     string Name,
     string? Owner,
@@ -43,6 +52,7 @@ internal sealed record LockStateBody(
     long Fence,
     IEnumerable<Guard> Guard,
     [Described("In the order they are served.")] IEnumerable<WaiterBody> Waiters,
-    long Revision);
+    long Revision
+);
 
 internal sealed record WaiterBody(string Owner, long Lease, [Described(IsTimestamp = true)] string Since);

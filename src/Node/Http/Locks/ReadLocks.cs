@@ -5,7 +5,10 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Http.Locks;
 
-/// <summary><c>GET /v1/locks</c> and <c>HEAD</c>: all locks that are held, and those that guard rows while nobody holds them, by name.</summary>
+/// <summary>
+/// <c>GET /v1/locks</c> and <c>HEAD</c>: all locks that are held, and those that guard rows while nobody holds them, by
+/// name.
+/// </summary>
 internal static class ReadLocks
 {
     /// <summary>The parameters that it knows.</summary>
@@ -19,11 +22,14 @@ internal static class ReadLocks
         byte[]? start = null;
         var problem = call.Query.TakeBound("prefix", out var prefix) ?? call.Query.TakeBound("start", out start);
         var limit = call.Query.Take("limit") is { } text ? Numbers.Read(text, 1, MaxPageSize) : MaxPageSize;
-        problem = problem
+        problem =
+            problem
             ?? (limit is null ? Problem.Malformed("limit", $"limit is an integer from 1 to {MaxPageSize}") : null)
             ?? call.Query.RejectUnknown(_parameters)
             ?? LeasePath.RejectOptions(call.Options);
-        return problem is not null ? call.RejectAsync(problem) : ReadPath.RunAsync(call, new LockListing(prefix ?? [], start ?? [], (int)limit!.Value));
+        return problem is not null
+            ? call.RejectAsync(problem)
+            : ReadPath.RunAsync(call, new LockListing(prefix ?? [], start ?? [], (int)limit!.Value));
     }
 
     public static ValueTask WriteResponseAsync(Call call, Result.LocksListed page)
@@ -36,7 +42,8 @@ internal static class ReadLocks
             item.Row.Holder is { } holder ? Instant.Format(holder.Since) : null,
             item.Row.Fence,
             item.Row.Guards,
-            item.Waiting));
+            item.Waiting
+        ));
         return ResponseJson.EndAsync(call, new(page.Revision, items, page.Next), ResponseJson.Default.LockListBody);
     }
 }
@@ -45,7 +52,8 @@ internal static class ReadLocks
 internal sealed record LockListBody(
     long Revision,
     IEnumerable<ListedLockBody> Items,
-    [Described("start of the next page; absent on the last one.")] string? Next);
+    [Described("start of the next page; absent on the last one.")] string? Next
+);
 
 [Described("owner, lease and since are absent when it is not held.")]
 internal sealed record ListedLockBody(
@@ -55,4 +63,5 @@ internal sealed record ListedLockBody(
     [Described(IsTimestamp = true)] string? Since,
     long Fence,
     IEnumerable<Guard> Guard,
-    [Described("How many wait for it.")] int Waiting);
+    [Described("How many wait for it.")] int Waiting
+);

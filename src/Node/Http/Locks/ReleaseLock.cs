@@ -14,7 +14,9 @@ internal static class ReleaseLock
     public static ValueTask RespondAsync(Call call)
     {
         var problem = Read(call, out var release) ?? LeasePath.RejectOptions(call.Options);
-        return problem is not null ? call.RejectAsync(problem) : WritePath.RunAsync(call, new LockRelease(release), body: default);
+        return problem is not null
+            ? call.RejectAsync(problem)
+            : WritePath.RunAsync(call, new LockRelease(release), body: default);
     }
 
     private static Problem? Read(Call call, out Operation.ReleaseLock release)
@@ -25,18 +27,22 @@ internal static class ReleaseLock
         if (call.Query.Take("fence") is { } fence)
         {
             number = Numbers.Read(fence, 1, long.MaxValue) ?? 0;
-            problem ??= number == 0 ? Problem.Malformed("fence", "fence is not a fence: an integer from 1 is expected") : null;
+            problem ??=
+                number == 0 ? Problem.Malformed("fence", "fence is not a fence: an integer from 1 is expected") : null;
         }
 
         var switchProblem = call.Query.TakeFlag("force", out var force);
         problem ??= switchProblem;
         var guard = call.Query.TakeAll("guard");
-        problem ??= guard is [] or ["drop"] ? null : Problem.Malformed("guard", "guard is 'drop' when a lock is given back");
+        problem ??= guard is [] or ["drop"]
+            ? null
+            : Problem.Malformed("guard", "guard is 'drop' when a lock is given back");
         problem ??= owner is null ? null : LeaseChecks.CheckOwner(owner);
         problem ??= call.Query.RejectUnknown("owner", "fence", "force", "guard");
-        problem ??= owner is null && number == 0 && !force
-            ? Problem.Malformed("owner", "whose holding is meant? owner, fence or force=true says it")
-            : null;
+        problem ??=
+            owner is null && number == 0 && !force
+                ? Problem.Malformed("owner", "whose holding is meant? owner, fence or force=true says it")
+                : null;
         release = new Operation.ReleaseLock(name, owner, number, force, guard.Count > 0);
         return problem;
     }

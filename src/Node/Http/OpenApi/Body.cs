@@ -15,11 +15,18 @@ internal sealed record Body(Map Content)
 
     public static Body Json(JsonTypeInfo response) => Json(TypeSchema.Of(response));
 
-    public static Body Of(Schema schema, params string[] mediaTypes) => new(Map.Of(mediaTypes, type => type, _ => new Map { ["schema"] = schema }));
+    public static Body Of(Schema schema, params string[] mediaTypes) =>
+        new(Map.Of(mediaTypes, type => type, _ => new Map { ["schema"] = schema }));
 
     public Body Or(Body other) => this with { Content = new(Content.Concat(other.Content)) };
 
     public Body OrLinesOf(Schema line) => Or(Of(line, "application/x-ndjson"));
 
-    public Map ToMap() => new() { ["description"] = Description, ["required"] = !IsOptional, ["content"] = Content };
+    public Map ToMap() =>
+        new()
+        {
+            ["description"] = Description,
+            ["required"] = !IsOptional,
+            ["content"] = Content,
+        };
 }

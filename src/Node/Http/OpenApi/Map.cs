@@ -3,14 +3,10 @@ namespace RaftCluster.Node.Http.OpenApi;
 /// <summary>A JSON object of the OpenAPI document. A member that is null is omitted.</summary>
 internal sealed class Map : OrderedDictionary<string, object?>
 {
-    public Map()
-    {
-    }
+    public Map() { }
 
     public Map(IEnumerable<KeyValuePair<string, object?>> members)
-        : base(members)
-    {
-    }
+        : base(members) { }
 
     /// <summary>Creates a member for each item, and throws if a name occurs twice.</summary>
     public static Map Of<T>(IEnumerable<T> items, Func<T, string> name, Func<T, object?> value) =>

@@ -8,13 +8,17 @@ internal static class OpenApiCommand
     {
         if (arguments is ["--help" or "-h"])
         {
-            output.Write("raftcluster-node openapi: prints the HTTP API as OpenAPI 3.1\n\nUsage: raftcluster-node openapi > openapi.json\n"u8);
+            output.Write(
+                "raftcluster-node openapi: prints the HTTP API as OpenAPI 3.1\n\nUsage: raftcluster-node openapi > openapi.json\n"u8
+            );
             return ExitCode.Ok;
         }
 
         if (!arguments.IsEmpty)
         {
-            error.WriteLine($"raftcluster-node: openapi prints to standard output, and takes no argument such as '{arguments[0]}'");
+            error.WriteLine(
+                $"raftcluster-node: openapi prints to standard output, and takes no argument such as '{arguments[0]}'"
+            );
             return ExitCode.Usage;
         }
 

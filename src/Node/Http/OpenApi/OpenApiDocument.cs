@@ -2,7 +2,10 @@ using RaftCluster.Node.Api;
 
 namespace RaftCluster.Node.Http.OpenApi;
 
-/// <summary>Generates the OpenAPI document. The build runs this too, so a description that does not fit its route fails the build.</summary>
+/// <summary>
+/// Generates the OpenAPI document. The build runs this too, so a description that does not fit its route fails the
+/// build.
+/// </summary>
 internal static class OpenApiDocument
 {
     private static readonly string _introduction =
@@ -35,14 +38,19 @@ internal static class OpenApiDocument
                 ["license"] = new Map { ["name"] = "MIT", ["identifier"] = "MIT" },
             },
             ["servers"] = new Map[] { new() { ["url"] = "/" } },
-            ["security"] = new Map[] { new() { ["token"] = Array.Empty<string>() }, [] },
+            ["security"] = new Map[]
+            {
+                new() { ["token"] = Array.Empty<string>() },
+                [],
+            },
             ["paths"] = Map.Of(routes, route => route.Path, route => DescribePath(route, ids)),
         };
         var token = new Map
         {
             ["type"] = "http",
             ["scheme"] = "bearer",
-            ["description"] = "A token, where nodes were started with --admin-token-file. Otherwise no token is needed.",
+            ["description"] =
+                "A token, where nodes were started with --admin-token-file. Otherwise no token is needed.",
         };
         return DocumentWriter.Write(document, new() { ["securitySchemes"] = new Map { ["token"] = token } });
     }
@@ -55,9 +63,13 @@ internal static class OpenApiDocument
         {
             var spec = verb.IsHead ? ForHead(verb.Describe()) : verb.Describe();
             var inPath = Array.FindAll(spec.Parameters, parameter => parameter.IsInPath);
-            var fault = !ids.Add(spec.Id) ? $"the id {spec.Id} is taken"
-                : !parts.SequenceEqual(inPath.Select(parameter => parameter.Name)) ? "its InPath parameters are not those of the path"
-                : spec.Parameters.DistinctBy(parameter => $"{parameter.Location} {parameter.Name}").Count() < spec.Parameters.Length ? "a parameter is there twice"
+            var fault =
+                !ids.Add(spec.Id) ? $"the id {spec.Id} is taken"
+                : !parts.SequenceEqual(inPath.Select(parameter => parameter.Name))
+                    ? "its InPath parameters are not those of the path"
+                : spec.Parameters.DistinctBy(parameter => $"{parameter.Location} {parameter.Name}").Count()
+                < spec.Parameters.Length
+                    ? "a parameter is there twice"
                 : null;
             if (fault is not null)
             {
@@ -71,12 +83,13 @@ internal static class OpenApiDocument
         return path;
     }
 
-    private static EndpointSpec ForHead(EndpointSpec get) => get with
-    {
-        Id = get.HeadId,
-        Summary = $"{get.Summary} The headers alone.",
-        Responses = Array.FindAll(get.Responses, response => !response.IsOfGetOnly),
-    };
+    private static EndpointSpec ForHead(EndpointSpec get) =>
+        get with
+        {
+            Id = get.HeadId,
+            Summary = $"{get.Summary} The headers alone.",
+            Responses = Array.FindAll(get.Responses, response => !response.IsOfGetOnly),
+        };
 
     private static Map DescribeVerb(Route route, RouteVerb verb, EndpointSpec spec)
     {
@@ -91,11 +104,21 @@ internal static class OpenApiDocument
         {
             ["operationId"] = spec.Id,
             ["summary"] = spec.Summary,
-            ["description"] = right == Right.None ? spec.Description : $"{spec.Description}\n\n{DescribeRight(route, right)}".TrimStart(),
+            ["description"] =
+                right == Right.None
+                    ? spec.Description
+                    : $"{spec.Description}\n\n{DescribeRight(route, right)}".TrimStart(),
             ["security"] = right == Right.None ? new Map[] { [] } : null,
-            ["parameters"] = spec.Parameters.Where(parameter => !parameter.IsInPath).Select(parameter => parameter.ToMap()).ToArray(),
+            ["parameters"] = spec
+                .Parameters.Where(parameter => !parameter.IsInPath)
+                .Select(parameter => parameter.ToMap())
+                .ToArray(),
             ["requestBody"] = spec.Body?.ToMap(),
-            ["responses"] = Map.Of(responses.OrderBy(response => response.Status), response => $"{response.Status}", response => response.ToMap(verb.IsHead)),
+            ["responses"] = Map.Of(
+                responses.OrderBy(response => response.Status),
+                response => $"{response.Status}",
+                response => response.ToMap(verb.IsHead)
+            ),
         };
     }
 
@@ -107,8 +130,12 @@ internal static class OpenApiDocument
     {
         HashSet<ProblemCode> problems =
         [
-            ProblemCode.Malformed, ProblemCode.ForeignOrigin, ProblemCode.MethodNotAllowed, ProblemCode.Internal,
-            .. spec.Problems, .. spec.Parameters.SelectMany(parameter => parameter.Problems),
+            ProblemCode.Malformed,
+            ProblemCode.ForeignOrigin,
+            ProblemCode.MethodNotAllowed,
+            ProblemCode.Internal,
+            .. spec.Problems,
+            .. spec.Parameters.SelectMany(parameter => parameter.Problems),
         ];
         if (right != Right.None)
         {

@@ -20,14 +20,13 @@ internal static class OpenApiPage
         var document = await LazyInitializer.EnsureInitialized(
             ref _document,
             ref _documentLock,
-            () => Task.Run(() => OpenApiDocument.Generate(Routes.With(call.Api.Features))));
+            () => Task.Run(() => OpenApiDocument.Generate(Routes.With(call.Api.Features)))
+        );
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
         call.Response.ContentType = "application/json";
         await call.EndAsync(document);
     }
 
-    public static EndpointSpec Describe() => new("getOpenApi", "This document.")
-    {
-        Responses = [new(200, "OpenAPI 3.1.", Body.Json(Schema.AnyObject))],
-    };
+    public static EndpointSpec Describe() =>
+        new("getOpenApi", "This document.") { Responses = [new(200, "OpenAPI 3.1.", Body.Json(Schema.AnyObject))] };
 }

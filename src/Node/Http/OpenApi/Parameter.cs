@@ -16,24 +16,29 @@ internal sealed record Parameter(string Location, string Name, Schema Schema, st
 
     private Component? Shared { get; init; }
 
-    public static Parameter InPath(string name, Schema schema, string description) => new("path", name, schema, description) { IsRequired = true };
+    public static Parameter InPath(string name, Schema schema, string description) =>
+        new("path", name, schema, description) { IsRequired = true };
 
-    public static Parameter InQuery(string name, Schema schema, string description) => new("query", name, schema, description);
+    public static Parameter InQuery(string name, Schema schema, string description) =>
+        new("query", name, schema, description);
 
-    public static Parameter InHeader(string name, Schema schema, string description) => new("header", name, schema, description);
+    public static Parameter InHeader(string name, Schema schema, string description) =>
+        new("header", name, schema, description);
 
     public Parameter Causing(params ProblemCode[] problems) => this with { Problems = problems };
 
     /// <summary>Makes it a shared component of the document, under this name.</summary>
     public Parameter SharedAs(string name) => this with { Shared = new("parameters", name, ToMap()) };
 
-    public Map ToMap() => Shared?.Reference() ?? new()
-    {
-        ["name"] = Name,
-        ["in"] = Location,
-        ["required"] = IsRequired ? true : null,
-        ["allowEmptyValue"] = MayBeEmpty ? true : null,
-        ["description"] = Description,
-        ["schema"] = Schema,
-    };
+    public Map ToMap() =>
+        Shared?.Reference()
+        ?? new()
+        {
+            ["name"] = Name,
+            ["in"] = Location,
+            ["required"] = IsRequired ? true : null,
+            ["allowEmptyValue"] = MayBeEmpty ? true : null,
+            ["description"] = Description,
+            ["schema"] = Schema,
+        };
 }

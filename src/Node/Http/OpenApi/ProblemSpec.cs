@@ -12,95 +12,133 @@ internal static class ProblemSpec
 {
     private static readonly Schema _code = WordsOf<ProblemCode>(code => HttpCodes.Text(code).Code);
 
-    public static readonly Schema Details = Named("Problem", ObjectOf(
-        Required("type", RelativeUrl),
-        Required("title", Text),
-        Required("status", Int),
-        Required("detail", Text),
-        Required("instance", Text),
-        Required("code", _code),
-        Required("outcome", WordsOf<ProblemOutcome>(HttpCodes.Text)),
-        Required("retryable", Bool),
-        Optional(
-            "field",
-            Text,
-            "The header, the parameter, the column or the part (key, body, path, method; then[3].key in a transaction) that is wrong."),
-        Required("leader", TypeSchema.Of(ResponseJson.Default.LeaderBody).OrNull()),
-        Required("revision", Long),
-        Optional("oldestRevision", Long),
-        Optional(
-            "traceId",
-            Hex(32),
-            "The trace that the request belongs to: its own, when it came with "
-            + "a traceparent. The node's log lines about the request have it too."),
-        Optional("holder", Text, "With held: the lock's holder."),
-        Optional("fence", Long, "With held: the fence of that holding."),
-        Optional("since", Timestamp, "With held: since when."),
-        Optional("number", Long, "With out-of-step: the number of the device's last upload here; 0 for none."),
-        Optional("hash", Hex(32).OrNull(), "With out-of-step: the first half of that upload's SHA-256."),
-        Optional("disks", ArrayOf(ObjectOf(
-            Required("node", Text),
-            Optional("folder", Text, "The node's data folder; absent when the responding node does not know it."),
-            Required("free", Long, "Its free bytes."),
-            Optional("needed", Long, "How many bytes a write that grows needs to be free: the reserve, and what rewriting files takes.")))
-            .Described("With disk-full: the disks that are low.")))
-        .Described(
-            "RFC 9457. outcome is what became of the change: the one thing a caller must know "
-            + "after a failed write. Sending again is safe and may help when retryable is true."));
+    public static readonly Schema Details = Named(
+        "Problem",
+        ObjectOf(
+                Required("type", RelativeUrl),
+                Required("title", Text),
+                Required("status", Int),
+                Required("detail", Text),
+                Required("instance", Text),
+                Required("code", _code),
+                Required("outcome", WordsOf<ProblemOutcome>(HttpCodes.Text)),
+                Required("retryable", Bool),
+                Optional(
+                    "field",
+                    Text,
+                    "The header, the parameter, the column or the part (key, body, path, method; then[3].key in a transaction) that is wrong."
+                ),
+                Required("leader", TypeSchema.Of(ResponseJson.Default.LeaderBody).OrNull()),
+                Required("revision", Long),
+                Optional("oldestRevision", Long),
+                Optional(
+                    "traceId",
+                    Hex(32),
+                    "The trace that the request belongs to: its own, when it came with "
+                        + "a traceparent. The node's log lines about the request have it too."
+                ),
+                Optional("holder", Text, "With held: the lock's holder."),
+                Optional("fence", Long, "With held: the fence of that holding."),
+                Optional("since", Timestamp, "With held: since when."),
+                Optional("number", Long, "With out-of-step: the number of the device's last upload here; 0 for none."),
+                Optional("hash", Hex(32).OrNull(), "With out-of-step: the first half of that upload's SHA-256."),
+                Optional(
+                    "disks",
+                    ArrayOf(
+                            ObjectOf(
+                                Required("node", Text),
+                                Optional(
+                                    "folder",
+                                    Text,
+                                    "The node's data folder; absent when the responding node does not know it."
+                                ),
+                                Required("free", Long, "Its free bytes."),
+                                Optional(
+                                    "needed",
+                                    Long,
+                                    "How many bytes a write that grows needs to be free: the reserve, and what rewriting files takes."
+                                )
+                            )
+                        )
+                        .Described("With disk-full: the disks that are low.")
+                )
+            )
+            .Described(
+                "RFC 9457. outcome is what became of the change: the one thing a caller must know "
+                    + "after a failed write. Sending again is safe and may help when retryable is true."
+            )
+    );
 
-    private static readonly Schema _problemType = Named("ProblemType", ObjectOf(
-        Required("code", Text),
-        Required("status", Int),
-        Required("title", Text)));
+    private static readonly Schema _problemType = Named(
+        "ProblemType",
+        ObjectOf(Required("code", Text), Required("status", Int), Required("title", Text))
+    );
 
-    private static readonly Dictionary<int, Response> _byStatus = Enum.GetValues<ProblemCode>().GroupBy(HttpCodes.StatusOf).ToDictionary(
-        codes => codes.Key,
-        codes => new Response(codes.Key, Explain(codes), Body.Of(Details, "application/problem+json"), HeadersOf(codes.Key))
-            .SharedAs($"Problem{codes.Key}"));
+    private static readonly Dictionary<int, Response> _byStatus = Enum.GetValues<ProblemCode>()
+        .GroupBy(HttpCodes.StatusOf)
+        .ToDictionary(
+            codes => codes.Key,
+            codes =>
+                new Response(
+                    codes.Key,
+                    Explain(codes),
+                    Body.Of(Details, "application/problem+json"),
+                    HeadersOf(codes.Key)
+                ).SharedAs($"Problem{codes.Key}")
+        );
 
-    public static EndpointSpec Get() => new("getProblemType", "Describes a problem code.")
-    {
-        Parameters = [InPath("code", _code, "A problem's code.")],
-        Responses = [new(200, "The code's status and title.", Body.Json(_problemType))],
-        Problems = [NoSuchResource],
-    };
+    public static EndpointSpec Get() =>
+        new("getProblemType", "Describes a problem code.")
+        {
+            Parameters = [InPath("code", _code, "A problem's code.")],
+            Responses = [new(200, "The code's status and title.", Body.Json(_problemType))],
+            Problems = [NoSuchResource],
+        };
 
     /// <summary>One response for each status that these problems have.</summary>
     public static IEnumerable<Response> Responses(IEnumerable<ProblemCode> problems) =>
-        problems.Order().GroupBy(HttpCodes.StatusOf).Select(codes => _byStatus[codes.Key] with { Description = Explain(codes) });
+        problems
+            .Order()
+            .GroupBy(HttpCodes.StatusOf)
+            .Select(codes => _byStatus[codes.Key] with { Description = Explain(codes) });
 
     private static string Explain(IEnumerable<ProblemCode> codes) =>
-        string.Join("\n\n", codes.Select(code => $"{HttpCodes.Text(code).Code}: {HttpCodes.Text(code).Title}. {Remark(code)}".TrimEnd()));
+        string.Join(
+            "\n\n",
+            codes.Select(code => $"{HttpCodes.Text(code).Code}: {HttpCodes.Text(code).Title}. {Remark(code)}".TrimEnd())
+        );
 
-    private static string? Remark(ProblemCode code) => code switch
-    {
-        Malformed => "field names the part that is wrong.",
-        Unauthenticated => "The request shows none, or none that holds.",
-        Forbidden => "The detail says which token it is, and what the request needs.",
-        Compacted => "oldestRevision says what can still be read.",
-        Fenced => "The write named that lock, or the lock guards its keys.",
-        TooLarge => "A value may have 1 MiB by default.",
-        LeaseAbsent => "A lease whose end is under way counts as absent.",
-        LeaseFull => $"The limit is {LeaseRecord.MaximumRows:N0}.",
-        Held => "holder, fence and since describe the holding.",
-        Conflict => "The detail says why: for example, there is no number to add to, or no object to merge into.",
-        TableConflict => "The detail says why, and names the column if one is the cause.",
-        LeaderNotChanged => "The outcome is unknown when the named node did not respond.",
-        ChangeInProgress or LearnerBehind => "The request may be sent again.",
-        CommitTimeout or CopiesTimeout => "The outcome is unknown: the write may be applied now, later, or never.",
-        DurabilityTimeout => "The write is applied.",
-        DiskFull => "Reads, deletes and POST /v1/compact still work, and writes resume once there is free space.",
-        _ => null,
-    };
+    private static string? Remark(ProblemCode code) =>
+        code switch
+        {
+            Malformed => "field names the part that is wrong.",
+            Unauthenticated => "The request shows none, or none that holds.",
+            Forbidden => "The detail says which token it is, and what the request needs.",
+            Compacted => "oldestRevision says what can still be read.",
+            Fenced => "The write named that lock, or the lock guards its keys.",
+            TooLarge => "A value may have 1 MiB by default.",
+            LeaseAbsent => "A lease whose end is under way counts as absent.",
+            LeaseFull => $"The limit is {LeaseRecord.MaximumRows:N0}.",
+            Held => "holder, fence and since describe the holding.",
+            Conflict => "The detail says why: for example, there is no number to add to, or no object to merge into.",
+            TableConflict => "The detail says why, and names the column if one is the cause.",
+            LeaderNotChanged => "The outcome is unknown when the named node did not respond.",
+            ChangeInProgress or LearnerBehind => "The request may be sent again.",
+            CommitTimeout or CopiesTimeout => "The outcome is unknown: the write may be applied now, later, or never.",
+            DurabilityTimeout => "The write is applied.",
+            DiskFull => "Reads, deletes and POST /v1/compact still work, and writes resume once there is free space.",
+            _ => null,
+        };
 
-    private static Header[] HeadersOf(int status) => status switch
-    {
-        StatusCodes.Status401Unauthorized => [new("WWW-Authenticate", Text, "Bearer")],
-        StatusCodes.Status404NotFound or StatusCodes.Status409Conflict => [Replayed],
-        StatusCodes.Status405MethodNotAllowed => [Allow],
-        StatusCodes.Status412PreconditionFailed => [ETag, Replayed],
-        StatusCodes.Status503ServiceUnavailable => [RetryAfter],
-        StatusCodes.Status507InsufficientStorage => [RetryAfter, Replayed],
-        _ => [],
-    };
+    private static Header[] HeadersOf(int status) =>
+        status switch
+        {
+            StatusCodes.Status401Unauthorized => [new("WWW-Authenticate", Text, "Bearer")],
+            StatusCodes.Status404NotFound or StatusCodes.Status409Conflict => [Replayed],
+            StatusCodes.Status405MethodNotAllowed => [Allow],
+            StatusCodes.Status412PreconditionFailed => [ETag, Replayed],
+            StatusCodes.Status503ServiceUnavailable => [RetryAfter],
+            StatusCodes.Status507InsufficientStorage => [RetryAfter, Replayed],
+            _ => [],
+        };
 }

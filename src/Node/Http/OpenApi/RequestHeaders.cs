@@ -15,109 +15,133 @@ internal static class RequestHeaders
     private static readonly Schema _copies = OneOf(Int.AtLeast(1), Words("majority", "quorum", "all"));
 
     public static readonly Parameter Consistency = Option(
-        HeaderNames.Consistency, WordsOf<ReadConsistency>().Default("linearizable"), "How fresh a read must be.", NoLeader, NotCaughtUp);
+        HeaderNames.Consistency,
+        WordsOf<ReadConsistency>().Default("linearizable"),
+        "How fresh a read must be.",
+        NoLeader,
+        NotCaughtUp
+    );
 
     public static readonly Parameter Session = Option(
         HeaderNames.Session,
         Text,
         "The token of the last response. With Raft-Consistency: session the node waits until it "
-        + "has applied what the session saw; without a token such a read is served at once. A "
-        + "malformed token, or one of another cluster or epoch, is 400 on every request.");
+            + "has applied what the session saw; without a token such a read is served at once. A "
+            + "malformed token, or one of another cluster or epoch, is 400 on every request."
+    );
 
     public static readonly Parameter MaxStaleness = Option(
         HeaderNames.MaxStaleness,
         Period.Examples("500ms", "5s"),
-        "With Raft-Consistency: bounded, how far behind the leader the response may be; required there, and 400 with session or local.");
+        "With Raft-Consistency: bounded, how far behind the leader the response may be; required there, and 400 with session or local."
+    );
 
     public static readonly Parameter Wait = Option(
         HeaderNames.Wait,
         Period.Examples("500ms", "5s").Default("5s"),
         "How long the node may wait to become fresh enough, to find a leader, "
-        + $"or to commit; at most {Duration.Format(RequestOptions.MaxWait)}.");
+            + $"or to commit; at most {Duration.Format(RequestOptions.MaxWait)}."
+    );
 
     public static readonly Parameter Fallback = Option(
         HeaderNames.Fallback,
         Words("leader", "fail").Default("leader"),
         "A node that can't become fresh in time can let the leader respond (it tries by "
-        + "itself for half of the wait, at most a second, first), or return 503 not-caught-up.");
+            + "itself for half of the wait, at most a second, first), or return 503 not-caught-up."
+    );
 
     public static readonly Parameter Durability = Option(
         HeaderNames.Durability,
         WordsOf<Durability>(HttpCodes.Text).Default("quorum"),
         "When a write is acknowledged: quorum, when a majority has it on disk; all, when every voter has (504 durability-timeout "
-        + "with outcome applied when that does not happen in time); leader, when the leader has (202, and it may be lost).",
-        Overloaded, CommitTimeout, DurabilityTimeout);
+            + "with outcome applied when that does not happen in time); leader, when the leader has (202, and it may be lost).",
+        Overloaded,
+        CommitTimeout,
+        DurabilityTimeout
+    );
 
     public static readonly Parameter Forward = Option(
         HeaderNames.Forward,
         Words("never"),
         "never: a node that would forward the request returns 307 with the leader's address instead.",
-        NoLeader);
+        NoLeader
+    );
 
     public static readonly Parameter IfMatch = Option(
         HeaderNames.IfMatch,
         Text.Examples("\"42\"", "*"),
         "A list of entity tags, or *: only if the row's ETag is one of them, or "
-        + "the row exists. Weak tags never match. Not together with If-None-Match.",
-        PreconditionFailed);
+            + "the row exists. Weak tags never match. Not together with If-None-Match.",
+        PreconditionFailed
+    );
 
     public static readonly Parameter IfNoneMatch = Option(
         HeaderNames.IfNoneMatch,
         Text.Examples("\"42\"", "*"),
         "A list of entity tags, or *: only if the row's ETag is none of them, or the row "
-        + "does not exist. Weak tags match like strong ones. Not together with If-Match.");
+            + "does not exist. Weak tags match like strong ones. Not together with If-Match."
+    );
 
     public static readonly Parameter Fence = Option(
         HeaderNames.Fence,
         Text.Examples("jobs;17"),
         "Locks that the writer holds: a lock's name, percent-encoded as in a path, and its fence, as in jobs;17; several with "
-        + "commas, or the header again. Checked when the write is applied: a lock that is not held with that fence is 412 fenced, "
-        + "and so is a write to keys that a lock guards without its fence. As a parameter it may be repeated.",
-        Fenced);
+            + "commas, or the header again. Checked when the write is applied: a lock that is not held with that fence is 412 fenced, "
+            + "and so is a write to keys that a lock guards without its fence. As a parameter it may be repeated.",
+        Fenced
+    );
 
     public static readonly Parameter IdempotencyKey = Option(
         HeaderNames.IdempotencyKey,
         Text.Matching("^[ -~]+$").Between(1, CallerOptions.MaxIdempotencyKeyLength),
         "A name for this write, of ASCII: its outcome is kept with the rows, also a rejection, and the same "
-        + "write sent again gets that response (Raft-Replayed: true), even after a leader change (a retried "
-        + "request for a lock gets the lock's present state); another write under the same name is 422. Kept "
-        + "for 24 h and for the newest 2,000,000 of them, if the node's options don't say otherwise.",
-        IdempotencyKeyReused);
+            + "write sent again gets that response (Raft-Replayed: true), even after a leader change (a retried "
+            + "request for a lock gets the lock's present state); another write under the same name is 422. Kept "
+            + "for 24 h and for the newest 2,000,000 of them, if the node's options don't say otherwise.",
+        IdempotencyKeyReused
+    );
 
     public static readonly Parameter W = Option(
         HeaderNames.W,
         _copies,
         "Of a table without a leader: how many disks must have a write before the response. "
-        + "A majority of the replicas when neither the request nor the table says otherwise.",
-        TooFewCopies, CopiesTimeout);
+            + "A majority of the replicas when neither the request nor the table says otherwise.",
+        TooFewCopies,
+        CopiesTimeout
+    );
 
     public static readonly Parameter R = Option(
         HeaderNames.R,
         _copies,
         "Of a table without a leader: how many replicas must respond to a read. "
-        + "A majority when neither the request nor the table says otherwise.",
-        TooFewCopies);
+            + "A majority when neither the request nor the table says otherwise.",
+        TooFewCopies
+    );
 
     public static readonly Parameter Sloppy = Option(
         HeaderNames.Sloppy,
         Words("true", "false"),
         "Of a table without a leader: whether fewer replicas are enough when the others "
-        + "are unreachable, one at least. Raft-Copies reports how many there were.");
+            + "are unreachable, one at least. Raft-Copies reports how many there were."
+    );
 
     public static readonly Parameter Resolve = Option(
         HeaderNames.Resolve,
         Text,
         "Of a shared table, or of one without a leader, that keeps conflicting versions: the context of a "
-        + "read. The write replaces the versions which that read showed, and nothing else. "
-        + "In a merged row without a leader it changes only what differs from that read.",
-        ConflictOpen, TooManyVersions);
+            + "read. The write replaces the versions which that read showed, and nothing else. "
+            + "In a merged row without a leader it changes only what differs from that read.",
+        ConflictOpen,
+        TooManyVersions
+    );
 
     public static readonly Parameter Site = Option(
         HeaderNames.Site,
         WordsOf<SiteChoice>(),
         "Of a shared table whose rows are each written at one site: whether that site responds (home), or "
-        + "the one that received the request (here). Writes go home, and reads are served here, unless it is specified.",
-        NotHome);
+            + "the one that received the request (here). Writes go home, and reads are served here, unless it is specified.",
+        NotHome
+    );
 
     /// <summary>The headers of a read that any node serves once it is fresh enough.</summary>
     public static readonly Parameter[] OfReads = [Consistency, Session, MaxStaleness, Wait, Fallback, Forward];
@@ -134,8 +158,9 @@ internal static class RequestHeaders
     /// <summary>The headers that compare entity tags.</summary>
     public static readonly Parameter[] Conditions = [IfMatch, IfNoneMatch];
 
-    private static Parameter Option(string header, Schema schema, string description, params ProblemCode[] problems) => Parameter
-        .InHeader(header, schema, $"{description} Also the parameter {RequestOptionNames.ParameterOf(header)}.")
-        .Causing(problems)
-        .SharedAs(RequestOptionNames.Headers[header].ToString());
+    private static Parameter Option(string header, Schema schema, string description, params ProblemCode[] problems) =>
+        Parameter
+            .InHeader(header, schema, $"{description} Also the parameter {RequestOptionNames.ParameterOf(header)}.")
+            .Causing(problems)
+            .SharedAs(RequestOptionNames.Headers[header].ToString());
 }

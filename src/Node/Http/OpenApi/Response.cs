@@ -8,7 +8,9 @@ internal sealed record Response(int Status, string Description, Body? Body, para
     /// <summary>Whether HEAD never gets it.</summary>
     public bool IsOfGetOnly { get; init; }
 
-    /// <summary>Whether HEAD names the body too, though it sends none: clients generated from 0.1.0 have that type.</summary>
+    /// <summary>
+    /// Whether HEAD names the body too, though it sends none: clients generated from 0.1.0 have that type.
+    /// </summary>
     public bool IsTypedForHead { get; init; }
 
     private Component? Shared { get; init; }
@@ -18,12 +20,18 @@ internal sealed record Response(int Status, string Description, Body? Body, para
     /// </summary>
     public Response SharedAs(string name) => this with { Shared = new("responses", name, ToMap(isHead: false)) };
 
-    public Map ToMap(bool isHead) => Shared?.Reference(Equals(Shared.Content["description"], Description) ? null : Description) ?? new()
-    {
-        ["description"] = Description,
-        ["headers"] = Map.Of(ResponseHeaders.OfAll.Concat(Headers), header => header.Name, header => header.ToMap()),
-        ["content"] = isHead && !IsTypedForHead ? null : Body?.Content,
-    };
+    public Map ToMap(bool isHead) =>
+        Shared?.Reference(Equals(Shared.Content["description"], Description) ? null : Description)
+        ?? new()
+        {
+            ["description"] = Description,
+            ["headers"] = Map.Of(
+                ResponseHeaders.OfAll.Concat(Headers),
+                header => header.Name,
+                header => header.ToMap()
+            ),
+            ["content"] = isHead && !IsTypedForHead ? null : Body?.Content,
+        };
 }
 
 /// <summary>A header of a response.</summary>

@@ -9,8 +9,16 @@ internal static class ResponseHeaders
 {
     public static readonly Header[] OfAll =
     [
-        Header.Common(HeaderNames.Session, Text, "A token of how far this session has seen: never older than the one that was sent."),
-        Header.Common(HeaderNames.Revision, Long, "The revision that the response shows or made; on errors, the node's."),
+        Header.Common(
+            HeaderNames.Session,
+            Text,
+            "A token of how far this session has seen: never older than the one that was sent."
+        ),
+        Header.Common(
+            HeaderNames.Revision,
+            Long,
+            "The revision that the response shows or made; on errors, the node's."
+        ),
         Header.Common(HeaderNames.Term, Long, "The term."),
         Header.Common(HeaderNames.Node, Text, "The node that the client talks to, also when the leader responded."),
         Header.Common(HeaderNames.Leader, Text, "The leader's id; absent while none is known."),
@@ -19,60 +27,91 @@ internal static class ResponseHeaders
             HeaderNames.Staleness,
             Amount,
             "How far behind the leader the response is at most, in milliseconds: 0 for "
-            + "linearizable reads and for writes; absent while nothing is known."),
+                + "linearizable reads and for writes; absent while nothing is known."
+        ),
     ];
 
-    public static readonly Header WriteCount =
-        Header.Common(HeaderNames.Version, Long.AtLeast(1), "How often the row was written since it was made.");
+    public static readonly Header WriteCount = Header.Common(
+        HeaderNames.Version,
+        Long.AtLeast(1),
+        "How often the row was written since it was made."
+    );
 
     public static readonly Header OnLease = Header.Common(
-        HeaderNames.Lease, Long.AtLeast(1), "The lease that the row is on.");
+        HeaderNames.Lease,
+        Long.AtLeast(1),
+        "The lease that the row is on."
+    );
 
-    public static readonly Header LeaderOnly =
-        Header.Common(HeaderNames.Durability, Text, "leader: the write is on the leader's disk alone.");
+    public static readonly Header LeaderOnly = Header.Common(
+        HeaderNames.Durability,
+        Text,
+        "leader: the write is on the leader's disk alone."
+    );
 
-    public static readonly Header PreferenceApplied = Header.Common("Preference-Applied", Text, "respond-async (RFC 7240).");
+    public static readonly Header PreferenceApplied = Header.Common(
+        "Preference-Applied",
+        Text,
+        "respond-async (RFC 7240)."
+    );
 
-    public static readonly Header Next =
-        Header.Common(HeaderNames.Next, Text, "The token of the next page, for lines; absent on the last one.");
+    public static readonly Header Next = Header.Common(
+        HeaderNames.Next,
+        Text,
+        "The token of the next page, for lines; absent on the last one."
+    );
 
-    public static readonly Header ETag = Header.Common("ETag", Text, "The revision of the row's last change, in double quotes.");
+    public static readonly Header ETag = Header.Common(
+        "ETag",
+        Text,
+        "The revision of the row's last change, in double quotes."
+    );
 
     public static readonly Header RetryAfter = Header.Common("Retry-After", Int, "Seconds.");
 
     public static readonly Header Allow = Header.Common("Allow", Text, "The verbs of the resource.");
 
-    public static readonly Header Location =
-        Header.Common("Location", RelativeUrl, "Where the thing that was made is; of a redirect, the same request on the leader.");
+    public static readonly Header Location = Header.Common(
+        "Location",
+        RelativeUrl,
+        "Where the thing that was made is; of a redirect, the same request on the leader."
+    );
 
     public static readonly Header Replayed = Header.Common(
         HeaderNames.Replayed,
         Words("true"),
-        "true: the write was done before under this idempotency key, and this is the response it got then.");
+        "true: the write was done before under this idempotency key, and this is the response it got then."
+    );
 
     public static readonly Header Copies = Header.Common(
         HeaderNames.Copies,
         Text.Matching("^[0-9]+/[0-9]+$"),
-        "Of a table without a leader: the disks that have the write, of how many, as 2/3.");
+        "Of a table without a leader: the disks that have the write, of how many, as 2/3."
+    );
 
     public static readonly Header StandIns = Header.Common(
-        HeaderNames.StandIns, Int.AtLeast(1), "Of a placed table: how many of the disks in Raft-Copies are stand-ins.");
+        HeaderNames.StandIns,
+        Int.AtLeast(1),
+        "Of a placed table: how many of the disks in Raft-Copies are stand-ins."
+    );
 
     public static readonly Header Context = Header.Common(
         HeaderNames.Context,
         Text,
         "Of a table without a leader that keeps or merges conflicting versions: the context "
-        + "that a write sends back as Raft-Resolve to replace the version shown.");
+            + "that a write sends back as Raft-Resolve to replace the version shown."
+    );
 
-    public static readonly Header TimeLeft =
-        Header.Common(
-            HeaderNames.Ttl,
-            Long.AtLeast(0),
-            "Of a row that expires: the milliseconds that are left. Absent when the leader does not report those of a "
-            + "lease.");
+    public static readonly Header TimeLeft = Header.Common(
+        HeaderNames.Ttl,
+        Long.AtLeast(0),
+        "Of a row that expires: the milliseconds that are left. Absent when the leader does not report those of a "
+            + "lease."
+    );
 
     public static readonly Header OpenVersions = Header.Common(
         HeaderNames.Conflicts,
         Int.AtLeast(1),
-        "Of a shared table, or of one without a leader: how many other versions of the row are open. conflicts=true shows them.");
+        "Of a shared table, or of one without a leader: how many other versions of the row are open. conflicts=true shows them."
+    );
 }

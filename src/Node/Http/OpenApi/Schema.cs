@@ -63,7 +63,8 @@ internal sealed class Schema
     public static Schema WordsOf<T>(Func<T, string>? word = null)
         where T : struct, Enum => word is null ? WordsOf(typeof(T)) : Words(Enum.GetValues<T>().Select(word));
 
-    public static Schema WordsOf(Type words) => Words(Enum.GetNames(words).Select(JsonNamingPolicy.KebabCaseLower.ConvertName));
+    public static Schema WordsOf(Type words) =>
+        Words(Enum.GetNames(words).Select(JsonNamingPolicy.KebabCaseLower.ConvertName));
 
     public static Schema ArrayOf(Schema item) => Any.With("type", "array").With("items", item);
 
@@ -75,19 +76,28 @@ internal sealed class Schema
 
     public static Schema AllOf(params Schema[] parts) => Any.With("allOf", parts);
 
-    public static Schema ObjectOf(params Field[] fields) => Any.With("type", "object")
-        .With("properties", Map.Of(fields, field => field.Name, field => field.Schema))
-        .With("required", fields.Any(field => field.IsRequired) ? fields.Where(field => field.IsRequired).Select(field => field.Name) : null);
+    public static Schema ObjectOf(params Field[] fields) =>
+        Any.With("type", "object")
+            .With("properties", Map.Of(fields, field => field.Name, field => field.Schema))
+            .With(
+                "required",
+                fields.Any(field => field.IsRequired)
+                    ? fields.Where(field => field.IsRequired).Select(field => field.Name)
+                    : null
+            );
 
-    public static Field Required(string name, Schema schema, string? description = null) => new(name, schema.Described(description), true);
+    public static Field Required(string name, Schema schema, string? description = null) =>
+        new(name, schema.Described(description), true);
 
-    public static Field Optional(string name, Schema schema, string? description = null) => new(name, schema.Described(description), false);
+    public static Field Optional(string name, Schema schema, string? description = null) =>
+        new(name, schema.Described(description), false);
 
     /// <summary>
     /// A schema that is a shared component of the document. Generated clients use this name for a type, so it never
     /// changes.
     /// </summary>
-    public static Schema Named(string name, Schema schema) => Any.With("$ref", new Component("schemas", name, schema.Keywords));
+    public static Schema Named(string name, Schema schema) =>
+        Any.With("$ref", new Component("schemas", name, schema.Keywords));
 
     public Schema Described(string? description) => With("description", description);
 
@@ -109,18 +119,23 @@ internal sealed class Schema
     /// <summary>Allows no other members than its own.</summary>
     public Schema Closed() => With("additionalProperties", false);
 
-    public Schema OrNull() => Keywords.GetValueOrDefault("type") is string type && !Keywords.ContainsKey("enum")
-        ? With("type", new[] { type, "null" })
-        : OneOf(this, Any.With("type", "null"));
+    public Schema OrNull() =>
+        Keywords.GetValueOrDefault("type") is string type && !Keywords.ContainsKey("enum")
+            ? With("type", new[] { type, "null" })
+            : OneOf(this, Any.With("type", "null"));
 
-    private string Bound(string side) => Keywords["type"] switch
-    {
-        "integer" or "number" => side == "min" ? "minimum" : "maximum",
-        "string" => $"{side}Length",
-        "array" => $"{side}Items",
-        "object" => $"{side}Properties",
-        _ => throw new InvalidOperationException("a bound needs a number, a text, an array or an object: state it before OrNull"),
-    };
+    private string Bound(string side) =>
+        Keywords["type"] switch
+        {
+            "integer" or "number" => side == "min" ? "minimum" : "maximum",
+            "string" => $"{side}Length",
+            "array" => $"{side}Items",
+            "object" => $"{side}Properties",
+            _ => throw new InvalidOperationException(
+                "a bound needs a number, a text, an array or an object: state it before OrNull"
+            ),
+        };
 
-    private Schema With(string keyword, object? value) => value is null ? this : new(new Map(Keywords) { [keyword] = value });
+    private Schema With(string keyword, object? value) =>
+        value is null ? this : new(new Map(Keywords) { [keyword] = value });
 }

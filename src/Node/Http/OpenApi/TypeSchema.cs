@@ -8,8 +8,8 @@ using static RaftCluster.Node.Http.OpenApi.Schema;
 namespace RaftCluster.Node.Http.OpenApi;
 
 /// <summary>
-/// Derives the schema of what the serialiser writes for a type. <c>JsonSchemaExporter</c> describes what it reads instead: there a member
-/// that is left out when null is required and nullable.
+/// Derives the schema of what the serialiser writes for a type. <c>JsonSchemaExporter</c> describes what it reads
+/// instead: there a member that is left out when null is required and nullable.
 /// </summary>
 internal static class TypeSchema
 {
@@ -29,27 +29,36 @@ internal static class TypeSchema
         [typeof(DateTimeOffset)] = Timestamp,
     };
 
-    public static Schema Of(JsonTypeInfo type) => _known.GetOrAdd(Nullable.GetUnderlyingType(type.Type) ?? type.Type, _ => type.Kind switch
-    {
-        JsonTypeInfoKind.Object => OfRecord(type),
-        JsonTypeInfoKind.Enumerable => ArrayOf(Of(type.Options.GetTypeInfo(type.ElementType!))),
-        JsonTypeInfoKind.Dictionary => MapOf(Of(type.Options.GetTypeInfo(type.ElementType!))),
-        _ => throw new InvalidOperationException($"{nameof(TypeSchema)} has no schema for {type.Type}"),
-    });
+    public static Schema Of(JsonTypeInfo type) =>
+        _known.GetOrAdd(
+            Nullable.GetUnderlyingType(type.Type) ?? type.Type,
+            _ =>
+                type.Kind switch
+                {
+                    JsonTypeInfoKind.Object => OfRecord(type),
+                    JsonTypeInfoKind.Enumerable => ArrayOf(Of(type.Options.GetTypeInfo(type.ElementType!))),
+                    JsonTypeInfoKind.Dictionary => MapOf(Of(type.Options.GetTypeInfo(type.ElementType!))),
+                    _ => throw new InvalidOperationException($"{nameof(TypeSchema)} has no schema for {type.Type}"),
+                }
+        );
 
     /// <summary>The schema of one member, for a request that accepts it too.</summary>
-    public static Schema OfMember(JsonTypeInfo type, string name) => FieldOf(type.Properties.Single(member => member.Name == name)).Schema;
+    public static Schema OfMember(JsonTypeInfo type, string name) =>
+        FieldOf(type.Properties.Single(member => member.Name == name)).Schema;
 
     private static Schema OfRecord(JsonTypeInfo type)
     {
         var described = Find<DescribedAttribute>(type.Type);
-        var schema = ObjectOf([.. type.Properties.Where(member => member.Get is not null).Select(FieldOf)]).Described(described?.Text);
+        var schema = ObjectOf([.. type.Properties.Where(member => member.Get is not null).Select(FieldOf)])
+            .Described(described?.Text);
         return described?.Name is { } name ? Named(name, schema) : schema;
     }
 
     private static Field FieldOf(JsonPropertyInfo member)
     {
-        var described = Find<DescribedAttribute>(member.AssociatedParameter?.AttributeProvider) ?? Find<DescribedAttribute>(member.AttributeProvider);
+        var described =
+            Find<DescribedAttribute>(member.AssociatedParameter?.AttributeProvider)
+            ?? Find<DescribedAttribute>(member.AttributeProvider);
         var plain = Of(member.Options.GetTypeInfo(member.PropertyType));
         var schema = described switch
         {
@@ -62,9 +71,16 @@ internal static class TypeSchema
             { Minimum: >= 0 } => plain.AtLeast(described.Minimum),
             _ => plain,
         };
-        return (Find<JsonIgnoreAttribute>(member.AttributeProvider)?.Condition ?? member.Options.DefaultIgnoreCondition, member.IsGetNullable) switch
+        return (
+            Find<JsonIgnoreAttribute>(member.AttributeProvider)?.Condition ?? member.Options.DefaultIgnoreCondition,
+            member.IsGetNullable
+        ) switch
         {
-            (JsonIgnoreCondition.WhenWritingNull, true) or (JsonIgnoreCondition.WhenWritingDefault, _) => Optional(member.Name, schema, described?.Text),
+            (JsonIgnoreCondition.WhenWritingNull, true) or (JsonIgnoreCondition.WhenWritingDefault, _) => Optional(
+                member.Name,
+                schema,
+                described?.Text
+            ),
             (_, true) => Required(member.Name, schema.OrNull(), described?.Text),
             _ => Required(member.Name, schema, described?.Text),
         };

@@ -27,7 +27,10 @@ internal static class FenceList
             if (ReadOne(part) is not { } fence)
             {
                 fences = [];
-                return Problem.Malformed(field, $"{field} is malformed: a lock's name, percent-encoded, and its fence are expected: name;17");
+                return Problem.Malformed(
+                    field,
+                    $"{field} is malformed: a lock's name, percent-encoded, and its fence are expected: name;17"
+                );
             }
 
             read.Add(fence);
@@ -40,10 +43,12 @@ internal static class FenceList
     private static Fence? ReadOne(string text)
     {
         var end = text.LastIndexOf(';');
-        if (end <= 0
+        if (
+            end <= 0
             || Numbers.Read(text[(end + 1)..], 1, long.MaxValue) is not { } number
             || PercentEncoding.Decode(text.AsSpan(0, end)) is not { Length: <= MaxNameLength } name
-            || !System.Text.Unicode.Utf8.IsValid(name))
+            || !System.Text.Unicode.Utf8.IsValid(name)
+        )
         {
             return null;
         }

@@ -19,7 +19,16 @@ internal sealed record JsonRequest(byte[] Body, JsonDocument Document) : IDispos
     public static readonly string[] PatchTypes = ["application/merge-patch+json", "application/json"];
 
     /// <summary>The accepted character sets: UTF-8, and those in which editors and shells save files.</summary>
-    private static readonly string[] _charsets = ["utf-8", "utf8", "us-ascii", "utf-16", "utf-16le", "utf-16be", "utf-32"];
+    private static readonly string[] _charsets =
+    [
+        "utf-8",
+        "utf8",
+        "us-ascii",
+        "utf-16",
+        "utf-16le",
+        "utf-16be",
+        "utf-32",
+    ];
 
     /// <summary>The JSON.</summary>
     public JsonElement Json => Document.RootElement;
@@ -30,7 +39,11 @@ internal sealed record JsonRequest(byte[] Body, JsonDocument Document) : IDispos
     /// <param name="types">The accepted media types.</param>
     /// <param name="requiresType">Whether the request must specify a media type.</param>
     public static async ValueTask<(Problem? Problem, JsonRequest? Request)> ReadAsync(
-        Call call, int max, string[] types, bool requiresType = false)
+        Call call,
+        int max,
+        string[] types,
+        bool requiresType = false
+    )
     {
         if (CheckType(call.Request, types, requiresType) is { } error)
         {
@@ -58,7 +71,8 @@ internal sealed record JsonRequest(byte[] Body, JsonDocument Document) : IDispos
         if (MediaTypeHeaderValue.TryParse(contentType, out var type))
         {
             var charset = HeaderUtilities.RemoveQuotes(type.Charset).ToString();
-            isAccepted = types.Contains(type.MediaType.Value, StringComparer.OrdinalIgnoreCase)
+            isAccepted =
+                types.Contains(type.MediaType.Value, StringComparer.OrdinalIgnoreCase)
                 && (charset.Length == 0 || _charsets.Contains(charset, StringComparer.OrdinalIgnoreCase));
             if (isAccepted && charset.Length > 0 && !charset.Equals(_charsets[0], StringComparison.OrdinalIgnoreCase))
             {
@@ -69,6 +83,10 @@ internal sealed record JsonRequest(byte[] Body, JsonDocument Document) : IDispos
 
         return isAccepted
             ? null
-            : new Problem(ProblemCode.UnsupportedMediaType, $"the body must be {types[0]}; nothing was done", "Content-Type");
+            : new Problem(
+                ProblemCode.UnsupportedMediaType,
+                $"the body must be {types[0]}; nothing was done",
+                "Content-Type"
+            );
     }
 }

@@ -34,9 +34,11 @@ internal static class PercentEncoding
                     return buffer.AsSpan(0, written).ToArray();
                 }
 
-                if (escape + 2 >= text.Length
+                if (
+                    escape + 2 >= text.Length
                     || !char.IsAsciiHexDigit(text[escape + 1])
-                    || !char.IsAsciiHexDigit(text[escape + 2]))
+                    || !char.IsAsciiHexDigit(text[escape + 2])
+                )
                 {
                     return null;
                 }
@@ -54,20 +56,20 @@ internal static class PercentEncoding
 
     /// <summary>Decodes a name or a value of a query, in which <c>+</c> is a space.</summary>
     /// <returns>Null when an escape is malformed or the text is not UTF-8.</returns>
-    public static string? DecodeQuery(ReadOnlySpan<char> text) 
-{
-if (!text.ContainsAny('%', '+'))
-{
-return text.ToString();
-}
+    public static string? DecodeQuery(ReadOnlySpan<char> text)
+    {
+        if (!text.ContainsAny('%', '+'))
+        {
+            return text.ToString();
+        }
 
-if (DecodeQueryBytes(text) is { } bytes && Utf8.IsValid(bytes))
-{
-return Encoding.UTF8.GetString(bytes);
-}
+        if (DecodeQueryBytes(text) is { } bytes && Utf8.IsValid(bytes))
+        {
+            return Encoding.UTF8.GetString(bytes);
+        }
 
-return null;
-}
+        return null;
+    }
 
     /// <summary>Decodes a value of a query that may be any bytes.</summary>
     /// <returns>Null when an escape is malformed.</returns>

@@ -139,7 +139,7 @@ internal struct QueryParameters
     /// <returns>The first error that it returns; null for none.</returns>
     public readonly Problem? TakeEach(Func<string, string, (bool Known, Problem? Problem)> accept)
     {
-        for (var at = 0; at < _parameters?.Count;)
+        for (var at = 0; at < _parameters?.Count; )
         {
             var (known, problem) = accept(_parameters[at].Name, _parameters[at].Value);
             if (problem is not null)

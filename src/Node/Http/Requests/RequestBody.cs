@@ -25,9 +25,14 @@ internal static class RequestBody
         if (call.Request.Headers.ContentEncoding is { Count: > 0 } encoding && encoding != "identity")
         {
             // The encoding is not stored, so a later reader would not know to decode the value.
-            return (new Problem(
-                ProblemCode.UnsupportedMediaType, $"the body is encoded ({encoding}), which is not kept with it: send it as it is, or encoded without saying so",
-                "Content-Encoding"), default);
+            return (
+                new Problem(
+                    ProblemCode.UnsupportedMediaType,
+                    $"the body is encoded ({encoding}), which is not kept with it: send it as it is, or encoded without saying so",
+                    "Content-Encoding"
+                ),
+                default
+            );
         }
 
         if (call.Request.ContentLength > max)
@@ -36,13 +41,16 @@ internal static class RequestBody
         }
 
         var (receipt, body) = await call.Api.Bodies.ReceiveAsync(call.Http, call.BudgetOwner, max, call.Aborted);
-        return (receipt switch
-        {
-            ReceiveStatus.TooLong => TooLarge(call, max),
-            ReceiveStatus.NoRoom => OutOfMemory(),
-            ReceiveStatus.Stalled => Stalled(call.Api.Bodies.MaxStall),
-            _ => null,
-        }, body);
+        return (
+            receipt switch
+            {
+                ReceiveStatus.TooLong => TooLarge(call, max),
+                ReceiveStatus.NoRoom => OutOfMemory(),
+                ReceiveStatus.Stalled => Stalled(call.Api.Bodies.MaxStall),
+                _ => null,
+            },
+            body
+        );
     }
 
     /// <summary>Reads a JSON body in any encoding that an editor or a shell may use, and returns it as UTF-8.</summary>
@@ -60,7 +68,9 @@ internal static class RequestBody
         call.Request.BodyReader.AdvanceTo(read.End);
         var text = TextFile.Utf8(body);
         body = text.Length == body.Length ? body : text.ToArray();
-        return call.Api.Bodies.TryReserveToParse(call.Http, call.BudgetOwner, body) ? (null, body) : (OutOfMemory(), []);
+        return call.Api.Bodies.TryReserveToParse(call.Http, call.BudgetOwner, body)
+            ? (null, body)
+            : (OutOfMemory(), []);
     }
 
     /// <summary>
@@ -73,9 +83,11 @@ internal static class RequestBody
             : OutOfMemory();
 
     private static Problem OutOfMemory() =>
-        new(ProblemCode.Overloaded,
+        new(
+            ProblemCode.Overloaded,
             "the bodies of open requests take all the memory that the node has for them, or for this caller; "
-            + "nothing was done")
+                + "nothing was done"
+        )
         {
             Retryable = true,
         };
@@ -86,8 +98,10 @@ internal static class RequestBody
             Retryable = true,
         };
 
-    private static Problem TooLarge(Call call, int max) => new(
-        ProblemCode.TooLarge,
-        $"the body has more than {max} bytes{(max == call.Api.Options.MaxValue ? " (--max-value)" : "")}",
-        "body");
+    private static Problem TooLarge(Call call, int max) =>
+        new(
+            ProblemCode.TooLarge,
+            $"the body has more than {max} bytes{(max == call.Api.Options.MaxValue ? " (--max-value)" : "")}",
+            "body"
+        );
 }

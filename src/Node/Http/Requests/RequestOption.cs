@@ -88,12 +88,16 @@ internal static class RequestOptionNames
 
     /// <summary>The headers that a client may send, as the API spells them.</summary>
     public static readonly string[] ClientHeaders =
-        [.. Headers.Where(header => header.Value < RequestOption.ForwardedBy).Select(header => header.Key).Order(
-            StringComparer.Ordinal)];
+    [
+        .. Headers
+            .Where(header => header.Value < RequestOption.ForwardedBy)
+            .Select(header => header.Key)
+            .Order(StringComparer.Ordinal),
+    ];
 
     /// <summary>By the name of the query parameter: the header's, in lower case and without <c>Raft-</c>.</summary>
-    public static readonly FrozenDictionary<string, (RequestOption Term, string Header)> Parameters = ClientHeaders
-        .ToFrozenDictionary(ParameterOf, header => (Headers[header], header));
+    public static readonly FrozenDictionary<string, (RequestOption Term, string Header)> Parameters =
+        ClientHeaders.ToFrozenDictionary(ParameterOf, header => (Headers[header], header));
 
     /// <summary>The query parameter that is equivalent to a header.</summary>
     public static string ParameterOf(string header)

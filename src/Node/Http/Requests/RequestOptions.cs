@@ -20,11 +20,11 @@ internal sealed class RequestOptions : CallerOptions
     private readonly SessionHistory _history;
     private uint _specified;
 
-    private RequestOptions(SessionHistory history, TimeSpan wait) 
-{
-_history = history;
-Wait = wait;
-}
+    private RequestOptions(SessionHistory history, TimeSpan wait)
+    {
+        _history = history;
+        Wait = wait;
+    }
 
     /// <summary>The session token that came with the request; one of revision 0 for none.</summary>
     public SessionToken Session { get; private set; }
@@ -46,8 +46,12 @@ Wait = wait;
     /// <param name="options">The parsed options.</param>
     /// <returns>The error; null if the options are valid.</returns>
     public static Problem? Read(
-        IHeaderDictionary headers, QueryParameters query, SessionHistory history, TimeSpan wait,
-        out RequestOptions options)
+        IHeaderDictionary headers,
+        QueryParameters query,
+        SessionHistory history,
+        TimeSpan wait,
+        out RequestOptions options
+    )
     {
         options = new RequestOptions(history, wait);
         foreach (var (name, values) in headers)
@@ -63,7 +67,9 @@ Wait = wait;
             {
                 // A misspelt option must not be silently ignored.
                 return Problem.Malformed(
-                    name, $"{name} is no header of this API{NearestName.Hint(name, RequestOptionNames.ClientHeaders)}");
+                    name,
+                    $"{name} is no header of this API{NearestName.Hint(name, RequestOptionNames.ClientHeaders)}"
+                );
             }
         }
 
@@ -82,15 +88,21 @@ Wait = wait;
         return option switch
         {
             RequestOption.OfAnswers => null,
-            RequestOption.IfMatch or RequestOption.IfNoneMatch or RequestOption.Fence =>
-                Set(option, name, string.Join(',', values.ToArray())),
+            RequestOption.IfMatch or RequestOption.IfNoneMatch or RequestOption.Fence => Set(
+                option,
+                name,
+                string.Join(',', values.ToArray())
+            ),
             _ => Problem.Malformed(name, $"{name} is specified twice"),
         };
     }
 
     private (bool Known, Problem? Problem) SetParameter(string name, string value)
     {
-        if (!RequestOptionNames.Parameters.TryGetValue(name, out var parameter) || IsLockParameter(parameter.Term, value))
+        if (
+            !RequestOptionNames.Parameters.TryGetValue(name, out var parameter)
+            || IsLockParameter(parameter.Term, value)
+        )
         {
             return (false, null);
         }
@@ -106,9 +118,12 @@ Wait = wait;
         }
 
         // A forwarding node puts the remaining wait into the header, which then overrides the parameter.
-        return (true, IsForwarded
-            ? null
-            : Problem.Malformed(name, $"{name} is specified twice: as a parameter and as {parameter.Header}"));
+        return (
+            true,
+            IsForwarded
+                ? null
+                : Problem.Malformed(name, $"{name} is specified twice: as a parameter and as {parameter.Header}")
+        );
     }
 
     /// <summary>
@@ -172,8 +187,10 @@ Wait = wait;
         From = value.Split(' ') switch
         {
             [var site] => new SendingSite(site, null),
-            [var site, { Length: 32 } hash] when hash.All(char.IsAsciiHexDigit) =>
-                new SendingSite(site, StateMachine.Hash128.Read(Convert.FromHexString(hash))),
+            [var site, { Length: 32 } hash] when hash.All(char.IsAsciiHexDigit) => new SendingSite(
+                site,
+                StateMachine.Hash128.Read(Convert.FromHexString(hash))
+            ),
             _ => null,
         };
         return From is not null && NodeName.IsValid(From.Site)
@@ -246,7 +263,10 @@ Wait = wait;
     {
         var problem = FenceList.Read(name, value, out var fences);
         Fences = Fences.AddRange(fences);
-        return problem ?? (Fences.Length <= MaxFences ? null : Problem.Malformed(name, $"{name} names more than {MaxFences} locks"));
+        return problem
+            ?? (
+                Fences.Length <= MaxFences ? null : Problem.Malformed(name, $"{name} names more than {MaxFences} locks")
+            );
     }
 
     private Problem? SetIdempotencyKey(string name, string value)
@@ -275,16 +295,23 @@ Wait = wait;
     {
         if (IfMatch is not null && IfNoneMatch is not null)
         {
-            return Problem.Malformed(HeaderNames.IfNoneMatch, "If-Match and If-None-Match are both specified: one condition at a time");
+            return Problem.Malformed(
+                HeaderNames.IfNoneMatch,
+                "If-Match and If-None-Match are both specified: one condition at a time"
+            );
         }
 
         var bounded = (_specified & (1u << (int)RequestOption.MaxStaleness)) != 0;
         return (Consistency, bounded) switch
         {
-            (ReadConsistency.Bounded, false) =>
-                Problem.Malformed(HeaderNames.MaxStaleness, "a bounded read needs Raft-Max-Staleness: how far behind it may be"),
-            (ReadConsistency.Session or ReadConsistency.Local, true) =>
-                Problem.Malformed(HeaderNames.MaxStaleness, "Raft-Max-Staleness goes with Raft-Consistency: bounded"),
+            (ReadConsistency.Bounded, false) => Problem.Malformed(
+                HeaderNames.MaxStaleness,
+                "a bounded read needs Raft-Max-Staleness: how far behind it may be"
+            ),
+            (ReadConsistency.Session or ReadConsistency.Local, true) => Problem.Malformed(
+                HeaderNames.MaxStaleness,
+                "Raft-Max-Staleness goes with Raft-Consistency: bounded"
+            ),
             _ => null,
         };
     }

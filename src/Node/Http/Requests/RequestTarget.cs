@@ -14,7 +14,10 @@ internal readonly record struct RequestTarget(string Path, string Query)
         if (raw.Length > 0 && raw[0] != '/' && raw.IndexOf("://", StringComparison.Ordinal) is > 0 and var scheme)
         {
             var root = raw.IndexOfAny(['/', '?'], scheme + 3);
-            raw = root < 0 ? "/" : raw[root] == '?' ? "/" + raw[root..] : raw[root..];
+            raw =
+                root < 0 ? "/"
+                : raw[root] == '?' ? "/" + raw[root..]
+                : raw[root..];
         }
 
         // A fragment does not belong in a request, and is not meant as a part of the key.

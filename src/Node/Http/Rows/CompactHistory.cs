@@ -6,8 +6,9 @@ using RaftCluster.Node.Platform.Configuration;
 namespace RaftCluster.Node.Http;
 
 /// <summary>
-/// <c>POST /v1/compact</c> <c>{"revision":N}</c> or <c>{"olderThan":"1h"}</c>: drops the history below a revision, or what is
-/// older by the leader's clock; never current rows. With <c>"raise":true</c> N may be a revision that has not happened yet.
+/// <c>POST /v1/compact</c> <c>{"revision":N}</c> or <c>{"olderThan":"1h"}</c>: drops the history below a revision, or
+/// what is older by the leader's clock; never current rows. With <c>"raise":true</c> N may be a revision that has not
+/// happened yet.
 /// </summary>
 internal static class CompactHistory
 {
@@ -31,11 +32,13 @@ internal static class CompactHistory
             var revision = 0L;
             TimeSpan? age = null;
             var raises = false;
-var isForced = false;
+            var isForced = false;
             problem ??= Read(request!.Json, out revision, out age, out raises, out isForced);
-            await (problem is not null
-                ? call.RejectAsync(problem)
-                : WritePath.RunAsync(call, new HistoryCompaction(revision, age, raises, isForced), request!.Body));
+            await (
+                problem is not null
+                    ? call.RejectAsync(problem)
+                    : WritePath.RunAsync(call, new HistoryCompaction(revision, age, raises, isForced), request!.Body)
+            );
         }
     }
 
@@ -47,15 +50,24 @@ var isForced = false;
         call.SetHeaders(StatusCodes.Status200OK, compacted.Revision);
         var heldBy = compacted.HeldBy.Count > 0 ? compacted.HeldBy : null;
         return ResponseJson.EndAsync(
-            call, new(compacted.Revision, compacted.OldestRevision, heldBy), ResponseJson.Default.CompactedBody);
+            call,
+            new(compacted.Revision, compacted.OldestRevision, heldBy),
+            ResponseJson.Default.CompactedBody
+        );
     }
 
-    private static Problem? CheckOptions(RequestOptions options) => options.Condition is { } header
-        ? Problem.Malformed(header, $"{header} is about one row; history has no entity tag")
-        : null;
+    private static Problem? CheckOptions(RequestOptions options) =>
+        options.Condition is { } header
+            ? Problem.Malformed(header, $"{header} is about one row; history has no entity tag")
+            : null;
 
     private static Problem? Read(
-        JsonElement json, out long revision, out TimeSpan? age, out bool raises, out bool isForced)
+        JsonElement json,
+        out long revision,
+        out TimeSpan? age,
+        out bool raises,
+        out bool isForced
+    )
     {
         var reader = new ObjectReader(json, inTextOrder: true);
         revision = reader.Integer(Member, 1, long.MaxValue) ?? 0;
@@ -77,6 +89,8 @@ internal sealed record CompactedBody(
     long Revision,
     [Described(
         "The oldest revision that can be read: the one requested, or a later one if history was dropped further "
-        + "before.")]
-    long OldestRevision,
-    [Described("The subscriptions that still need older history: it stopped there.")] IReadOnlyList<string>? HeldBy);
+            + "before."
+    )]
+        long OldestRevision,
+    [Described("The subscriptions that still need older history: it stopped there.")] IReadOnlyList<string>? HeldBy
+);

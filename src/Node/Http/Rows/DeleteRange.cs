@@ -18,7 +18,10 @@ internal static class DeleteRange
         problem ??= (prefix, all) switch
         {
             (null or [], false) => Problem.Malformed("prefix", "prefix is empty: to remove every row, say all=true"),
-            ({ Length: > 0 }, true) => Problem.Malformed("all", "all and a prefix are both specified: which rows are meant?"),
+            ({ Length: > 0 }, true) => Problem.Malformed(
+                "all",
+                "all and a prefix are both specified: which rows are meant?"
+            ),
             _ => null,
         };
         problem ??= call.Options.Condition is { } header

@@ -19,7 +19,17 @@ internal static class RangeParameters
 
     /// <summary>The parameters of a request for a range.</summary>
     public static readonly string[] Parameters =
-        ["prefix", "start", "end", "limit", "after", "keys", "count", "order", "rev"];
+    [
+        "prefix",
+        "start",
+        "end",
+        "limit",
+        "after",
+        "keys",
+        "count",
+        "order",
+        "rev",
+    ];
 
     /// <summary>The parameters of a request for a range of rows that have columns.</summary>
     public static readonly string[] ParametersOfTables = [.. Parameters, "where"];
@@ -37,13 +47,14 @@ internal static class RangeParameters
     {
         range = new RangeQuery();
         var keys = false;
-var count = false;
-var descending = false;
+        var count = false;
+        var descending = false;
         long? revision = null;
         int? limit = null;
         PageToken? after = null;
         ImmutableArray<Where> filters = [];
-        var problem = ReadRange(in query, table, out var keyRange)
+        var problem =
+            ReadRange(in query, table, out var keyRange)
             ?? query.TakeFlag("keys", out keys)
             ?? query.TakeFlag("count", out count)
             ?? ReadOrder(in query, out descending)
@@ -77,7 +88,10 @@ var descending = false;
             Hash = HashOf(table, filters, keyRange, keys, descending, revision, history),
         };
         return after is { } page && (page.Query != range.Hash || (!page.IsShortened && !range.Contains(page.Key.Span)))
-            ? Problem.Malformed("after", "after is a page token of another query: repeat the query it came from, limit aside")
+            ? Problem.Malformed(
+                "after",
+                "after is a page token of another query: repeat the query it came from, limit aside"
+            )
             : null;
     }
 
@@ -87,7 +101,8 @@ var descending = false;
         range = KeyRange.All;
         byte[]? start = null;
         byte[]? end = null;
-        var problem = query.TakeBound("prefix", out var prefix, table)
+        var problem =
+            query.TakeBound("prefix", out var prefix, table)
             ?? query.TakeBound("start", out start, table)
             ?? query.TakeBound("end", out end, table);
         if (problem is not null)
@@ -113,7 +128,9 @@ var descending = false;
     {
         var order = query.Take("order");
         descending = order == "desc";
-        return order is null or "asc" or "desc" ? null : Problem.Malformed("order", $"order is asc or desc, not '{order}'");
+        return order is null or "asc" or "desc"
+            ? null
+            : Problem.Malformed("order", $"order is asc or desc, not '{order}'");
     }
 
     private static Problem? ReadLimit(in QueryParameters query, out int? limit)
@@ -125,7 +142,9 @@ var descending = false;
         }
 
         limit = (int?)Numbers.Read(text, 1, MaxPageSize);
-        return limit is null ? Problem.Malformed("limit", $"limit is an integer from 1 to {MaxPageSize}, not '{text}'") : null;
+        return limit is null
+            ? Problem.Malformed("limit", $"limit is an integer from 1 to {MaxPageSize}, not '{text}'")
+            : null;
     }
 
     private static Problem? ReadAfter(in QueryParameters query, out PageToken? after)
@@ -138,7 +157,9 @@ var descending = false;
 
         var isValid = PageToken.TryParse(text, out var token);
         after = token;
-        return isValid ? null : Problem.Malformed("after", "after holds no page token: send back the 'next' of a response");
+        return isValid
+            ? null
+            : Problem.Malformed("after", "after holds no page token: send back the 'next' of a response");
     }
 
     private static Problem? ReadFilters(in QueryParameters query, string table, out ImmutableArray<Where> filters)
@@ -161,11 +182,20 @@ var descending = false;
         }
 
         filters = read.DrainToImmutable();
-        return filters.Length <= MaxFilters ? null : Problem.Malformed("where", $"where is specified more than {MaxFilters} times");
+        return filters.Length <= MaxFilters
+            ? null
+            : Problem.Malformed("where", $"where is specified more than {MaxFilters} times");
     }
 
     private static ulong HashOf(
-        string table, ImmutableArray<Where> filters, KeyRange range, bool keys, bool descending, long? revision, History history)
+        string table,
+        ImmutableArray<Where> filters,
+        KeyRange range,
+        bool keys,
+        bool descending,
+        long? revision,
+        History history
+    )
     {
         var hash = new XxHash3();
         if (table != TableNames.KeyValue)
@@ -175,13 +205,24 @@ var descending = false;
 
         foreach (var where in filters)
         {
-            hash.Append(Encoding.UTF8.GetBytes(string.Create(
-                CultureInfo.InvariantCulture, $"{where.Column.Length}/{where.Text.Length}/{where.Comparison}/{where.Column}{where.Text}")));
+            hash.Append(
+                Encoding.UTF8.GetBytes(
+                    string.Create(
+                        CultureInfo.InvariantCulture,
+                        $"{where.Column.Length}/{where.Text.Length}/{where.Comparison}/{where.Column}{where.Text}"
+                    )
+                )
+            );
         }
 
-        hash.Append(Encoding.ASCII.GetBytes(string.Create(
-            CultureInfo.InvariantCulture,
-            $"{history.ClusterId:x16}/{history.Epoch}/{keys}/{descending}/{revision}/{range.Start.Length}/")));
+        hash.Append(
+            Encoding.ASCII.GetBytes(
+                string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"{history.ClusterId:x16}/{history.Epoch}/{keys}/{descending}/{revision}/{range.Start.Length}/"
+                )
+            )
+        );
         hash.Append(range.Start.Span);
         hash.Append(range.End.Span);
         return hash.GetCurrentHashAsUInt64();

@@ -19,11 +19,14 @@ internal sealed class ReadRange(RangeQuery rangeQuery) : RowsRead
             : null;
         return problem is not null
             ? call.RejectAsync(problem)
-            : ReadPath.RunAsync(call, new ReadRange(query)
-            {
-                Revision = query.After?.Revision ?? query.Revision,
-                RevisionField = query.After is null ? "rev" : "after",
-            });
+            : ReadPath.RunAsync(
+                call,
+                new ReadRange(query)
+                {
+                    Revision = query.After?.Revision ?? query.Revision,
+                    RevisionField = query.After is null ? "rev" : "after",
+                }
+            );
     }
 
     /// <inheritdoc/>
@@ -57,7 +60,9 @@ internal sealed class ReadRange(RangeQuery rangeQuery) : RowsRead
             return CountAsync(call, scan, view, revision);
         }
 
-        var lines = call.Request.Headers.Accept.ToString().Contains("application/x-ndjson", StringComparison.OrdinalIgnoreCase);
+        var lines = call
+            .Request.Headers.Accept.ToString()
+            .Contains("application/x-ndjson", StringComparison.OrdinalIgnoreCase);
         call.Response.ContentType = lines ? "application/x-ndjson" : "application/json";
         if (call.IsHead)
         {

@@ -89,7 +89,13 @@ internal sealed class ReadRow(string table, byte[] key) : RowsRead
     private static void WriteResponse(Call call, Row row, Table table, long revision)
     {
         // Rows are formatted by their table's newest definition, so a client's copy from before that may differ.
-        var isUnchanged = Conditional.SetHeaders(call, row.Revision, row.Version, revision, mayBeUnchanged: table.IsOpaque || table.Revision <= row.Revision);
+        var isUnchanged = Conditional.SetHeaders(
+            call,
+            row.Revision,
+            row.Version,
+            revision,
+            mayBeUnchanged: table.IsOpaque || table.Revision <= row.Revision
+        );
         if (isUnchanged)
         {
             return;
@@ -97,7 +103,8 @@ internal sealed class ReadRow(string table, byte[] key) : RowsRead
 
         var value = new RowForm(table) { HidesPasswords = RequestAccess.HidesPasswords(call, table.Name) }.ValueOf(row);
         var headers = call.Response.Headers;
-        headers.ContentType = row.ContentType is { } type && MediaTypes.Check(type) is null ? type : "application/octet-stream";
+        headers.ContentType =
+            row.ContentType is { } type && MediaTypes.Check(type) is null ? type : "application/octet-stream";
         headers.ContentLength = value.Length;
         // The value is arbitrary content from a client: a browser must neither guess its type nor run it in our origin.
         headers.XContentTypeOptions = "nosniff";

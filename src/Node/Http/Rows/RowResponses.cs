@@ -18,13 +18,19 @@ internal static class RowResponses
         SetWritten(call, revision, version, existed);
         // Most requests end here, so no string is made. Three numbers of 19 digits fit.
         Span<byte> body = stackalloc byte[96];
-        _ = Utf8.TryWrite(body, CultureInfo.InvariantCulture, $"{{\"revision\":{revision},\"version\":{version}{Lease(lease)}}}", out var length);
+        _ = Utf8.TryWrite(
+            body,
+            CultureInfo.InvariantCulture,
+            $"{{\"revision\":{revision},\"version\":{version}{Lease(lease)}}}",
+            out var length
+        );
         call.Response.ContentType = "application/json";
         return call.EndAsync(body[..length]);
     }
 
     /// <summary>The JSON member that names a lease; empty for none.</summary>
-    public static string Lease(long lease) => lease == 0 ? "" : string.Create(CultureInfo.InvariantCulture, $",\"lease\":{lease}");
+    public static string Lease(long lease) =>
+        lease == 0 ? "" : string.Create(CultureInfo.InvariantCulture, $",\"lease\":{lease}");
 
     /// <summary>Responds that a row was removed.</summary>
     public static ValueTask DeletedAsync(Call call, long revision)

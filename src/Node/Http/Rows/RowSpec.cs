@@ -12,200 +12,290 @@ namespace RaftCluster.Node.Http;
 internal static class RowSpec
 {
     private static readonly Parameter _key = InPath(
-        "key",
-        Text.AtLeast(1),
-        $"1 to {FieldLimits.MaximumKeyLength:N0} bytes of UTF-8, of kv any bytes that the address has space "
-        + "for: the percent-decoded rest of the path, taken from the request as it was sent. It may hold "
-        + "slashes (%2F and / mean the same key) and dot segments (nothing is normalised); NUL can't be sent.")
+            "key",
+            Text.AtLeast(1),
+            $"1 to {FieldLimits.MaximumKeyLength:N0} bytes of UTF-8, of kv any bytes that the address has space "
+                + "for: the percent-decoded rest of the path, taken from the request as it was sent. It may hold "
+                + "slashes (%2F and / mean the same key) and dot segments (nothing is normalised); NUL can't be sent."
+        )
         .SharedAs("Key");
 
     private static readonly Parameter _ttl = InQuery(
         "ttl",
         Period,
         "Puts the row on a lease made for it, of 100ms to 365d, whose id the response contains: without PUT "
-        + "/v1/leases/{id} the row goes when that time has passed. It also goes, as a lease, with its last row.");
+            + "/v1/leases/{id} the row goes when that time has passed. It also goes, as a lease, with its last row."
+    );
 
     private static readonly Parameter _onLease = InQuery(
-        "lease",
-        Long,
-        "Puts the row on a lease that is there: it goes when the lease ends. 404 lease-absent when "
-        + $"there is no such lease; 409 lease-full when it has {LeaseRecord.MaximumRows:N0} rows already.")
+            "lease",
+            Long,
+            "Puts the row on a lease that is there: it goes when the lease ends. 404 lease-absent when "
+                + $"there is no such lease; 409 lease-full when it has {LeaseRecord.MaximumRows:N0} rows already."
+        )
         .Causing(LeaseAbsent, LeaseFull);
 
     private static readonly Parameter _import = InQuery(
         "import",
         Bool,
         "The row comes from an export. It may have up to 5 MiB, whatever --max-value is, and in a table whose keys "
-        + "are revisions it may have a past revision as its key.");
+            + "are revisions it may have a past revision as its key."
+    );
 
-    private static readonly Parameter _tableTtl =
-        _ttl with
-        {
-            Description =
-                $"{_ttl.Description} In a table without a leader the row expires by itself, after up to 365d, or "
-                + $"never.",
-        };
-
-    private static readonly Schema _posted = Named("Posted", ObjectOf(
-        Required("revision", Long),
-        Required("version", Long),
-        Required("key", Text),
-        Optional("lease", Long),
-        CommonSpec.Created,
-        CommonSpec.Expires));
-
-    private static readonly Schema _step = Named("RowStep", ObjectOf(
-        Required("op", Words(Api.RowSteps.Names)),
-        Optional("column", Text, "Of add a sum column; of addElement and removeElement a set column."),
-        Optional("by", Number, "The amount of add; 1 when absent."),
-        Optional("value", Any, "The element, or the object that patch merges into the row."))
-        .Closed());
-
-    public static EndpointSpec Get() => new("getRow", "Reads one value.")
-    {
-        Parameters = [_key, CommonSpec.Revision, .. RequestHeaders.OfReads, .. RequestHeaders.Conditions],
-        Responses =
-        [
-            new(
-                200,
-                "The value, as it came, with the content type it came with (application/octet-stream when it came without). "
-                + "Cross-site scripting is kept out by Content-Security-Policy: sandbox and X-Content-Type-Options: nosniff.",
-                Body.Of(Any, "*/*"),
-                ETag, WriteCount, OnLease, TimeLeft),
-            CommonSpec.NotModified,
-        ],
-        Problems = [Absent],
-    };
-
-    public static EndpointSpec Put() => new("putRow", "Writes one value.")
-    {
-        Parameters = [_key, .. RequestHeaders.Conditions, .. RequestHeaders.OfWrites, _ttl, _onLease, _import],
-        Body = Body.Of(Any, "*/*") with
-        {
-            IsOptional = true,
-            Description = $"The value, as it is to be stored, with its content type (at most {FieldLimits.MaximumContentTypeLength} bytes).",
-        },
-        Responses =
-        [
-            new(201, "The row is new.", Body.Json(CommonSpec.Written), ETag, WriteCount, Replayed),
-            new(200, "The row was replaced.", Body.Json(CommonSpec.Written), ETag, WriteCount, Replayed),
-            CommonSpec.Accepted,
-        ],
-        Problems = [NotSupported, DiskFull, QuotaExceeded],
-    };
-
-    public static EndpointSpec Delete() => new("deleteRow", "Removes one row.")
-    {
-        Parameters = [_key, .. RequestHeaders.Conditions, .. RequestHeaders.OfWrites],
-        Responses = [new(200, "The row was removed.", Body.Json(CommonSpec.DeletedRow), Replayed), CommonSpec.Accepted],
-        Problems = [Absent, NotSupported, DiskFull],
-    };
-
-    public static EndpointSpec GetInTable() => new("getTableRow", "Reads one row, as its table says; of kv, its value as it came.")
-    {
-        Parameters =
-        [
-            CommonSpec.TableName, _key, CommonSpec.Revision, .. RequestHeaders.OfReads, .. RequestHeaders.Conditions, RequestHeaders.R,
-            RequestHeaders.Sloppy,
-            InQuery(
-                "conflicts",
-                Bool,
-                "Of a shared table, or of one without a leader: shows all versions of the "
-                + "row, the newest first, with the context of a write that replaces them."),
-            RequestHeaders.Site, CommonSpec.N,
-        ],
-        Responses =
-        [
-            new(
-                200,
-                "The row. With conflicts=true the object has context and versions instead, as an item of OpenConflicts has.",
-                Body.Json(AnyObject),
-                ETag, WriteCount, Context, OpenVersions, OnLease, TimeLeft),
-            CommonSpec.NotModified,
-        ],
-        Problems = [TableAbsent, Absent],
-    };
-
-    public static EndpointSpec PostInTable() => new("postTableRow", "Makes a row and its key.")
-    {
-        Parameters =
-        [
-            CommonSpec.TableName, .. RequestHeaders.OfWrites, _tableTtl, _onLease, RequestHeaders.Site, RequestHeaders.W,
-            RequestHeaders.Sloppy, CommonSpec.N,
-        ],
-        Body = Body.Json(AnyObject),
-        Responses =
-        [
-            new(
-                201,
-                "The row, under the key that was made for it: the revision, or a UUID (version 7).",
-                Body.Json(_posted),
-                ETag, WriteCount, Location, Replayed, Copies, Context),
-            AcceptedOr(_posted, Location),
-        ],
-        Problems = [TableAbsent, Conflict, DiskFull, QuotaExceeded],
-    };
-
-    public static EndpointSpec PutInTable() => new("putTableRow", "Writes one row: every column, defaults settled by the leader.")
-    {
-        Description = "A column that is wrong, unknown or missing is 400 and named.",
-        Parameters =
-        [
-            CommonSpec.TableName, _key, .. RequestHeaders.Conditions, .. RequestHeaders.OfWrites, _tableTtl, _onLease, RequestHeaders.W,
-            RequestHeaders.Sloppy, RequestHeaders.Resolve, RequestHeaders.Site, CommonSpec.N, _import,
-        ],
-        Body = Body.Json(AnyObject),
-        Responses =
-        [
-            new(201, "The row is new.", Body.Json(CommonSpec.Written), ETag, WriteCount, Replayed, Copies, Context),
-            new(200, "The row was replaced.", Body.Json(CommonSpec.Written), ETag, WriteCount, Replayed, Copies,
-                Context, OpenVersions),
-            AcceptedOr(CommonSpec.Written),
-        ],
-        Problems = [TableAbsent, Absent, Conflict, TableConflict, DiskFull, QuotaExceeded],
-    };
-
-    public static EndpointSpec PatchInTable() => new("patchTableRow", "Merges JSON into a row (RFC 7396).")
+    private static readonly Parameter _tableTtl = _ttl with
     {
         Description =
-            "The media type must be specified. A merged row without a leader also takes a list of steps, which happen "
-            + "together. "
-            + "Without a body it moves the expiry of a row without a leader, and writes no value.",
-        Parameters =
-        [
-            CommonSpec.TableName, _key, .. RequestHeaders.Conditions, .. RequestHeaders.OfWrites, RequestHeaders.Site,
-            InQuery("ttl", Text,
-                "Of a table without a leader: how long the row lives from now on, up to 365d, or never."),
-            RequestHeaders.W, RequestHeaders.Sloppy, CommonSpec.N,
-        ],
-        Body = Body.Of(OneOf(AnyObject, ArrayOf(_step)), JsonRequest.PatchTypes),
-        Responses =
-        [
-            new(200, "The row was changed.", Body.Json(CommonSpec.Written), ETag, WriteCount, Replayed, Copies),
-            new(201, "The steps made the row.", Body.Json(CommonSpec.Written), ETag, WriteCount, Copies),
-            AcceptedOr(CommonSpec.Written),
-        ],
-        Problems = [TableAbsent, Absent, Conflict, ConflictOpen, DiskFull, QuotaExceeded, NotSupported],
+            $"{_ttl.Description} In a table without a leader the row expires by itself, after up to 365d, or "
+            + $"never.",
     };
 
-    public static EndpointSpec DeleteInTable() => new("deleteTableRow", "Removes one row.")
-    {
-        Parameters =
-        [
-            CommonSpec.TableName, _key, .. RequestHeaders.Conditions, .. RequestHeaders.OfWrites, RequestHeaders.W, RequestHeaders.Sloppy,
-            RequestHeaders.Resolve, RequestHeaders.Site, CommonSpec.N,
-        ],
-        Responses =
-        [
-            new(200, "The row was removed.", Body.Json(CommonSpec.DeletedTableRow), Replayed, Copies),
-            AcceptedOr(CommonSpec.DeletedTableRow),
-        ],
-        Problems = [TableAbsent, Absent, TableConflict, DiskFull],
-    };
+    private static readonly Schema _posted = Named(
+        "Posted",
+        ObjectOf(
+            Required("revision", Long),
+            Required("version", Long),
+            Required("key", Text),
+            Optional("lease", Long),
+            CommonSpec.Created,
+            CommonSpec.Expires
+        )
+    );
 
-    private static Response AcceptedOr(Schema sloppy, params Header[] headers) => new(
-        202,
-        $"{CommonSpec.Accepted.Description} Or Raft-Sloppy: fewer replicas have the write than were requested.",
-        Body.Json(OneOf(CommonSpec.Acceptance, sloppy)),
-        [.. CommonSpec.Accepted.Headers, ETag, WriteCount, Copies, StandIns, Context, .. headers]);
+    private static readonly Schema _step = Named(
+        "RowStep",
+        ObjectOf(
+                Required("op", Words(Api.RowSteps.Names)),
+                Optional("column", Text, "Of add a sum column; of addElement and removeElement a set column."),
+                Optional("by", Number, "The amount of add; 1 when absent."),
+                Optional("value", Any, "The element, or the object that patch merges into the row.")
+            )
+            .Closed()
+    );
+
+    public static EndpointSpec Get() =>
+        new("getRow", "Reads one value.")
+        {
+            Parameters = [_key, CommonSpec.Revision, .. RequestHeaders.OfReads, .. RequestHeaders.Conditions],
+            Responses =
+            [
+                new(
+                    200,
+                    "The value, as it came, with the content type it came with (application/octet-stream when it came without). "
+                        + "Cross-site scripting is kept out by Content-Security-Policy: sandbox and X-Content-Type-Options: nosniff.",
+                    Body.Of(Any, "*/*"),
+                    ETag,
+                    WriteCount,
+                    OnLease,
+                    TimeLeft
+                ),
+                CommonSpec.NotModified,
+            ],
+            Problems = [Absent],
+        };
+
+    public static EndpointSpec Put() =>
+        new("putRow", "Writes one value.")
+        {
+            Parameters = [_key, .. RequestHeaders.Conditions, .. RequestHeaders.OfWrites, _ttl, _onLease, _import],
+            Body = Body.Of(Any, "*/*") with
+            {
+                IsOptional = true,
+                Description =
+                    $"The value, as it is to be stored, with its content type (at most {FieldLimits.MaximumContentTypeLength} bytes).",
+            },
+            Responses =
+            [
+                new(201, "The row is new.", Body.Json(CommonSpec.Written), ETag, WriteCount, Replayed),
+                new(200, "The row was replaced.", Body.Json(CommonSpec.Written), ETag, WriteCount, Replayed),
+                CommonSpec.Accepted,
+            ],
+            Problems = [NotSupported, DiskFull, QuotaExceeded],
+        };
+
+    public static EndpointSpec Delete() =>
+        new("deleteRow", "Removes one row.")
+        {
+            Parameters = [_key, .. RequestHeaders.Conditions, .. RequestHeaders.OfWrites],
+            Responses =
+            [
+                new(200, "The row was removed.", Body.Json(CommonSpec.DeletedRow), Replayed),
+                CommonSpec.Accepted,
+            ],
+            Problems = [Absent, NotSupported, DiskFull],
+        };
+
+    public static EndpointSpec GetInTable() =>
+        new("getTableRow", "Reads one row, as its table says; of kv, its value as it came.")
+        {
+            Parameters =
+            [
+                CommonSpec.TableName,
+                _key,
+                CommonSpec.Revision,
+                .. RequestHeaders.OfReads,
+                .. RequestHeaders.Conditions,
+                RequestHeaders.R,
+                RequestHeaders.Sloppy,
+                InQuery(
+                    "conflicts",
+                    Bool,
+                    "Of a shared table, or of one without a leader: shows all versions of the "
+                        + "row, the newest first, with the context of a write that replaces them."
+                ),
+                RequestHeaders.Site,
+                CommonSpec.N,
+            ],
+            Responses =
+            [
+                new(
+                    200,
+                    "The row. With conflicts=true the object has context and versions instead, as an item of OpenConflicts has.",
+                    Body.Json(AnyObject),
+                    ETag,
+                    WriteCount,
+                    Context,
+                    OpenVersions,
+                    OnLease,
+                    TimeLeft
+                ),
+                CommonSpec.NotModified,
+            ],
+            Problems = [TableAbsent, Absent],
+        };
+
+    public static EndpointSpec PostInTable() =>
+        new("postTableRow", "Makes a row and its key.")
+        {
+            Parameters =
+            [
+                CommonSpec.TableName,
+                .. RequestHeaders.OfWrites,
+                _tableTtl,
+                _onLease,
+                RequestHeaders.Site,
+                RequestHeaders.W,
+                RequestHeaders.Sloppy,
+                CommonSpec.N,
+            ],
+            Body = Body.Json(AnyObject),
+            Responses =
+            [
+                new(
+                    201,
+                    "The row, under the key that was made for it: the revision, or a UUID (version 7).",
+                    Body.Json(_posted),
+                    ETag,
+                    WriteCount,
+                    Location,
+                    Replayed,
+                    Copies,
+                    Context
+                ),
+                AcceptedOr(_posted, Location),
+            ],
+            Problems = [TableAbsent, Conflict, DiskFull, QuotaExceeded],
+        };
+
+    public static EndpointSpec PutInTable() =>
+        new("putTableRow", "Writes one row: every column, defaults settled by the leader.")
+        {
+            Description = "A column that is wrong, unknown or missing is 400 and named.",
+            Parameters =
+            [
+                CommonSpec.TableName,
+                _key,
+                .. RequestHeaders.Conditions,
+                .. RequestHeaders.OfWrites,
+                _tableTtl,
+                _onLease,
+                RequestHeaders.W,
+                RequestHeaders.Sloppy,
+                RequestHeaders.Resolve,
+                RequestHeaders.Site,
+                CommonSpec.N,
+                _import,
+            ],
+            Body = Body.Json(AnyObject),
+            Responses =
+            [
+                new(201, "The row is new.", Body.Json(CommonSpec.Written), ETag, WriteCount, Replayed, Copies, Context),
+                new(
+                    200,
+                    "The row was replaced.",
+                    Body.Json(CommonSpec.Written),
+                    ETag,
+                    WriteCount,
+                    Replayed,
+                    Copies,
+                    Context,
+                    OpenVersions
+                ),
+                AcceptedOr(CommonSpec.Written),
+            ],
+            Problems = [TableAbsent, Absent, Conflict, TableConflict, DiskFull, QuotaExceeded],
+        };
+
+    public static EndpointSpec PatchInTable() =>
+        new("patchTableRow", "Merges JSON into a row (RFC 7396).")
+        {
+            Description =
+                "The media type must be specified. A merged row without a leader also takes a list of steps, which happen "
+                + "together. "
+                + "Without a body it moves the expiry of a row without a leader, and writes no value.",
+            Parameters =
+            [
+                CommonSpec.TableName,
+                _key,
+                .. RequestHeaders.Conditions,
+                .. RequestHeaders.OfWrites,
+                RequestHeaders.Site,
+                InQuery(
+                    "ttl",
+                    Text,
+                    "Of a table without a leader: how long the row lives from now on, up to 365d, or never."
+                ),
+                RequestHeaders.W,
+                RequestHeaders.Sloppy,
+                CommonSpec.N,
+            ],
+            Body = Body.Of(OneOf(AnyObject, ArrayOf(_step)), JsonRequest.PatchTypes),
+            Responses =
+            [
+                new(200, "The row was changed.", Body.Json(CommonSpec.Written), ETag, WriteCount, Replayed, Copies),
+                new(201, "The steps made the row.", Body.Json(CommonSpec.Written), ETag, WriteCount, Copies),
+                AcceptedOr(CommonSpec.Written),
+            ],
+            Problems = [TableAbsent, Absent, Conflict, ConflictOpen, DiskFull, QuotaExceeded, NotSupported],
+        };
+
+    public static EndpointSpec DeleteInTable() =>
+        new("deleteTableRow", "Removes one row.")
+        {
+            Parameters =
+            [
+                CommonSpec.TableName,
+                _key,
+                .. RequestHeaders.Conditions,
+                .. RequestHeaders.OfWrites,
+                RequestHeaders.W,
+                RequestHeaders.Sloppy,
+                RequestHeaders.Resolve,
+                RequestHeaders.Site,
+                CommonSpec.N,
+            ],
+            Responses =
+            [
+                new(200, "The row was removed.", Body.Json(CommonSpec.DeletedTableRow), Replayed, Copies),
+                AcceptedOr(CommonSpec.DeletedTableRow),
+            ],
+            Problems = [TableAbsent, Absent, TableConflict, DiskFull],
+        };
+
+    private static Response AcceptedOr(Schema sloppy, params Header[] headers) =>
+        new(
+            202,
+            $"{CommonSpec.Accepted.Description} Or Raft-Sloppy: fewer replicas have the write than were requested.",
+            Body.Json(OneOf(CommonSpec.Acceptance, sloppy)),
+            [.. CommonSpec.Accepted.Headers, ETag, WriteCount, Copies, StandIns, Context, .. headers]
+        );
 }

@@ -9,7 +9,8 @@ namespace RaftCluster.Node.Http;
 internal abstract class RowsRead : GatedRead
 {
     /// <inheritdoc/>
-    public sealed override ValueTask RespondAsync(RequestContext request, IRowReader view) => WriteResponseAsync((Call)request, view);
+    public sealed override ValueTask RespondAsync(RequestContext request, IRowReader view) =>
+        WriteResponseAsync((Call)request, view);
 
     /// <summary>Writes the response from a view that was taken after the gate opened, and disposes the view.</summary>
     public abstract ValueTask WriteResponseAsync(Call call, IRowReader view);

@@ -17,42 +17,44 @@ internal static class WriteRow
         byte[] key = [];
         LeaseChoice lease = default;
         var isImport = false;
-        problem ??= Routes.ReadKey(call, out key)
-            ?? call.Query.TakeFlag("import", out isImport)
-            ?? ReadLease(call, out lease);
+        problem ??=
+            Routes.ReadKey(call, out key) ?? call.Query.TakeFlag("import", out isImport) ?? ReadLease(call, out lease);
         if (problem is not null)
-{
-return call.RejectAsync(problem);
-}
+        {
+            return call.RejectAsync(problem);
+        }
 
-if (TableNames.HasObjects(table))
-{
-return PutJsonAsync(call, table, key, lease, isImport);
-}
+        if (TableNames.HasObjects(table))
+        {
+            return PutJsonAsync(call, table, key, lease, isImport);
+        }
 
-return PutValueAsync(call, table, key, lease, isImport);
+        return PutValueAsync(call, table, key, lease, isImport);
     }
 
     /// <summary>Inserts a row under a generated key: the body is its value.</summary>
     public static ValueTask PostAsync(Call call)
     {
         LeaseChoice lease = default;
-        var problem = TablePath.ReadForWriting(call, out var table)
+        var problem =
+            TablePath.ReadForWriting(call, out var table)
             ?? ReadLease(call, out lease)
-            ?? (call.Options.Condition is { } header
-                ? Problem.Malformed(header, $"{header} is about a row that may be there; this one is new")
-                : null);
+            ?? (
+                call.Options.Condition is { } header
+                    ? Problem.Malformed(header, $"{header} is about a row that may be there; this one is new")
+                    : null
+            );
         if (problem is not null)
-{
-return call.RejectAsync(problem);
-}
+        {
+            return call.RejectAsync(problem);
+        }
 
-if (TableNames.HasObjects(table))
-{
-return PostJsonAsync(call, table, lease);
-}
+        if (TableNames.HasObjects(table))
+        {
+            return PostJsonAsync(call, table, lease);
+        }
 
-return PostValueAsync(call, table, lease);
+        return PostValueAsync(call, table, lease);
     }
 
     /// <summary>Merges the body into a row.</summary>
@@ -65,14 +67,20 @@ return PostValueAsync(call, table, lease);
         if (problem is null)
         {
             (problem, request) = await JsonRequest.ReadAsync(
-                call, call.Api.Options.MaxValue, JsonRequest.PatchTypes, requiresType: true);
+                call,
+                call.Api.Options.MaxValue,
+                JsonRequest.PatchTypes,
+                requiresType: true
+            );
         }
 
         using (request)
         {
-            await (problem is not null
-                ? call.RejectAsync(problem)
-                : WritePath.RunAsync(call, new RowPatch(table, key, request!.Json), request.Body));
+            await (
+                problem is not null
+                    ? call.RejectAsync(problem)
+                    : WritePath.RunAsync(call, new RowPatch(table, key, request!.Json), request.Body)
+            );
         }
     }
 
@@ -107,10 +115,13 @@ return PostValueAsync(call, table, lease);
             await WritePath.RunAsync(call, type == UntypedPut.Form ? new UntypedPut(table, key, Put) : Put(type), copy);
             return;
 
-            Write Put(string? type) => lease != default
-                ? new LeasedPut(table, key, copy, type, lease, call.Options.When)
-                : new RowWrite(
-                    key, EntryCodec.EncodePut(table, key, new ReadOnlySequence<byte>(copy), type, call.Options.When));
+            Write Put(string? type) =>
+                lease != default
+                    ? new LeasedPut(table, key, copy, type, lease, call.Options.When)
+                    : new RowWrite(
+                        key,
+                        EntryCodec.EncodePut(table, key, new ReadOnlySequence<byte>(copy), type, call.Options.When)
+                    );
         }
 
         var length = (int)value.Length;
@@ -118,7 +129,11 @@ return PostValueAsync(call, table, lease);
         call.Request.BodyReader.AdvanceTo(value.End);
 
         // The value is the transaction's tail, so forwarding the request needs no other copy of it.
-        await WritePath.RunAsync(call, new RowWrite(key, transaction), transaction.AsMemory(transaction.Length - length));
+        await WritePath.RunAsync(
+            call,
+            new RowWrite(key, transaction),
+            transaction.AsMemory(transaction.Length - length)
+        );
     }
 
     private static async ValueTask PostValueAsync(Call call, string table, LeaseChoice lease)
@@ -138,13 +153,21 @@ return PostValueAsync(call, table, lease);
     private static async ValueTask PutJsonAsync(Call call, string table, byte[] key, LeaseChoice lease, bool isImport)
     {
         var (problem, request) = await JsonRequest.ReadAsync(
-            call, RowLimits.MaxJsonBody(call, isImport), JsonRequest.Types);
+            call,
+            RowLimits.MaxJsonBody(call, isImport),
+            JsonRequest.Types
+        );
         using (request)
         {
-            await (problem is not null
-                ? call.RejectAsync(problem)
-                : WritePath.RunAsync(
-                    call, new RowPut(table, key, request!.Json, lease) { IsImport = isImport }, request.Body));
+            await (
+                problem is not null
+                    ? call.RejectAsync(problem)
+                    : WritePath.RunAsync(
+                        call,
+                        new RowPut(table, key, request!.Json, lease) { IsImport = isImport },
+                        request.Body
+                    )
+            );
         }
     }
 
@@ -153,22 +176,30 @@ return PostValueAsync(call, table, lease);
         var (problem, request) = await JsonRequest.ReadAsync(call, call.Api.Options.MaxValue, JsonRequest.Types);
         using (request)
         {
-            await (problem is not null
-                ? call.RejectAsync(problem)
-                : WritePath.RunAsync(call, new RowPost(table, request!.Json, lease), request.Body));
+            await (
+                problem is not null
+                    ? call.RejectAsync(problem)
+                    : WritePath.RunAsync(call, new RowPost(table, request!.Json, lease), request.Body)
+            );
         }
     }
 
     private static ValueTask<(Problem? Problem, ReadOnlySequence<byte> Body)> ReadValueAsync(
-        Call call, bool isImport) =>
+        Call call,
+        bool isImport
+    ) =>
         call.Request.ContentType is { Length: > 0 } type && MediaTypes.Check(type) is { } error
             ? new((Problem.Malformed("Content-Type", $"Content-Type {error}"), default))
             : RequestBody.ReadAsync(call, RowLimits.MaxValue(call, isImport));
 
-    private static Problem? RejectTtl(Call call) => !call.Query.Has("ttl") ? null : Problem.Malformed(
-        "ttl",
-        "a PATCH moves the expiry only in a table without a leader: here, keep the row's lease alive, or PUT the row "
-        + "with a ttl");
+    private static Problem? RejectTtl(Call call) =>
+        !call.Query.Has("ttl")
+            ? null
+            : Problem.Malformed(
+                "ttl",
+                "a PATCH moves the expiry only in a table without a leader: here, keep the row's lease alive, or PUT the row "
+                    + "with a ttl"
+            );
 
     private static Problem? ReadLease(Call call, out LeaseChoice lease) =>
         TakeLease(call, out lease) ?? call.Query.RejectUnknown(_leaseParameters);
@@ -181,10 +212,13 @@ return PostValueAsync(call, table, lease);
     {
         lease = default;
         var ttl = call.Query.Take("ttl");
-var id = call.Query.Take("lease");
+        var id = call.Query.Take("lease");
         if (ttl is not null && id is not null)
         {
-            return Problem.Malformed("lease", "ttl and lease are both specified: use either a new lease or an existing one");
+            return Problem.Malformed(
+                "lease",
+                "ttl and lease are both specified: use either a new lease or an existing one"
+            );
         }
 
         if (ttl is not null)
@@ -196,6 +230,8 @@ var id = call.Query.Take("lease");
 
         var number = id is null ? 0 : Numbers.Read(id, 1, long.MaxValue);
         lease = new LeaseChoice(number ?? 0, 0);
-        return number is null ? Problem.Malformed("lease", "lease is not a lease: an integer from 1 is expected") : null;
+        return number is null
+            ? Problem.Malformed("lease", "lease is not a lease: an integer from 1 is expected")
+            : null;
     }
 }

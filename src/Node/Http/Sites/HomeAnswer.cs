@@ -37,11 +37,16 @@ internal sealed record HomeAnswer(int Status, byte[] Body, HomeOutcome Outcome, 
             >= HttpStatusCode.InternalServerError => HomeOutcome.Unavailable,
             _ => HomeOutcome.Other,
         };
-        var tag = outcome == HomeOutcome.Done
-            ? Numbers.Read(response.Headers.ETag?.Tag.Trim('"') ?? "", 1, long.MaxValue)
-            : null;
+        var tag =
+            outcome == HomeOutcome.Done
+                ? Numbers.Read(response.Headers.ETag?.Tag.Trim('"') ?? "", 1, long.MaxValue)
+                : null;
         return new HomeAnswer(
-            (int)response.StatusCode, body, outcome, $"which returns {(int)response.StatusCode} {response.ReasonPhrase}")
+            (int)response.StatusCode,
+            body,
+            outcome,
+            $"which returns {(int)response.StatusCode} {response.ReasonPhrase}"
+        )
         {
             ContentType = type?.ToString(),
             Location = response.Headers.Location?.OriginalString,
@@ -85,15 +90,15 @@ internal sealed record HomeAnswer(int Status, byte[] Body, HomeOutcome Outcome, 
         return this with
         {
             Json = json,
-            WrittenRevision = parts.Max(
-                one => isSingleRow || one.Part.ContainsKey("version") || (bool?)one.Part["deleted"] == true
-                    ? one.Revision
-                    : 0),
+            WrittenRevision = parts.Max(one =>
+                isSingleRow || one.Part.ContainsKey("version") || (bool?)one.Part["deleted"] == true ? one.Revision : 0
+            ),
             GeneratedKey = isSingleRow && (string?)json["key"] is { } key ? Encoding.UTF8.GetBytes(key) : null,
-            IsReplayed = IsReplayed
-                || parts.Exists(
-                    static one => (bool?)one.Part["replayed"] == true
-                        && OutcomeOf(one.Part["problem"]) != HomeOutcome.NotHome),
+            IsReplayed =
+                IsReplayed
+                || parts.Exists(static one =>
+                    (bool?)one.Part["replayed"] == true && OutcomeOf(one.Part["problem"]) != HomeOutcome.NotHome
+                ),
         };
     }
 
@@ -101,19 +106,22 @@ internal sealed record HomeAnswer(int Status, byte[] Body, HomeOutcome Outcome, 
     public HomeReply WithVersionId() =>
         Outcome == HomeOutcome.Done ? this with { Version = (string?)Parse(Body)?["versions"]?[0]?["id"] } : this;
 
-    private static HomeOutcome? OutcomeOf(JsonNode? problem) => (string?)problem?["code"] switch
-    {
-        "not-home" => HomeOutcome.NotHome,
-        "idempotency-key-reused" => HomeOutcome.KeyReused,
-        _ => null,
-    };
+    private static HomeOutcome? OutcomeOf(JsonNode? problem) =>
+        (string?)problem?["code"] switch
+        {
+            "not-home" => HomeOutcome.NotHome,
+            "idempotency-key-reused" => HomeOutcome.KeyReused,
+            _ => null,
+        };
 
     private static JsonObject? Parse(byte[] body)
     {
         try
         {
             return JsonNode.Parse(
-                body, documentOptions: new() { MaxDepth = 2 * Core.Tables.StrictJson.Options.MaxDepth }) as JsonObject;
+                    body,
+                    documentOptions: new() { MaxDepth = 2 * Core.Tables.StrictJson.Options.MaxDepth }
+                ) as JsonObject;
         }
         catch (JsonException)
         {

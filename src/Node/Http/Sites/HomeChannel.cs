@@ -23,12 +23,13 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
     /// The path is built from the key that was checked, because the client's text could name another row once it is
     /// normalized.
     /// </summary>
-    private string Path => row switch
-    {
-        null => call.Target.Path,
-        { Key.Length: 0 } => $"/v1/tables/{row.Table}/rows",
-        _ => $"/v1/tables/{row.Table}/rows/{PercentEncoding.EncodeSegment(row.Key)}",
-    };
+    private string Path =>
+        row switch
+        {
+            null => call.Target.Path,
+            { Key.Length: 0 } => $"/v1/tables/{row.Table}/rows",
+            _ => $"/v1/tables/{row.Table}/rows/{PercentEncoding.EncodeSegment(row.Key)}",
+        };
 
     /// <inheritdoc/>
     public long Lease => row is null ? 0 : EarlyRejection.LeaseNamed(call);
@@ -38,9 +39,10 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
         ExchangeAsync(site, call.Method, Path + Query(lease), HeadersFor(site, when), deadline);
 
     /// <inheritdoc/>
-    public ValueTask<HomeReply> QueryRowAsync(SiteRow site, bool withVersion, Deadline deadline) => withVersion
-        ? ExchangeAsync(site, HttpMethods.Get, $"{Path}?conflicts=true", [], deadline, readsVersion: true)
-        : ExchangeAsync(site, HttpMethods.Head, Path, [], deadline);
+    public ValueTask<HomeReply> QueryRowAsync(SiteRow site, bool withVersion, Deadline deadline) =>
+        withVersion
+            ? ExchangeAsync(site, HttpMethods.Get, $"{Path}?conflicts=true", [], deadline, readsVersion: true)
+            : ExchangeAsync(site, HttpMethods.Head, Path, [], deadline);
 
     /// <inheritdoc/>
     public ValueTask RespondLocallyAsync() => serveLocally();
@@ -63,8 +65,9 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
     {
         var response = (HomeAnswer)reply;
         var json = response.Json!;
-        foreach (var (part, _) in HomeAnswer.ObjectsOf(json).Where(
-            static one => one.Part.ContainsKey("revision")).ToList())
+        foreach (
+            var (part, _) in HomeAnswer.ObjectsOf(json).Where(static one => one.Part.ContainsKey("revision")).ToList()
+        )
         {
             part["revision"] = revision;
             // The lease id belongs to the other cluster.
@@ -88,12 +91,22 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
     /// Whether an option is forwarded unchanged. The others apply only to this cluster, or are set again.
     /// </summary>
     private static bool IsForwarded(RequestOption option) =>
-        option is RequestOption.Durability or RequestOption.Fence or RequestOption.Resolve
-        or RequestOption.W or RequestOption.R or RequestOption.Sloppy;
+        option
+            is RequestOption.Durability
+                or RequestOption.Fence
+                or RequestOption.Resolve
+                or RequestOption.W
+                or RequestOption.R
+                or RequestOption.Sloppy;
 
     private async ValueTask<HomeReply> ExchangeAsync(
-        SiteRow site, string method, string target, List<(string Name, string? Value)> headers, Deadline deadline,
-        bool readsVersion = false)
+        SiteRow site,
+        string method,
+        string target,
+        List<(string Name, string? Value)> headers,
+        Deadline deadline,
+        bool readsVersion = false
+    )
     {
         if (site.IsSuspended)
         {
@@ -106,9 +119,10 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
         foreach (var url in client.AddressesOf(site).TakeWhile(_ => !deadline.IsExpired))
         {
             using var content = new ForwardedBody(body);
-            using var request = new HttpRequestMessage(
-                new HttpMethod(method), SiteClient.At(url, target))
-            { Content = isWrite ? content : null };
+            using var request = new HttpRequestMessage(new HttpMethod(method), SiteClient.At(url, target))
+            {
+                Content = isWrite ? content : null,
+            };
             headers.ForEach(header => request.Headers.TryAddWithoutValidation(header.Name, header.Value));
             // The other site must not forward it back, even if the home has moved.
             request.Headers.TryAddWithoutValidation(HeaderNames.Site, "here");
@@ -121,7 +135,11 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
             try
             {
                 using var response = await client.SendAsync(
-                    site.Name, request, HttpCompletionOption.ResponseContentRead, deadline.Token);
+                    site.Name,
+                    request,
+                    HttpCompletionOption.ResponseContentRead,
+                    deadline.Token
+                );
                 if (response.StatusCode is HttpStatusCode.Unauthorized or HttpStatusCode.Forbidden)
                 {
                     // The client's token was accepted here. It is this site's token that lacks rights.
@@ -135,16 +153,16 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
 
                 var read = HomeAnswer.Of(response, await response.Content.ReadAsByteArrayAsync(deadline.Token));
                 if (isWrite)
-{
-return read.WithWriteResult(isSingleRow: row is not null);
-}
+                {
+                    return read.WithWriteResult(isSingleRow: row is not null);
+                }
 
-if (readsVersion)
-{
-return read.WithVersionId();
-}
+                if (readsVersion)
+                {
+                    return read.WithVersionId();
+                }
 
-return read;
+                return read;
             }
             catch (Exception failed)
                 when (failed is HttpRequestException or IOException or OperationCanceledException or LinkException)
@@ -166,9 +184,10 @@ return read;
     {
         List<(string Name, string? Value)> headers =
         [
-            .. call.Request.Headers
-                .Where(static header => RequestOptionNames.Headers.TryGetValue(header.Key, out var option)
-                    && IsForwarded(option))
+            .. call
+                .Request.Headers.Where(static header =>
+                    RequestOptionNames.Headers.TryGetValue(header.Key, out var option) && IsForwarded(option)
+                )
                 .SelectMany(static header => header.Value.Select(value => (header.Key, value))),
         ];
         if (when.Kind != PreconditionKind.None)
@@ -196,11 +215,14 @@ return read;
 
     private string Query(long lease)
     {
-        var forwarded = call.Target.Query.Split('&', StringSplitOptions.RemoveEmptyEntries)
+        var forwarded = call
+            .Target.Query.Split('&', StringSplitOptions.RemoveEmptyEntries)
             .Select(static pair =>
-                pair.Split('=', 2).Select(static text => PercentEncoding.DecodeQuery(text) ?? "").ToArray())
-            .Where(static pair => !RequestOptionNames.Parameters.TryGetValue(pair[0], out var stated)
-                || IsForwarded(stated.Term))
+                pair.Split('=', 2).Select(static text => PercentEncoding.DecodeQuery(text) ?? "").ToArray()
+            )
+            .Where(static pair =>
+                !RequestOptionNames.Parameters.TryGetValue(pair[0], out var stated) || IsForwarded(stated.Term)
+            )
             .Where(pair => row is null || pair[0] != "lease")
             .Select(static pair => string.Join('=', pair.Select(Uri.EscapeDataString)))
             .Concat(lease == 0 ? [] : [string.Create(CultureInfo.InvariantCulture, $"lease={lease}")]);

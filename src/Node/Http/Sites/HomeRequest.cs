@@ -21,14 +21,16 @@ internal static class HomeRequest
     {
         response = default;
         byte[] key = [];
-        if (!RequestRouter.MayRouteToHome(call)
+        if (
+            !RequestRouter.MayRouteToHome(call)
             || TablePath.Read(call, out var table) is not null
             || (call.KeyText.Length > 0 && Routes.ReadKey(call, out key) is not null)
             || (call.KeyText.Length == 0 && !HttpMethods.IsPost(call.Method))
             // A revision only has a meaning in this cluster.
             || (!call.IsWrite && call.Query.Has("rev"))
             || RequestRouter.HomeOf(call, table, key) is not { } route
-            || (route.IsLocal && !HomeKeys.WasSent(call)))
+            || (route.IsLocal && !HomeKeys.WasSent(call))
+        )
         {
             return false;
         }
@@ -52,30 +54,42 @@ internal static class HomeRequest
     /// <param name="body">Their text.</param>
     public static ValueTask BatchAsync(Call call, BatchItem[] items, byte[] body) =>
         RequestRouter.MayRouteToHome(call)
-            && RequestRouter.HomeOf(call, items.Select(static item => item.Input)) is { } route
+        && RequestRouter.HomeOf(call, items.Select(static item => item.Input)) is { } route
             ? SendBatchAsync(call, route, items, body)
             : BatchWrite.RunAsync(call, items, body);
 
     private static ValueTask SendTransactionAsync(Call call, HomeRoute route, TransactionInput input, byte[] body)
     {
         var channel = new HomeChannel(
-            call, row: null, body, () => WritePath.RunAsync(call, new TransactionWrite(input), body));
+            call,
+            row: null,
+            body,
+            () => WritePath.RunAsync(call, new TransactionWrite(input), body)
+        );
         return new HomeWrite(call, route, channel, isSingleRow: false).WriteAsync(HomeKeys.Of(call, body));
     }
 
     private static ValueTask SendBatchAsync(Call call, HomeRoute route, BatchItem[] items, byte[] body)
     {
         var keys = HomeKeys.Of(call, items, body);
-        var sent = keys is not null && call.Caller is { IsLimited: true } caller ? WithCallerScopedKeys(body, caller) : body;
+        var sent =
+            keys is not null && call.Caller is { IsLimited: true } caller ? WithCallerScopedKeys(body, caller) : body;
         var channel = new HomeChannel(call, row: null, sent, () => BatchWrite.RunAsync(call, items, body));
         return new HomeWrite(call, route, channel, isSingleRow: false).WriteAsync(keys);
     }
 
     private static async ValueTask RespondAsync(Call call, HomeRoute route, Handler serveLocally)
     {
-        var problem = RequestAccess.CheckKeys(call, StateMachine.TouchedKeys.Row(route.Table, route.Key, call.MayChange));
-        if (problem is null && route.Site is { } site && call.Query.Has("lease")
-            && (!HttpMethods.IsPut(call.Method) || EarlyRejection.LeaseNamed(call) == 0))
+        var problem = RequestAccess.CheckKeys(
+            call,
+            StateMachine.TouchedKeys.Row(route.Table, route.Key, call.MayChange)
+        );
+        if (
+            problem is null
+            && route.Site is { } site
+            && call.Query.Has("lease")
+            && (!HttpMethods.IsPut(call.Method) || EarlyRejection.LeaseNamed(call) == 0)
+        )
         {
             problem = HomeWrite.ForeignLease(site);
         }
@@ -92,7 +106,12 @@ internal static class HomeRequest
             return;
         }
 
-        var homeWrite = new HomeWrite(call, route, new HomeChannel(call, route, body, () => serveLocally(call)), isSingleRow: true);
+        var homeWrite = new HomeWrite(
+            call,
+            route,
+            new HomeChannel(call, route, body, () => serveLocally(call)),
+            isSingleRow: true
+        );
         await (call.IsWrite ? homeWrite.WriteAsync(HomeKeys.Of(call, body)) : homeWrite.ReadAsync());
     }
 

@@ -7,26 +7,31 @@ namespace RaftCluster.Node.Http.Sites;
 internal static class SharedRow
 {
     /// <summary>Serves a request that is about the versions of a row.</summary>
-    public static ValueTask RespondAsync(Call call, Table table) 
-{
-if (!call.IsWrite)
-{
-return GetAsync(call, table);
-}
+    public static ValueTask RespondAsync(Call call, Table table)
+    {
+        if (!call.IsWrite)
+        {
+            return GetAsync(call, table);
+        }
 
-if (call.Options.Copies?.Resolve is { } context)
-{
-return ResolveAsync(call, table, context);
-}
+        if (call.Options.Copies?.Resolve is { } context)
+        {
+            return ResolveAsync(call, table, context);
+        }
 
-return call.RejectAsync(Problem.Malformed("conflicts", "conflicts is of reads: a write names what it replaces as Raft-Resolve"));
-}
+        return call.RejectAsync(
+            Problem.Malformed("conflicts", "conflicts is of reads: a write names what it replaces as Raft-Resolve")
+        );
+    }
 
     private static async ValueTask ResolveAsync(Call call, Table table, string context)
     {
         var problem = Routes.ReadKey(call, out var key) ?? call.Query.RejectUnknown();
         var removes = HttpMethods.IsDelete(call.Method);
-        problem ??= removes || HttpMethods.IsPut(call.Method) ? null : Problem.Malformed(HeaderNames.Resolve, "Raft-Resolve goes with PUT and DELETE");
+        problem ??=
+            removes || HttpMethods.IsPut(call.Method)
+                ? null
+                : Problem.Malformed(HeaderNames.Resolve, "Raft-Resolve goes with PUT and DELETE");
         JsonRequest? request = null;
         if (problem is null && !removes)
         {
@@ -35,9 +40,15 @@ return call.RejectAsync(Problem.Malformed("conflicts", "conflicts is of reads: a
 
         using (request)
         {
-            await (problem is not null
-                ? call.RejectAsync(problem)
-                : WritePath.RunAsync(call, new SharedResolution(table.Name, key, request?.Json, context), request?.Body));
+            await (
+                problem is not null
+                    ? call.RejectAsync(problem)
+                    : WritePath.RunAsync(
+                        call,
+                        new SharedResolution(table.Name, key, request?.Json, context),
+                        request?.Body
+                    )
+            );
         }
     }
 

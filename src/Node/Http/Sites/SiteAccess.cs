@@ -8,9 +8,11 @@ namespace RaftCluster.Node.Http.Sites;
 /// </summary>
 internal static class SiteAccess
 {
-    public static Caller? OfChanges(Call call, Caller site) => SitePath.Read(call, out var name) is null ? SiteRights.OfChanges(site, name) : null;
+    public static Caller? OfChanges(Call call, Caller site) =>
+        SitePath.Read(call, out var name) is null ? SiteRights.OfChanges(site, name) : null;
 
     public static Caller? OfTransactions(Call call, Caller site) => SiteRights.OfTransactions(call, site);
 
-    public static Caller? OfRows(Call call, Caller site) => TablePath.Read(call, out var table) is null ? SiteRights.OfRows(call, site, table) : null;
+    public static Caller? OfRows(Call call, Caller site) =>
+        TablePath.Read(call, out var table) is null ? SiteRights.OfRows(call, site, table) : null;
 }

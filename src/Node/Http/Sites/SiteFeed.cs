@@ -18,32 +18,42 @@ internal static class SiteFeed
     public static ValueTask RespondAsync(Call call)
     {
         var copy = call.Query.Take("copy");
-var after = call.Query.Take("after") ?? "";
-var id = call.Query.Take("id");
-var lineage = call.Query.Take("lineage");
+        var after = call.Query.Take("after") ?? "";
+        var id = call.Query.Take("id");
+        var lineage = call.Query.Take("lineage");
         var from = Numbers.Read(call.Query.Take("from") ?? "1", 1, long.MaxValue);
-var at = Numbers.Read(call.Query.Take("at") ?? "1", 1, long.MaxValue);
+        var at = Numbers.Read(call.Query.Take("at") ?? "1", 1, long.MaxValue);
         var invalid = call.Query.TakeFlag("digest", out var isDigest);
-        var problem = SitePath.Read(call, out var name) ?? invalid
+        var problem =
+            SitePath.Read(call, out var name)
+            ?? invalid
             ?? call.Query.RejectUnknown("copy", "after", "from", "at", "id", "lineage", "digest")
             ?? Require(from is not null, "from", "a revision, from 1 on")
             ?? Require(at is not null, "at", "a revision, from 1 on")
             ?? Require(id is null || SiteIds.Read(id) is not null, "id", "16 hexadecimal digits")
             ?? Require(lineage is null || SiteIds.Read(lineage) is not null, "lineage", "16 hexadecimal digits")
-            ?? Require(copy is null || TableNames.IsValid(copy), "copy", $"the name of a shared table: {TableNames.Form}")
-            ?? Require(after.Length < 2048 && Base64.IsValid(after), "after", "the position at which the page before ended, in base64");
+            ?? Require(
+                copy is null || TableNames.IsValid(copy),
+                "copy",
+                $"the name of a shared table: {TableNames.Form}"
+            )
+            ?? Require(
+                after.Length < 2048 && Base64.IsValid(after),
+                "after",
+                "the position at which the page before ended, in base64"
+            );
         var feed = new SiteChanges(call, name, SiteIds.Read(id) ?? 0, SiteIds.Read(lineage), AcceptedBy(call));
         if (problem is not null)
-{
-return call.RejectAsync(problem);
-}
+        {
+            return call.RejectAsync(problem);
+        }
 
-if (copy is null)
-{
-return feed.FollowAsync(from!.Value);
-}
+        if (copy is null)
+        {
+            return feed.FollowAsync(from!.Value);
+        }
 
-return feed.CopyAsync(copy, at!.Value, Convert.FromBase64String(after), isDigest);
+        return feed.CopyAsync(copy, at!.Value, Convert.FromBase64String(after), isDigest);
     }
 
     /// <summary>
@@ -54,13 +64,16 @@ return feed.CopyAsync(copy, at!.Value, Convert.FromBase64String(after), isDigest
         var parameters = MediaTypeHeaderValue.TryParse(call.Request.Headers.Accept, out var accepted)
             ? accepted.Parameters
             : [];
-        return ((byte)(Numbers.Read(Find("format") ?? "", 1, byte.MaxValue) ?? PageFormats.First),
-            SiteIds.Read(Find("list")));
+        return (
+            (byte)(Numbers.Read(Find("format") ?? "", 1, byte.MaxValue) ?? PageFormats.First),
+            SiteIds.Read(Find("list"))
+        );
 
         string? Find(string name) => parameters.FirstOrDefault(one => one.Name == name)?.Value;
     }
 
-    private static Problem? Require(bool holds, string parameter, string form) => holds ? null : Problem.Malformed(parameter, $"{parameter} is {form}");
+    private static Problem? Require(bool holds, string parameter, string form) =>
+        holds ? null : Problem.Malformed(parameter, $"{parameter} is {form}");
 
     public static ValueTask WriteResponseAsync(Call call, Result.SitePageRead read)
     {

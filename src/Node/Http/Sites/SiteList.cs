@@ -13,25 +13,31 @@ namespace RaftCluster.Node.Http.Sites;
 internal static class SiteList
 {
     /// <summary>Serves the request.</summary>
-    public static ValueTask RespondAsync(Call call) => call.Query.RejectUnknown() is { } problem
-        ? call.RejectAsync(problem)
-        : SiteListing.RunAsync(call);
+    public static ValueTask RespondAsync(Call call) =>
+        call.Query.RejectUnknown() is { } problem ? call.RejectAsync(problem) : SiteListing.RunAsync(call);
 
     /// <summary>Serves <c>POST /v1/sites/{name}/compare</c>.</summary>
     public static ValueTask CompareAsync(Call call) =>
         (SitePath.Read(call, out var name) ?? call.Query.RejectUnknown()) is { } problem
-        ? call.RejectAsync(problem)
-        : SiteListing.CompareAsync(call, name);
+            ? call.RejectAsync(problem)
+            : SiteListing.CompareAsync(call, name);
 
     public static ValueTask WriteResponseAsync(Call call, Result.SitesListed listed)
     {
         var (revision, localSite, sites, unlinked, open, lost, warnings) = listed;
         call.SetHeaders(StatusCodes.Status200OK, revision);
         var body = new SitesBody(
-            localSite?.Name, localSite is null ? null : SiteIds.Text(localSite.Lineage), Product.Version, open, lost,
-            (long)call.Api.Options.SiteBacklog.TotalMilliseconds, unlinked,
-            localSite?.Format ?? PageFormats.First, [.. warnings.Select(static warning => warning.Text)],
-            [.. sites.Select(site => ToBody(site, call.Api.Time))]);
+            localSite?.Name,
+            localSite is null ? null : SiteIds.Text(localSite.Lineage),
+            Product.Version,
+            open,
+            lost,
+            (long)call.Api.Options.SiteBacklog.TotalMilliseconds,
+            unlinked,
+            localSite?.Format ?? PageFormats.First,
+            [.. warnings.Select(static warning => warning.Text)],
+            [.. sites.Select(site => ToBody(site, call.Api.Time))]
+        );
         return ResponseJson.EndAsync(call, body, ResponseJson.Default.SitesBody);
     }
 
@@ -39,36 +45,57 @@ internal static class SiteList
     {
         var (row, link, backlog, tables, rejected) = site;
         return new(
-            row.Name, [.. row.Urls.Select(static url => Addresses.Format(url))], tables, rejected,
+            row.Name,
+            [.. row.Urls.Select(static url => Addresses.Format(url))],
+            tables,
+            rejected,
             Id: row.Id == 0 ? null : SiteIds.Text(row.Id),
             Lineage: row.Id == 0 ? null : SiteIds.Text(row.Lineage),
             HeardMsAgo: link.LastResponseAt is { } heard ? (long)time.GetElapsedTime(heard).TotalMilliseconds : null,
             ClockOffsetMs: (long?)link.ClockOffset?.TotalMilliseconds,
-            link.Version, row.Format, link.Behind, (long)link.Lag(time).TotalMilliseconds, backlog.Revisions,
-            (long)backlog.Age.TotalMilliseconds, link.Copying,
+            link.Version,
+            row.Format,
+            link.Behind,
+            (long)link.Lag(time).TotalMilliseconds,
+            backlog.Revisions,
+            (long)backlog.Age.TotalMilliseconds,
+            link.Copying,
             Waits: link.Fault?.Message,
             Reason: link.Fault is null ? null : LinkException.NameOf(link.Fault.Reason),
             Comparison: new SiteComparisonBody(
                 row.Round,
                 link.RemoteRound,
                 Differing: (link.Comparing?.Repaired ?? 0)
-                    + Math.Max(link.Comparing?.Left ?? 0, row.Compared?.Left ?? 0) + (link.RemoteComparison?.Left ?? 0),
+                    + Math.Max(link.Comparing?.Left ?? 0, row.Compared?.Left ?? 0)
+                    + (link.RemoteComparison?.Left ?? 0),
                 IsMutual: row.Format >= PageFormats.Second,
                 Here: ToBody(row.Compared),
-                There: ToBody(link.RemoteComparison)));
+                There: ToBody(link.RemoteComparison)
+            )
+        );
     }
 
-    private static ComparedRowsBody? ToBody(ComparedRows? found) => found is { Round: > 0 }
-        ? new ComparedRowsBody(
-            found.Round, found.Rows, found.Repaired, found.Left, found.Skipped?.Count ?? 0,
-            [.. (found.Skipped?.First ?? []).Select(static one => new SkippedTableBody(one.Table, one.Why))])
-        : null;
+    private static ComparedRowsBody? ToBody(ComparedRows? found) =>
+        found is { Round: > 0 }
+            ? new ComparedRowsBody(
+                found.Round,
+                found.Rows,
+                found.Repaired,
+                found.Left,
+                found.Skipped?.Count ?? 0,
+                [.. (found.Skipped?.First ?? []).Select(static one => new SkippedTableBody(one.Table, one.Why))]
+            )
+            : null;
 }
 
 [Described(Name = "Sites")]
 internal sealed record SitesBody(
-    [Described("This cluster's name among them; null before it has one.")][property: JsonIgnore(Condition = Never)] string? Name,
-    [Described("The first id of this site, which a restore keeps.")][property: JsonIgnore(Condition = Never)] string? Lineage,
+    [Described("This cluster's name among them; null before it has one.")]
+    [property: JsonIgnore(Condition = Never)]
+        string? Name,
+    [Described("The first id of this site, which a restore keeps.")]
+    [property: JsonIgnore(Condition = Never)]
+        string? Lineage,
     [Described("The version of the leader's program.")] string Version,
     [Described("Rows of shared tables that have several versions.")] long Conflicts,
     [Described("Versions that lost, and are kept to be read.")] long Lost,
@@ -76,15 +103,20 @@ internal sealed record SitesBody(
     [Described("Sites that tables are shared with, and that are not linked.")] IReadOnlyList<string> Unlinked,
     [Described("The newest format of changes that this site takes: 3 from state version 6 on.")] int Format,
     [Described("Risks for shared rows that stop no link, each with what to do.")] IReadOnlyList<string> Warnings,
-    SiteBody[] Items);
+    SiteBody[] Items
+);
 
 internal sealed record SiteBody(
     string Name,
     IReadOnlyList<string> Urls,
     [Described("The tables that are shared with it.")] IReadOnlyList<string> Tables,
     [Described("Those of them that it knows of, and does not share.")] IReadOnlyList<string> Refused,
-    [Described("The id of that cluster; null until the first contact.")][property: JsonIgnore(Condition = Never)] string? Id,
-    [Described("Its first id; null until the first contact.")][property: JsonIgnore(Condition = Never)] string? Lineage,
+    [Described("The id of that cluster; null until the first contact.")]
+    [property: JsonIgnore(Condition = Never)]
+        string? Id,
+    [Described("Its first id; null until the first contact.")]
+    [property: JsonIgnore(Condition = Never)]
+        string? Lineage,
     [Described("The time since the last contact; absent before that.")] long? HeardMsAgo,
     [Described("How far its clock is ahead; absent until the first contact.")] long? ClockOffsetMs,
     [Described("The version of its program; absent until the first contact.")] string? Version,
@@ -93,21 +125,26 @@ internal sealed record SiteBody(
     [Described("For how long something of it has been missing here.")] long LagMs,
     [Described("How many revisions of this cluster it has not confirmed.")] long Backlog,
     [Described("The age of the oldest of them.")] long BacklogMs,
-    [Described("The table that is being copied from it.")][property: JsonIgnore(Condition = Never)] string? Copying,
-    [Described("Why nothing comes; null while it does.")][property: JsonIgnore(Condition = Never)] string? Waits,
-    [Described("The same in a word.", Words = typeof(LinkReason))][property: JsonIgnore(Condition = Never)]
-    string? Reason,
-    SiteComparisonBody Comparison);
+    [Described("The table that is being copied from it.")] [property: JsonIgnore(Condition = Never)] string? Copying,
+    [Described("Why nothing comes; null while it does.")] [property: JsonIgnore(Condition = Never)] string? Waits,
+    [Described("The same in a word.", Words = typeof(LinkReason))]
+    [property: JsonIgnore(Condition = Never)]
+        string? Reason,
+    SiteComparisonBody Comparison
+);
 
 internal sealed record SiteComparisonBody(
     [Described("The number of the last comparison that has begun here; 0 for none.")] long Round,
     [Described("The same at the other site.")] long RoundThere,
     [Described("How many rows were found to differ, at either site, and are not known to be repaired.")] long Differing,
     [Described("Whether the other site's version compares, too.")] bool IsMutual,
-    [Described("What this site lacked in its last comparison.")][property: JsonIgnore(Condition = Never)]
-    ComparedRowsBody? Here,
-    [Described("What the other site lacked in its last one.")][property: JsonIgnore(Condition = Never)]
-    ComparedRowsBody? There);
+    [Described("What this site lacked in its last comparison.")]
+    [property: JsonIgnore(Condition = Never)]
+        ComparedRowsBody? Here,
+    [Described("What the other site lacked in its last one.")]
+    [property: JsonIgnore(Condition = Never)]
+        ComparedRowsBody? There
+);
 
 internal sealed record ComparedRowsBody(
     [Described("The number of that comparison.")] long Round,
@@ -115,6 +152,7 @@ internal sealed record ComparedRowsBody(
     [Described("How many of them differed, and were repaired.")] long Repaired,
     [Described("How many still differ.")] long Left,
     [Described("How many tables that one site shares with the other were not compared.")] int Skipped,
-    [Described("The first ten of them.")] SkippedTableBody[] SkippedTables);
+    [Described("The first ten of them.")] SkippedTableBody[] SkippedTables
+);
 
 internal sealed record SkippedTableBody(string Table, [Described("Why it was not compared.")] string Why);

@@ -24,6 +24,8 @@ internal static class SitePath
         path = path.EndsWith(Changes, StringComparison.Ordinal) ? path[..^Changes.Length] : path;
         path = path.EndsWith(Compare, StringComparison.Ordinal) ? path[..^Compare.Length] : path;
         name = PercentEncoding.Decode(path) is { } bytes ? Encoding.UTF8.GetString(bytes) : "";
-        return NodeName.IsValid(name) ? null : Problem.Malformed("name", $"name is not a valid site name: {NodeName.Form}");
+        return NodeName.IsValid(name)
+            ? null
+            : Problem.Malformed("name", $"name is not a valid site name: {NodeName.Form}");
     }
 }

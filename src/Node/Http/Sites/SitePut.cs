@@ -76,11 +76,13 @@ internal static class SitePut
         var read = ImmutableArray.CreateBuilder<Uri>();
         foreach (var item in json.EnumerateArray())
         {
-            if (item.ValueKind != JsonValueKind.String
+            if (
+                item.ValueKind != JsonValueKind.String
                 || !Uri.TryCreate(item.GetString(), UriKind.Absolute, out var url)
                 || (url.Scheme != Uri.UriSchemeHttp && url.Scheme != Uri.UriSchemeHttps)
                 || url.PathAndQuery != "/"
-                || url.UserInfo.Length > 0)
+                || url.UserInfo.Length > 0
+            )
             {
                 return new Fault(JsonPaths.Item("", read.Count), "is no address of a node: http://host:port");
             }
@@ -97,7 +99,8 @@ internal static class SitePut
 internal static class SiteDelete
 {
     /// <summary>Serves the request.</summary>
-    public static ValueTask RespondAsync(Call call) => (SitePath.Read(call, out var name) ?? call.Query.RejectUnknown()) is { } problem
-        ? call.RejectAsync(problem)
-        : WritePath.RunAsync(call, new SiteRemoval(name), body: default);
+    public static ValueTask RespondAsync(Call call) =>
+        (SitePath.Read(call, out var name) ?? call.Query.RejectUnknown()) is { } problem
+            ? call.RejectAsync(problem)
+            : WritePath.RunAsync(call, new SiteRemoval(name), body: default);
 }

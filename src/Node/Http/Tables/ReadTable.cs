@@ -17,9 +17,10 @@ internal static class ReadTable
             : ReadPath.RunAsync(call, new TableLookup(table) { Revision = revision });
     }
 
-    public static ValueTask WriteResponseAsync(Call call, Result.TableFound found) => found.Table.IsBuiltIn
-        ? WriteBuiltInAsync(call, TableWriter.Item(found.Table, found.Size), found.Revision)
-        : WriteResponseAsync(call, found.Table, found.Revision);
+    public static ValueTask WriteResponseAsync(Call call, Result.TableFound found) =>
+        found.Table.IsBuiltIn
+            ? WriteBuiltInAsync(call, TableWriter.Item(found.Table, found.Size), found.Revision)
+            : WriteResponseAsync(call, found.Table, found.Revision);
 
     private static ValueTask WriteResponseAsync(Call call, Table found, long revision)
     {

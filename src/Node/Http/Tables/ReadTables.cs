@@ -9,11 +9,14 @@ internal static class ReadTables
     /// <summary>Handles the request.</summary>
     public static ValueTask RespondAsync(Call call)
     {
-        var problem = RowsRead.ReadRevision(in call.Query, out var revision)
+        var problem =
+            RowsRead.ReadRevision(in call.Query, out var revision)
             ?? call.Query.RejectUnknown("rev")
-            ?? (call.Options.Condition is { } header
-                ? Problem.Malformed(header, $"{header} is about one table; a list has no entity tag")
-                : null);
+            ?? (
+                call.Options.Condition is { } header
+                    ? Problem.Malformed(header, $"{header} is about one table; a list has no entity tag")
+                    : null
+            );
         return problem is not null
             ? call.RejectAsync(problem)
             : ReadPath.RunAsync(call, new TableListing { Revision = revision });

@@ -8,13 +8,14 @@ namespace RaftCluster.Node.Http;
 internal static class TableWriter
 {
     /// <summary>A single table, in the form that a PUT accepts.</summary>
-    public static byte[] One(Table table) => JsonText.Write(json =>
-    {
-        json.WriteStartObject();
-        WriteName(json, table);
-        DefinitionWriter.Write(json, table.Definition);
-        json.WriteEndObject();
-    });
+    public static byte[] One(Table table) =>
+        JsonText.Write(json =>
+        {
+            json.WriteStartObject();
+            WriteName(json, table);
+            DefinitionWriter.Write(json, table.Definition);
+            json.WriteEndObject();
+        });
 
     /// <inheritdoc cref="WriteItem"/>
     public static byte[] Item(Table table, TableSize? size) => JsonText.Write(json => WriteItem(json, table, size));

@@ -15,7 +15,8 @@ internal static class WriteTable
     public static async ValueTask PutAsync(Call call)
     {
         var isForced = false;
-        var problem = TablePath.ReadForWriting(call, out var table)
+        var problem =
+            TablePath.ReadForWriting(call, out var table)
             ?? call.Query.TakeFlag("force", out isForced)
             ?? call.Query.RejectUnknown("force");
         JsonRequest? request = null;
@@ -60,9 +61,10 @@ internal static class WriteTable
     }
 
     /// <summary>Removes a table and all of its rows.</summary>
-    public static ValueTask DeleteAsync(Call call) => (Check(call, out var table) ?? TableChecks.CheckRemovable(call, table)) is { } problem
-        ? call.RejectAsync(problem)
-        : TableDrop.RunAsync(call, table, call.Options.When);
+    public static ValueTask DeleteAsync(Call call) =>
+        (Check(call, out var table) ?? TableChecks.CheckRemovable(call, table)) is { } problem
+            ? call.RejectAsync(problem)
+            : TableDrop.RunAsync(call, table, call.Options.When);
 
     private static void WriteList(Utf8JsonWriter json, string name, ImmutableArray<string> items)
     {
@@ -81,6 +83,5 @@ internal static class WriteTable
     }
 
     private static Problem? Check(Call call, out string table) =>
-        TablePath.ReadForWriting(call, out table)
-        ?? call.Query.RejectUnknown();
+        TablePath.ReadForWriting(call, out table) ?? call.Query.RejectUnknown();
 }

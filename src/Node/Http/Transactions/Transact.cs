@@ -17,9 +17,13 @@ internal static class Transact
     /// <summary>Handles the request.</summary>
     public static async ValueTask RespondAsync(Call call)
     {
-        var problem = call.Query.RejectUnknown() ?? (call.Options.Condition is { } header
-            ? Problem.Malformed(header, $"{header} is about one row; a transaction has conditions of its own")
-            : null);
+        var problem =
+            call.Query.RejectUnknown()
+            ?? (
+                call.Options.Condition is { } header
+                    ? Problem.Malformed(header, $"{header} is about one row; a transaction has conditions of its own")
+                    : null
+            );
         JsonRequest? request = null;
         if (problem is null)
         {
@@ -29,7 +33,10 @@ internal static class Transact
         using (request)
         {
             TransactionInput? input = null;
-            if (problem is null && TransactionInput.Read(request!.Json, call.Api.Options.MaxValue, out input) is { } fault)
+            if (
+                problem is null
+                && TransactionInput.Read(request!.Json, call.Api.Options.MaxValue, out input) is { } fault
+            )
             {
                 problem = Rejections.OfInput(fault);
             }
@@ -65,12 +72,13 @@ internal static class Transact
 
     private static long BytesOf(Result.Transacted result) => result.Outcome.Results.Sum(BytesOf);
 
-    private static long BytesOf(OperationResult result) => result switch
-    {
-        OperationResult.Got { Row: { } row } => row.Key.Length + row.Value.Length,
-        OperationResult.Ranged ranged => ranged.Rows.Sum(static row => (long)row.Key.Length + row.Value.Length),
-        _ => 0,
-    };
+    private static long BytesOf(OperationResult result) =>
+        result switch
+        {
+            OperationResult.Got { Row: { } row } => row.Key.Length + row.Value.Length,
+            OperationResult.Ranged ranged => ranged.Rows.Sum(static row => (long)row.Key.Length + row.Value.Length),
+            _ => 0,
+        };
 
     /// <summary>
     /// The transaction is already applied, so its response waits for memory instead of being rejected.
@@ -78,7 +86,7 @@ internal static class Transact
     private static async ValueTask WriteWhenMemoryIsFreeAsync(Call call, Result.Transacted result)
     {
         var budgets = call.Api.Budgets;
-var rowBytes = BytesOf(result);
+        var rowBytes = BytesOf(result);
         using (var waiting = budgets.WaitingRows.Open())
         {
             waiting.Resize(rowBytes);

@@ -26,7 +26,8 @@ internal sealed class TransactionRead(TransactionInput input, ReadOnlyMemory<byt
     }
 
     /// <inheritdoc/>
-    public override Problem? Authorize(RequestContext request, Caller caller) => RequestAccess.CheckTransaction(request, input);
+    public override Problem? Authorize(RequestContext request, Caller caller) =>
+        RequestAccess.CheckTransaction(request, input);
 
     /// <inheritdoc/>
     public override async ValueTask WriteResponseAsync(Call call, IRowReader view)

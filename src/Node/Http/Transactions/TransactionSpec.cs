@@ -12,54 +12,75 @@ namespace RaftCluster.Node.Http.Transactions;
 /// <summary>Describes <c>/v1/txn</c>.</summary>
 internal static class TransactionSpec
 {
-    private static readonly Field _key64 = Optional("key64", Base64, "The key of a row of kv as base64, instead of key.");
+    private static readonly Field _key64 = Optional(
+        "key64",
+        Base64,
+        "The key of a row of kv as base64, instead of key."
+    );
 
-    private static readonly Schema _condition = Named("Condition", ObjectOf(
-        Optional("table", Text.Default(TableNames.KeyValue)),
-        Optional("key", Text),
-        _key64,
-        Optional("op", Words(Where.Operators).Default("eq")),
-        Optional("revision", Long),
-        Optional("version", Long),
-        Optional("created", Long),
-        Optional("exists", Bool),
-        Optional("value", Any),
-        Optional("value64", Base64Text),
-        Optional("column", Text))
-        .Described(
-            "Checks one property of one row: revision, version, created (0 without a row), exists, value or "
-            + "value64 (of kv: with text its bytes, with a JSON number the number that it is, 0 without a "
-            + "row; a whole row of a table with columns, eq alone), or a column, compared with value."));
+    private static readonly Schema _condition = Named(
+        "Condition",
+        ObjectOf(
+                Optional("table", Text.Default(TableNames.KeyValue)),
+                Optional("key", Text),
+                _key64,
+                Optional("op", Words(Where.Operators).Default("eq")),
+                Optional("revision", Long),
+                Optional("version", Long),
+                Optional("created", Long),
+                Optional("exists", Bool),
+                Optional("value", Any),
+                Optional("value64", Base64Text),
+                Optional("column", Text)
+            )
+            .Described(
+                "Checks one property of one row: revision, version, created (0 without a row), exists, value or "
+                    + "value64 (of kv: with text its bytes, with a JSON number the number that it is, 0 without a "
+                    + "row; a whole row of a table with columns, eq alone), or a column, compared with value."
+            )
+    );
 
-    public static readonly Schema OneOperation = Named("Operation", ObjectOf(
-        Required("op", Words(OperationForm.All.Select(form => form.Name))),
-        Optional("table", Text.Default(TableNames.KeyValue)),
-        Optional("key", Text),
-        _key64,
-        Optional("value", Any),
-        Optional("value64", Base64Text),
-        Optional("contentType", Text.AtMost(FieldLimits.MaximumContentTypeLength)),
-        Optional("ttl", Text),
-        Optional("lease", OneOf(Long, Text), "A lease's id: a number, or the same as text."),
-        Optional("prefix", Text),
-        Optional("prefix64", Base64, "Of rows of kv: prefix as base64."),
-        Optional("start", Text),
-        Optional("start64", Base64, "Of rows of kv: start as base64."),
-        Optional("end", Text),
-        Optional("end64", Base64, "Of rows of kv: end as base64."),
-        Optional("all", Bool),
-        Optional("limit", Int.Between(1, Operation.Range.MaximumLimit).Default(Operation.Range.MaximumLimit)),
-        Optional("keys", Bool),
-        Optional("count", Bool),
-        Optional("order", Words("asc", "desc")),
-        Optional("by", Number),
-        Optional("column", Text))
-        .Described(string.Join(' ', OperationForm.All.Select(form => $"{form.Name}: {MembersOf(form)}."))));
+    public static readonly Schema OneOperation = Named(
+        "Operation",
+        ObjectOf(
+                Required("op", Words(OperationForm.All.Select(form => form.Name))),
+                Optional("table", Text.Default(TableNames.KeyValue)),
+                Optional("key", Text),
+                _key64,
+                Optional("value", Any),
+                Optional("value64", Base64Text),
+                Optional("contentType", Text.AtMost(FieldLimits.MaximumContentTypeLength)),
+                Optional("ttl", Text),
+                Optional("lease", OneOf(Long, Text), "A lease's id: a number, or the same as text."),
+                Optional("prefix", Text),
+                Optional("prefix64", Base64, "Of rows of kv: prefix as base64."),
+                Optional("start", Text),
+                Optional("start64", Base64, "Of rows of kv: start as base64."),
+                Optional("end", Text),
+                Optional("end64", Base64, "Of rows of kv: end as base64."),
+                Optional("all", Bool),
+                Optional("limit", Int.Between(1, Operation.Range.MaximumLimit).Default(Operation.Range.MaximumLimit)),
+                Optional("keys", Bool),
+                Optional("count", Bool),
+                Optional("order", Words("asc", "desc")),
+                Optional("by", Number),
+                Optional("column", Text)
+            )
+            .Described(string.Join(' ', OperationForm.All.Select(form => $"{form.Name}: {MembersOf(form)}.")))
+    );
 
-    public static readonly Schema Request = Named("Transaction", ObjectOf(
-        Optional("if", ArrayOf(_condition).AtMost(Transaction.MaximumOperations)),
-        Optional("then", ArrayOf(OneOperation), $"At most {Transaction.MaximumOperations:N0} operations with those of else."),
-        Optional("else", ArrayOf(OneOperation))));
+    public static readonly Schema Request = Named(
+        "Transaction",
+        ObjectOf(
+            Optional("if", ArrayOf(_condition).AtMost(Transaction.MaximumOperations)),
+            Optional(
+                "then",
+                ArrayOf(OneOperation),
+                $"At most {Transaction.MaximumOperations:N0} operations with those of else."
+            ),
+            Optional("else", ArrayOf(OneOperation))
+        )
+    );
 
     /// <summary>The members of the result of an operation that writes.</summary>
     public static readonly Field[] WriteResult =
@@ -74,47 +95,71 @@ internal static class TransactionSpec
         Optional("value", Number),
     ];
 
-    public static readonly Schema OneResult = Named("Result", ObjectOf(
-    [
-        Required("op", Text),
-        .. WriteResult,
-        Optional("row", Any),
-        Optional("items", ArrayOf(Any)),
-        Optional("count", Long),
-        Optional("more", Bool),
-    ])
-        .Described(
-            "An operation's result: put, patch, add and append a revision and a version (put a "
-            + "key that was made, add the new value, patch found); delete deleted (true or false), "
-            + "deleteRange deleted (how many); get row (or null); range items, count, more."));
+    public static readonly Schema OneResult = Named(
+        "Result",
+        ObjectOf([
+                Required("op", Text),
+                .. WriteResult,
+                Optional("row", Any),
+                Optional("items", ArrayOf(Any)),
+                Optional("count", Long),
+                Optional("more", Bool),
+            ])
+            .Described(
+                "An operation's result: put, patch, add and append a revision and a version (put a "
+                    + "key that was made, add the new value, patch found); delete deleted (true or false), "
+                    + "deleteRange deleted (how many); get row (or null); range items, count, more."
+            )
+    );
 
-    private static readonly Schema _transacted = Named("Transacted", ObjectOf(
-        Required("succeeded", Bool, "Whether the conditions were true, and then was done; else was otherwise."),
-        Required("revision", Long),
-        Required("results", ArrayOf(OneResult))));
+    private static readonly Schema _transacted = Named(
+        "Transacted",
+        ObjectOf(
+            Required("succeeded", Bool, "Whether the conditions were true, and then was done; else was otherwise."),
+            Required("revision", Long),
+            Required("results", ArrayOf(OneResult))
+        )
+    );
 
-    public static EndpointSpec Post() => new(
-        "transact",
-        "Does operations together or not at all, in one revision, on any tables: those of then when all "
-        + "conditions are true, those of else otherwise, in order, each seeing what those before it did.")
-    {
-        Description =
-            $"At most {ByteSize.Format(RequestBody.MaxLength)}. A rejection names the location: then[3].key. To write, a token needs the role write.",
-        Parameters = [.. RequestHeaders.OfWrites, RequestHeaders.Site, RequestHeaders.Fallback],
-        Body = Body.Json(Request),
-        Responses = [new(200, "The result.", Body.Json(_transacted), Replayed), CommonSpec.Accepted],
-        Problems = [Absent, TableAbsent, LeaseAbsent, Conflict, ConflictOpen, LeaseFull, NotCaughtUp, NotSupported, DiskFull, QuotaExceeded],
-    };
+    public static EndpointSpec Post() =>
+        new(
+            "transact",
+            "Does operations together or not at all, in one revision, on any tables: those of then when all "
+                + "conditions are true, those of else otherwise, in order, each seeing what those before it did."
+        )
+        {
+            Description =
+                $"At most {ByteSize.Format(RequestBody.MaxLength)}. A rejection names the location: then[3].key. To write, a token needs the role write.",
+            Parameters = [.. RequestHeaders.OfWrites, RequestHeaders.Site, RequestHeaders.Fallback],
+            Body = Body.Json(Request),
+            Responses = [new(200, "The result.", Body.Json(_transacted), Replayed), CommonSpec.Accepted],
+            Problems =
+            [
+                Absent,
+                TableAbsent,
+                LeaseAbsent,
+                Conflict,
+                ConflictOpen,
+                LeaseFull,
+                NotCaughtUp,
+                NotSupported,
+                DiskFull,
+                QuotaExceeded,
+            ],
+        };
 
-    private static string MembersOf(OperationForm form) => form.Name switch
-    {
-        "put" => "key (left out where the cluster makes it), value or value64, contentType, ttl or lease",
-        "delete" or "get" => "key",
-        "deleteRange" => "prefix, or start and end, or all for all rows",
-        "range" => "prefix, or start and end; limit, keys, count, order",
-        "patch" => "key, value (RFC 7396)",
-        "add" => "key, by (1), column",
-        "append" => "key (of kv only), value or value64, contentType of a row that it makes",
-        _ => throw new InvalidOperationException($"{nameof(TransactionSpec)} does not describe the operation {form.Name}"),
-    };
+    private static string MembersOf(OperationForm form) =>
+        form.Name switch
+        {
+            "put" => "key (left out where the cluster makes it), value or value64, contentType, ttl or lease",
+            "delete" or "get" => "key",
+            "deleteRange" => "prefix, or start and end, or all for all rows",
+            "range" => "prefix, or start and end; limit, keys, count, order",
+            "patch" => "key, value (RFC 7396)",
+            "add" => "key, by (1), column",
+            "append" => "key (of kv only), value or value64, contentType of a row that it makes",
+            _ => throw new InvalidOperationException(
+                $"{nameof(TransactionSpec)} does not describe the operation {form.Name}"
+            ),
+        };
 }

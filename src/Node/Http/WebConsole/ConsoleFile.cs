@@ -47,13 +47,18 @@ internal sealed record ConsoleFile(byte[] Body, string ContentType, EntityTagHea
         var name = path.Length <= Root.Length ? Page : path[Root.Length..];
         return All.TryGetValue(name, out var file)
             ? file.WriteResponseAsync(call)
-            : call.RejectAsync(new Problem(ProblemCode.NoSuchResource, "the console has no such file; it begins at /ui", "path"));
+            : call.RejectAsync(
+                new Problem(ProblemCode.NoSuchResource, "the console has no such file; it begins at /ui", "path")
+            );
     }
 
     private ValueTask WriteResponseAsync(Call call)
     {
         var isUnchanged = MatchesTag(call.Request.Headers.IfNoneMatch);
-        call.SetHeaders(isUnchanged ? StatusCodes.Status304NotModified : StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
+        call.SetHeaders(
+            isUnchanged ? StatusCodes.Status304NotModified : StatusCodes.Status200OK,
+            call.Api.Store.Applied.Revision
+        );
         var headers = call.Response.Headers;
         headers.ETag = Tag.ToString();
         // The browser revalidates each time, and mostly gets 304. So it never mixes two versions after an upgrade.
@@ -79,7 +84,8 @@ internal sealed record ConsoleFile(byte[] Body, string ContentType, EntityTagHea
     private static FrozenDictionary<string, ConsoleFile> Load()
     {
         var assembly = typeof(ConsoleFile).Assembly;
-        return assembly.GetManifestResourceNames()
+        return assembly
+            .GetManifestResourceNames()
             .Where(name => name.StartsWith(Prefix, StringComparison.Ordinal))
             .ToFrozenDictionary(
                 name => name[Prefix.Length..],
@@ -88,17 +94,25 @@ internal sealed record ConsoleFile(byte[] Body, string ContentType, EntityTagHea
                     using var resource = assembly.GetManifestResourceStream(name)!;
                     var body = new byte[resource.Length];
                     resource.ReadExactly(body);
-                    return new ConsoleFile(body, TypeOf(name), new EntityTagHeaderValue($"\"{Convert.ToHexStringLower(SHA256.HashData(body))[..32]}\""));
+                    return new ConsoleFile(
+                        body,
+                        TypeOf(name),
+                        new EntityTagHeaderValue($"\"{Convert.ToHexStringLower(SHA256.HashData(body))[..32]}\"")
+                    );
                 },
-                StringComparer.Ordinal);
+                StringComparer.Ordinal
+            );
     }
 
-    private static string TypeOf(string name) => Path.GetExtension(name) switch
-    {
-        ".html" => "text/html; charset=utf-8",
-        ".css" => "text/css; charset=utf-8",
-        ".js" => "text/javascript; charset=utf-8",
-        ".svg" => "image/svg+xml",
-        var other => throw new InvalidOperationException($"the console's file {name} ends in {other}, whose media type is not written down"),
-    };
+    private static string TypeOf(string name) =>
+        Path.GetExtension(name) switch
+        {
+            ".html" => "text/html; charset=utf-8",
+            ".css" => "text/css; charset=utf-8",
+            ".js" => "text/javascript; charset=utf-8",
+            ".svg" => "image/svg+xml",
+            var other => throw new InvalidOperationException(
+                $"the console's file {name} ends in {other}, whose media type is not written down"
+            ),
+        };
 }

@@ -9,20 +9,27 @@ namespace RaftCluster.Node.Http.WebConsole;
 /// <summary>Describes <c>/ui</c>.</summary>
 internal static class ConsoleSpec
 {
-    public static EndpointSpec GetPage() => new("getConsole", "The web console of this node.")
-    {
-        Parameters = [RequestHeaders.IfNoneMatch, .. RequestHeaders.OfNode],
-        Responses = [new(200, "The page.", Body.Of(Text, "text/html"), ETag), CommonSpec.NotModified],
-    };
+    public static EndpointSpec GetPage() =>
+        new("getConsole", "The web console of this node.")
+        {
+            Parameters = [RequestHeaders.IfNoneMatch, .. RequestHeaders.OfNode],
+            Responses = [new(200, "The page.", Body.Of(Text, "text/html"), ETag), CommonSpec.NotModified],
+        };
 
-    public static EndpointSpec GetFile() => new("getConsoleFile", "A file of the web console.")
-    {
-        Parameters = [InPath("file", Text, "Its name, as the page names it."), RequestHeaders.IfNoneMatch, .. RequestHeaders.OfNode],
-        Responses =
-        [
-            new(200, "The file.", Body.Of(Text, "text/html", "text/javascript", "text/css", "image/svg+xml"), ETag),
-            CommonSpec.NotModified,
-        ],
-        Problems = [NoSuchResource],
-    };
+    public static EndpointSpec GetFile() =>
+        new("getConsoleFile", "A file of the web console.")
+        {
+            Parameters =
+            [
+                InPath("file", Text, "Its name, as the page names it."),
+                RequestHeaders.IfNoneMatch,
+                .. RequestHeaders.OfNode,
+            ],
+            Responses =
+            [
+                new(200, "The file.", Body.Of(Text, "text/html", "text/javascript", "text/css", "image/svg+xml"), ETag),
+                CommonSpec.NotModified,
+            ],
+            Problems = [NoSuchResource],
+        };
 }

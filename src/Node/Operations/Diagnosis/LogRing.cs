@@ -34,9 +34,7 @@ internal sealed class LogRing(TimeProvider time) : ILoggerProvider
     public ILogger CreateLogger(string categoryName) => new Writer(this, categoryName);
 
     /// <inheritdoc/>
-    public void Dispose()
-    {
-    }
+    public void Dispose() { }
 
     private void Add(string line)
     {
@@ -58,8 +56,12 @@ internal sealed class LogRing(TimeProvider time) : ILoggerProvider
         public bool IsEnabled(LogLevel logLevel) => logLevel != LogLevel.None;
 
         public void Log<TState>(
-            LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter) =>
-            ring.Add(LineFormatter.Format(ring.Time, logLevel, category, formatter(state, exception), exception));
+            LogLevel logLevel,
+            EventId eventId,
+            TState state,
+            Exception? exception,
+            Func<TState, Exception?, string> formatter
+        ) => ring.Add(LineFormatter.Format(ring.Time, logLevel, category, formatter(state, exception), exception));
     }
 
     private TimeProvider Time => time;

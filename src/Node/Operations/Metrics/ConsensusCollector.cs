@@ -7,20 +7,38 @@ using RaftCluster.Node.Platform.Configuration;
 namespace RaftCluster.Node.Operations.Metrics;
 
 /// <summary>Collects the metrics of consensus: leadership, log positions, the members' lag, and counters.</summary>
-internal sealed class ConsensusCollector(NodeOptions options, History history, IClusterStatus consensus, ConsensusMeasures measures) : ICollector
+internal sealed class ConsensusCollector(
+    NodeOptions options,
+    History history,
+    IClusterStatus consensus,
+    ConsensusMeasures measures
+) : ICollector
 {
     private static readonly string[] _outcomes =
-        ["done", "accepted", "not_leader", "overloaded", "too_new", "unknown", "no_room"];
+    [
+        "done",
+        "accepted",
+        "not_leader",
+        "overloaded",
+        "too_new",
+        "unknown",
+        "no_room",
+    ];
 
     /// <inheritdoc/>
     public ValueTask CollectAsync(MetricsWriter writer, CancellationToken cancellation)
     {
         var status = consensus.Status;
-var figures = consensus.Figures;
+        var figures = consensus.Figures;
         writer.Set(Series.BuildInfo, 1, Product.Version, RuntimeInformation.FrameworkDescription);
         writer.Set(
-            Series.NodeInfo, 1, options.Node, options.Cluster,
-            history.ClusterId.ToString("x16", CultureInfo.InvariantCulture), history.Epoch.ToString(CultureInfo.InvariantCulture));
+            Series.NodeInfo,
+            1,
+            options.Node,
+            options.Cluster,
+            history.ClusterId.ToString("x16", CultureInfo.InvariantCulture),
+            history.Epoch.ToString(CultureInfo.InvariantCulture)
+        );
         CollectLeadership(writer, status);
         CollectLog(writer, status, figures);
         CollectMembers(writer, status, figures);

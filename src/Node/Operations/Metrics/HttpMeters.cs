@@ -56,7 +56,12 @@ internal sealed class HttpMeters(MetricsWriter writer) : ICollector
 
         private ICounter Counter(int status) => Volatile.Read(ref _codes[status]) ?? CreateCounter(status);
 
-        private ICounter CreateCounter(int status) => _codes[status] = writer.Counter(
-            Series.HttpRequests, route, method, (status + MinStatus).ToString(CultureInfo.InvariantCulture));
+        private ICounter CreateCounter(int status) =>
+            _codes[status] = writer.Counter(
+                Series.HttpRequests,
+                route,
+                method,
+                (status + MinStatus).ToString(CultureInfo.InvariantCulture)
+            );
     }
 }

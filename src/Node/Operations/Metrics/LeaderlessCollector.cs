@@ -16,7 +16,7 @@ internal sealed class LeaderlessCollector(LeaderlessNode? node, IClusterStatus c
         writer.Set(Series.LeaderlessTombstones, node?.Sweep.RemainingTombstones ?? 0);
         writer.Set(Series.LeaderlessLostFiles, node?.LostFiles.Length ?? 0);
         var waiting = node?.PendingHints;
-var compared = node?.ComparisonAges.ToDictionary();
+        var compared = node?.ComparisonAges.ToDictionary();
         foreach (var peer in consensus.Status.Members.Select(member => member.Member.Id).Where(id => id != self))
         {
             writer.Set(Series.LeaderlessCompared, compared?.GetValueOrDefault(peer).TotalSeconds ?? 0, peer);

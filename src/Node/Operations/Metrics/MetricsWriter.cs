@@ -23,14 +23,25 @@ internal sealed class MetricsWriter
             switch (series.Kind)
             {
                 case SeriesKind.Gauge:
-                    _gauges[series] = factory.CreateGauge(series.Name, series.Help, new GaugeConfiguration { LabelNames = series.Labels, SuppressInitialValue = true });
+                    _gauges[series] = factory.CreateGauge(
+                        series.Name,
+                        series.Help,
+                        new GaugeConfiguration { LabelNames = series.Labels, SuppressInitialValue = true }
+                    );
                     break;
                 case SeriesKind.Counter:
-                    _counters[series] = factory.CreateCounter(series.Name, series.Help, new CounterConfiguration { LabelNames = series.Labels });
+                    _counters[series] = factory.CreateCounter(
+                        series.Name,
+                        series.Help,
+                        new CounterConfiguration { LabelNames = series.Labels }
+                    );
                     break;
                 default:
                     _histograms[series] = factory.CreateHistogram(
-                        series.Name, series.Help, new HistogramConfiguration { LabelNames = series.Labels, Buckets = series.Buckets });
+                        series.Name,
+                        series.Help,
+                        new HistogramConfiguration { LabelNames = series.Labels, Buckets = series.Buckets }
+                    );
                     break;
             }
         }
@@ -71,10 +82,12 @@ internal sealed class MetricsWriter
     }
 
     /// <summary>Sets a gauge to 1 or 0.</summary>
-    public void Set(SeriesDefinition series, bool isTrue, params string[] labels) => Set(series, isTrue ? 1 : 0, labels);
+    public void Set(SeriesDefinition series, bool isTrue, params string[] labels) =>
+        Set(series, isTrue ? 1 : 0, labels);
 
     /// <summary>Raises a counter to a total that is counted elsewhere.</summary>
-    public void Count(SeriesDefinition series, double total, params string[] labels) => Counter(series, labels).IncTo(total);
+    public void Count(SeriesDefinition series, double total, params string[] labels) =>
+        Counter(series, labels).IncTo(total);
 
     /// <summary>Like <see cref="Count"/>, for a counter that may restart at 0, or disappear.</summary>
     public void CountWhileKnown(SeriesDefinition series, double total, params string[] labels)

@@ -68,9 +68,10 @@ internal sealed class NodeMetrics
 
     /// <summary>The media type of what <see cref="WriteAsync"/> writes.</summary>
     /// <param name="isOpenMetrics">Whether the format is OpenMetrics.</param>
-    public static string ContentType(bool isOpenMetrics) => isOpenMetrics
-        ? PrometheusConstants.OpenMetricsContentTypeWithVersionAndEncoding
-        : PrometheusConstants.TextContentTypeWithVersionAndEncoding;
+    public static string ContentType(bool isOpenMetrics) =>
+        isOpenMetrics
+            ? PrometheusConstants.OpenMetricsContentTypeWithVersionAndEncoding
+            : PrometheusConstants.TextContentTypeWithVersionAndEncoding;
 
     /// <summary>Writes all that there is to tell now. Calls must not overlap, because they share a writer.</summary>
     /// <param name="to">The output.</param>
@@ -98,14 +99,17 @@ internal sealed class NodeMetrics
         }
 
         await _registry.CollectAndExportAsTextAsync(
-            to, isOpenMetrics ? ExpositionFormat.OpenMetricsText : ExpositionFormat.PrometheusText, cancellation);
+            to,
+            isOpenMetrics ? ExpositionFormat.OpenMetricsText : ExpositionFormat.PrometheusText,
+            cancellation
+        );
     }
 
     private ConsensusMeasures MeasuresOf(MetricsWriter writer)
     {
         var commits = writer.Histogram(Series.CommitDuration);
-var applies = writer.Histogram(Series.ApplyDuration);
-var snapshots = writer.Histogram(Series.SnapshotDuration);
+        var applies = writer.Histogram(Series.ApplyDuration);
+        var snapshots = writer.Histogram(Series.SnapshotDuration);
         return new ConsensusMeasures
         {
             CommitTook = took => commits.Observe(took.TotalSeconds),

@@ -7,7 +7,10 @@ namespace RaftCluster.Node.Operations.Metrics;
 /// <summary>Counts reads at the read gate, with their wait and staleness, and requests that were forwarded.</summary>
 internal sealed class ReadMeters
 {
-    private static readonly string[] _levels = [.. Enum.GetValues<ReadConsistency>().Select(level => level.ToString().ToLowerInvariant())];
+    private static readonly string[] _levels =
+    [
+        .. Enum.GetValues<ReadConsistency>().Select(level => level.ToString().ToLowerInvariant()),
+    ];
     private static readonly string[] _passages = ["open", "no_leader", "not_caught_up"];
     private static readonly string[] _results = ["answered", "nothing_done", "unknown"];
 
@@ -18,7 +21,12 @@ internal sealed class ReadMeters
 
     public ReadMeters(MetricsWriter writer)
     {
-        _passed = [.. _levels.SelectMany(level => _passages.Select(passage => writer.Counter(Series.ReadGate, level, passage)))];
+        _passed =
+        [
+            .. _levels.SelectMany(level =>
+                _passages.Select(passage => writer.Counter(Series.ReadGate, level, passage))
+            ),
+        ];
         _waits = [.. _levels.Select(level => writer.Histogram(Series.ReadGateWait, level))];
         _staleness = [.. _levels.Select(level => writer.Histogram(Series.ReadStaleness, level))];
         _forwarded = [.. _results.Select(result => writer.Counter(Series.Forwards, result))];

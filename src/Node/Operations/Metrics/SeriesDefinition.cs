@@ -23,7 +23,14 @@ internal enum SeriesKind
 /// bucket and two more.
 /// </param>
 /// <param name="Buckets">A histogram's bucket bounds, in its unit.</param>
-internal sealed record SeriesDefinition(SeriesKind Kind, string Name, string Help, string[] Labels, int MaxLabelSets, double[] Buckets)
+internal sealed record SeriesDefinition(
+    SeriesKind Kind,
+    string Name,
+    string Help,
+    string[] Labels,
+    int MaxLabelSets,
+    double[] Buckets
+)
 {
     /// <summary>The maximum number of time series that it produces.</summary>
     public int MaxSeries => Kind == SeriesKind.Histogram ? MaxLabelSets * (Buckets.Length + 3) : MaxLabelSets;

@@ -12,8 +12,12 @@ internal sealed class SeriesList : Collection<SeriesDefinition>
         Define(new SeriesDefinition(SeriesKind.Counter, name, help, labels, max, []));
 
     public SeriesDefinition Histogram(
-        string name, string help, double[] buckets, int max = 1, params string[] labels) =>
-        Define(new SeriesDefinition(SeriesKind.Histogram, name, help, labels, max, buckets));
+        string name,
+        string help,
+        double[] buckets,
+        int max = 1,
+        params string[] labels
+    ) => Define(new SeriesDefinition(SeriesKind.Histogram, name, help, labels, max, buckets));
 
     private SeriesDefinition Define(SeriesDefinition series)
     {

@@ -11,7 +11,12 @@ namespace RaftCluster.Node.Operations.Metrics;
 /// Collects the metrics of readiness, staleness, the certificate, the change feed's readers, and backups.
 /// </summary>
 internal sealed class ServingCollector(
-    NodeOptions options, Health health, Freshness freshness, ChangeHub feeds, BackupSource backups) : ICollector
+    NodeOptions options,
+    Health health,
+    Freshness freshness,
+    ChangeHub feeds,
+    BackupSource backups
+) : ICollector
 {
     /// <inheritdoc/>
     public ValueTask CollectAsync(MetricsWriter writer, CancellationToken cancellation)
@@ -40,7 +45,7 @@ internal sealed class ServingCollector(
     {
         var applied = feeds.Store.Applied.Revision;
         var states = new int[3];
-var furthest = applied + 1;
+        var furthest = applied + 1;
         foreach (var feed in feeds.Feeds)
         {
             states[(int)feed.Phase]++;

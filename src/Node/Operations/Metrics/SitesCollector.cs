@@ -12,7 +12,12 @@ namespace RaftCluster.Node.Operations.Metrics;
 /// <param name="store">Counts the conflicts of shared tables.</param>
 /// <param name="leaderless">Counts those of tables without a leader.</param>
 /// <param name="time">The clock.</param>
-internal sealed class SitesCollector(Func<SiteService?> sites, IStateMachine store, LeaderlessNode? leaderless, TimeProvider time) : ICollector
+internal sealed class SitesCollector(
+    Func<SiteService?> sites,
+    IStateMachine store,
+    LeaderlessNode? leaderless,
+    TimeProvider time
+) : ICollector
 {
     /// <inheritdoc/>
     public ValueTask CollectAsync(MetricsWriter writer, CancellationToken cancellation)

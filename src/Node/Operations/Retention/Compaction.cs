@@ -9,8 +9,12 @@ internal static class Compaction
     /// The oldest revision to retain, by the policy and by the history that subscriptions and sites hold.
     /// </summary>
     public static long FloorOf(
-        IRowReader rows, IEnumerable<IHistoryHolder> holders, RetentionPolicy policy, DateTimeOffset now,
-        bool isDiskLow = false) =>
+        IRowReader rows,
+        IEnumerable<IHistoryHolder> holders,
+        RetentionPolicy policy,
+        DateTimeOffset now,
+        bool isDiskLow = false
+    ) =>
         HeldHistory.Of(rows, holders, HeldHistory.FloorOf(rows, policy, now), now, isDiskLow, policy.SiteBacklog).Floor;
 
     /// <summary>
@@ -20,5 +24,6 @@ internal static class Compaction
     /// <param name="raises">
     /// Whether the current revision is raised to <paramref name="revision"/> if it is lower.
     /// </param>
-    public static Transaction Of(long revision, bool raises = false) => Transaction.Of(new Operation.Compact(revision, raises));
+    public static Transaction Of(long revision, bool raises = false) =>
+        Transaction.Of(new Operation.Compact(revision, raises));
 }

@@ -24,8 +24,13 @@ internal sealed record HeldHistory(long Floor, IReadOnlyList<string> By)
     /// <param name="isDiskLow">Whether a voter's disk is low.</param>
     /// <param name="siteBacklog">For how long other sites hold history; null where they do not.</param>
     public static HeldHistory Of(
-        IRowReader rows, IEnumerable<IHistoryHolder> features, long floor, DateTimeOffset now, bool isDiskLow,
-        TimeSpan? siteBacklog = null)
+        IRowReader rows,
+        IEnumerable<IHistoryHolder> features,
+        long floor,
+        DateTimeOffset now,
+        bool isDiskLow,
+        TimeSpan? siteBacklog = null
+    )
     {
         if (isDiskLow)
         {
@@ -33,7 +38,7 @@ internal sealed record HeldHistory(long Floor, IReadOnlyList<string> By)
         }
 
         var lowest = floor;
-var holders = new List<string>();
+        var holders = new List<string>();
         if (siteBacklog is { } backlog && SiteBacklog.OldestNeeded(rows) is { } unconfirmed)
         {
             lowest = Keep(unconfirmed, backlog);
@@ -56,12 +61,18 @@ var holders = new List<string>();
     }
 
     /// <summary>The oldest revision that a policy retains, ignoring held history.</summary>
-    public static long FloorOf(IRowReader rows, RetentionPolicy policy, DateTimeOffset now) => policy.FloorOf(
-        rows.OldestRevision, rows.Position.Revision,
-        revision => UnixTime.FromMicroseconds(ChangeTimes.Of(rows, revision)),
-        now);
+    public static long FloorOf(IRowReader rows, RetentionPolicy policy, DateTimeOffset now) =>
+        policy.FloorOf(
+            rows.OldestRevision,
+            rows.Position.Revision,
+            revision => UnixTime.FromMicroseconds(ChangeTimes.Of(rows, revision)),
+            now
+        );
 
     /// <summary>Whether this node's disk is low, or another voter has reported a low disk.</summary>
-    public static bool IsDiskLow(IClusterStatus cluster, Room? local) => local is { IsLow: true }
-        || cluster.Status.Members.Any(static one => one is { DiskSpace.IsLow: true, Configured.Role: MemberRole.Voter });
+    public static bool IsDiskLow(IClusterStatus cluster, Room? local) =>
+        local is { IsLow: true }
+        || cluster.Status.Members.Any(static one =>
+            one is { DiskSpace.IsLow: true, Configured.Role: MemberRole.Voter }
+        );
 }

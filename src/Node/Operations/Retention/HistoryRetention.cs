@@ -74,7 +74,9 @@ public sealed partial class HistoryRetention : IAsyncDisposable
     /// <param name="budget">
     /// Makes the stores on the disk reclaim space one at a time; null if this is the only store.
     /// </param>
-    /// <param name="fail">Ends the process when the rows can't be read; <see cref="IConsensus.Fail"/> when null.</param>
+    /// <param name="fail">
+    /// Ends the process when the rows can't be read; <see cref="IConsensus.Fail"/> when null.
+    /// </param>
     public HistoryRetention(
         RetentionPolicy policy,
         IReadOnlyList<IHistoryHolder> holders,
@@ -85,14 +87,15 @@ public sealed partial class HistoryRetention : IAsyncDisposable
         ILogger logger,
         Action<StorageException>? fail = null,
         Func<Room>? room = null,
-        DiskBudget? budget = null)
+        DiskBudget? budget = null
+    )
     {
         _budget = budget ?? new DiskBudget();
         _policy = policy;
-_consensus = consensus;
-_store = store;
-_time = time;
-_logger = logger;
+        _consensus = consensus;
+        _store = store;
+        _time = time;
+        _logger = logger;
         _fail = fail ?? consensus.Fail;
         _holders = holders;
         _readSpace = room;
@@ -100,11 +103,25 @@ _logger = logger;
         _maxPerStep = Math.Max(1, (long)(rate * SweepInterval.TotalSeconds));
         _running = Task.WhenAll(
             WhileLeading.RunAsync(
-                "history retention", consensus, (_, leadershipEnded) => RunAsync(CheckInterval, ProposeCompactionAsync, leadershipEnded), _fail, _stopping.Token),
+                "history retention",
+                consensus,
+                (_, leadershipEnded) => RunAsync(CheckInterval, ProposeCompactionAsync, leadershipEnded),
+                _fail,
+                _stopping.Token
+            ),
             BackgroundTasks.RunAsync(
-                "history sweep", OnFailure.Restart, stop => RunAsync(SweepInterval, SweepAsync, stop), _stopping.Token),
+                "history sweep",
+                OnFailure.Restart,
+                stop => RunAsync(SweepInterval, SweepAsync, stop),
+                _stopping.Token
+            ),
             BackgroundTasks.RunAsync(
-                "store tidying", OnFailure.Restart, stop => RunAsync(IdleInterval, TidyAsync, stop), _stopping.Token));
+                "store tidying",
+                OnFailure.Restart,
+                stop => RunAsync(IdleInterval, TidyAsync, stop),
+                _stopping.Token
+            )
+        );
     }
 
     /// <summary>The floor up to which everything was removed; -1 before the first complete sweep.</summary>
@@ -147,9 +164,20 @@ _logger = logger;
         }
 
         using var expiry = CancellationTokenSource.CreateLinkedTokenSource(_stopping.Token);
-        using var limit = _time.CreateTimer(static source => ((CancellationTokenSource)source!).Cancel(), expiry, _timeLimit, Timeout.InfiniteTimeSpan);
+        using var limit = _time.CreateTimer(
+            static source => ((CancellationTokenSource)source!).Cancel(),
+            expiry,
+            _timeLimit,
+            Timeout.InfiniteTimeSpan
+        );
         // If the proposal is rejected or its outcome unknown, the next check on the leader tries again.
-        if (await _consensus.ProposeAsync(EntryCodec.EncodeTransaction(Compaction.Of(floor)), Durability.Quorum, expiry.Token) is Proposal.Done)
+        if (
+            await _consensus.ProposeAsync(
+                EntryCodec.EncodeTransaction(Compaction.Of(floor)),
+                Durability.Quorum,
+                expiry.Token
+            ) is Proposal.Done
+        )
         {
             LogBound(_logger, floor);
         }
@@ -161,17 +189,23 @@ _logger = logger;
     {
         using var view = _store.Read();
         var floor = Compaction.FloorOf(
-            view, _holders, _policy, _time.GetUtcNow(), HeldHistory.IsDiskLow(_consensus, _readSpace?.Invoke()));
+            view,
+            _holders,
+            _policy,
+            _time.GetUtcNow(),
+            HeldHistory.IsDiskLow(_consensus, _readSpace?.Invoke())
+        );
         return floor > view.OldestRevision ? floor : null;
     }
 
     private async ValueTask<TimeSpan> SweepAsync()
     {
-        long floor, revision;
+        long floor,
+            revision;
         using (var view = _store.Read())
         {
             floor = view.OldestRevision;
-revision = view.Position.Revision;
+            revision = view.Position.Revision;
         }
 
         _isSettling &= !_store.IsSettled;
@@ -221,8 +255,9 @@ revision = view.Position.Revision;
         }
 
         var startedAt = _time.GetTimestamp();
-        var isDone = await Task.Run(
-            () => _store.Tidy(() => _readSpace?.Invoke() is { } room ? room.Free - room.Reserve : long.MaxValue));
+        var isDone = await Task.Run(() =>
+            _store.Tidy(() => _readSpace?.Invoke() is { } room ? room.Free - room.Reserve : long.MaxValue)
+        );
         var pause = isDone ? _time.GetElapsedTime(startedAt) * TidyPauseFactor : IdleInterval;
         return TimeSpan.FromTicks(Math.Clamp(pause.Ticks, IdleInterval.Ticks, ReclaimInterval.Ticks));
     }
@@ -230,14 +265,20 @@ revision = view.Position.Revision;
     /// <summary>Reclaims disk space, once everything that can be removed is removed.</summary>
     private async ValueTask ReclaimSpaceAsync(long revision, long floor)
     {
-        if (_readSpace is not { } room || _reclaimed == (revision, floor) || _time.GetElapsedTime(_reclaimedAt) < _pause)
+        if (
+            _readSpace is not { } room
+            || _reclaimed == (revision, floor)
+            || _time.GetElapsedTime(_reclaimedAt) < _pause
+        )
         {
             return; // Regardless of the free space, so the disk need not be checked.
         }
 
         var isLow = room().IsLow;
-        if (_time.GetElapsedTime(_reclaimedAt) < (isLow ? _pause : ReclaimInterval)
-            || (isLow ? _reclaimed == (revision, floor) : _reclaimed.Floor == floor))
+        if (
+            _time.GetElapsedTime(_reclaimedAt) < (isLow ? _pause : ReclaimInterval)
+            || (isLow ? _reclaimed == (revision, floor) : _reclaimed.Floor == floor)
+        )
         {
             return;
         }
@@ -266,10 +307,18 @@ revision = view.Position.Revision;
         _hasWarnedIncomplete = !isComplete;
     }
 
-    [LoggerMessage(1403, LogLevel.Information, "rewrote what was removed, since the disk is low: {Before} bytes were left, {After} are now")]
+    [LoggerMessage(
+        1403,
+        LogLevel.Information,
+        "rewrote what was removed, since the disk is low: {Before} bytes were left, {After} are now"
+    )]
     private static partial void LogGivenBack(ILogger logger, long before, long after);
 
-    [LoggerMessage(1404, LogLevel.Warning, "not all that was removed could be rewritten yet, with {Free} bytes left: it is tried again")]
+    [LoggerMessage(
+        1404,
+        LogLevel.Warning,
+        "not all that was removed could be rewritten yet, with {Free} bytes left: it is tried again"
+    )]
     private static partial void LogTooLittle(ILogger logger, long free);
 
     [LoggerMessage(1401, LogLevel.Information, "history is kept from revision {Floor} on")]

@@ -5,7 +5,9 @@ namespace RaftCluster.Node.Operations.Retention;
 /// <param name="Revisions">How many revisions stay readable before the newest; null for all.</param>
 public sealed record RetentionPolicy(TimeSpan? Age, long? Revisions)
 {
-    /// <summary>How long revisions stay beyond these bounds when another site still needs them; null for not at all.</summary>
+    /// <summary>
+    /// How long revisions stay beyond these bounds when another site still needs them; null for not at all.
+    /// </summary>
     public TimeSpan? SiteBacklog { get; init; }
 
     /// <summary>

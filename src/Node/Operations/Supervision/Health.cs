@@ -14,7 +14,12 @@ internal readonly record struct Check(string Name, string? Error);
 /// <param name="store">Provides the applied index.</param>
 /// <param name="checkWritable">Checks that the data folder is writable, and returns the error or null.</param>
 /// <param name="time">The clock.</param>
-internal sealed class Health(IClusterStatus consensus, IStateMachine store, Func<string?> checkWritable, TimeProvider time)
+internal sealed class Health(
+    IClusterStatus consensus,
+    IStateMachine store,
+    Func<string?> checkWritable,
+    TimeProvider time
+)
 {
     /// <summary>How many committed entries may be unapplied on a ready node: a fraction of a second's work.</summary>
     private const long MaxApplyLag = 10_000;
@@ -71,12 +76,18 @@ internal sealed class Health(IClusterStatus consensus, IStateMachine store, Func
         return
         [
             new("running", IsStopping ? "the node stops" : null),
-            new("leader", status.Leader is null
-                ? "no leader is known"
-                : status.LeaderUnreachable ?? WhyNotForward(status.Leader.Id)),
-            new("rebuilt", status.RebuildReason is { } lost ? $"this node is being rebuilt from the others: {lost}"
-                : status.IsNew ? "this node is new, and has yet to catch up with the others"
-                : null),
+            new(
+                "leader",
+                status.Leader is null
+                    ? "no leader is known"
+                    : status.LeaderUnreachable ?? WhyNotForward(status.Leader.Id)
+            ),
+            new(
+                "rebuilt",
+                status.RebuildReason is { } lost ? $"this node is being rebuilt from the others: {lost}"
+                    : status.IsNew ? "this node is new, and has yet to catch up with the others"
+                    : null
+            ),
             new("drained", status.IsDrained ? "this node is drained for maintenance" : null),
             new("applied", WhyBehind(behind, snapshot?.Index > applied ? snapshot : null)),
             new("store", probesDisk ? ProbeDisk() : null),
@@ -85,12 +96,13 @@ internal sealed class Health(IClusterStatus consensus, IStateMachine store, Func
         ];
     }
 
-    private static string? WhyBehind(long entries, SnapshotProgress? awaited) => awaited switch
-    {
-        { LacksSpace: true } => "this node needs a snapshot of the leader's rows, and its disk has no space for it",
-        not null => "this node needs a snapshot of the leader's rows",
-        _ => entries > MaxApplyLag ? $"{entries} committed entries are not applied yet" : null,
-    };
+    private static string? WhyBehind(long entries, SnapshotProgress? awaited) =>
+        awaited switch
+        {
+            { LacksSpace: true } => "this node needs a snapshot of the leader's rows, and its disk has no space for it",
+            not null => "this node needs a snapshot of the leader's rows",
+            _ => entries > MaxApplyLag ? $"{entries} committed entries are not applied yet" : null,
+        };
 
     private string? WhyUnfilled(int tables)
     {
@@ -106,8 +118,8 @@ internal sealed class Health(IClusterStatus consensus, IStateMachine store, Func
     }
 
     /// <summary>
-    /// Why the disk is not writable; null if it is. The result is cached for <see cref="_probeCacheTime"/>. Only one probe
-    /// runs at a time, so a hung disk blocks just one thread, and is reported.
+    /// Why the disk is not writable; null if it is. The result is cached for <see cref="_probeCacheTime"/>. Only one
+    /// probe runs at a time, so a hung disk blocks just one thread, and is reported.
     /// </summary>
     private string? ProbeDisk()
     {
@@ -131,7 +143,10 @@ internal sealed class Health(IClusterStatus consensus, IStateMachine store, Func
             }
             else if (time.GetElapsedTime(_probedAt) is var since && since >= HangsAfter)
             {
-                _notWritable = string.Create(CultureInfo.InvariantCulture, $"the disk has not responded for {since.TotalSeconds:0} s");
+                _notWritable = string.Create(
+                    CultureInfo.InvariantCulture,
+                    $"the disk has not responded for {since.TotalSeconds:0} s"
+                );
             }
 
             return _notWritable;

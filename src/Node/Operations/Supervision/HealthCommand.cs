@@ -31,12 +31,24 @@ internal static class HealthCommand
     /// <param name="error">Standard error.</param>
     /// <returns><see cref="ExitCode.Ok"/>, <see cref="ExitCode.Usage"/>, or 1.</returns>
     public static async Task<int> RunAsync(
-        string[] arguments, System.Collections.IDictionary environment, TextWriter output, TextWriter error)
+        string[] arguments,
+        System.Collections.IDictionary environment,
+        TextWriter output,
+        TextWriter error
+    )
     {
         var ready = arguments.Contains("--ready");
         switch (OptionReader.Read([.. arguments.Where(argument => argument != "--ready")], environment))
         {
-            case OptionsRead.Sound valid when NodeSecurity.Open(valid.Options.Tls, valid.Options.AdminTokenFile, TimeProvider.System, NullLogger.Instance, out var security) is var fault:
+            case OptionsRead.Sound valid
+                when NodeSecurity.Open(
+                    valid.Options.Tls,
+                    valid.Options.AdminTokenFile,
+                    TimeProvider.System,
+                    NullLogger.Instance,
+                    out var security
+                )
+                    is var fault:
                 if (fault is not null)
                 {
                     await error.WriteLineAsync($"raftcluster-node: {fault.Message}");
@@ -45,7 +57,10 @@ internal static class HealthCommand
 
                 using (var probe = new HealthProbe(valid.Options with { Security = security }, _timeLimit))
                 {
-                    var response = await probe.CheckAsync(ready ? HealthProbe.Ready : HealthProbe.Live, CancellationToken.None);
+                    var response = await probe.CheckAsync(
+                        ready ? HealthProbe.Ready : HealthProbe.Live,
+                        CancellationToken.None
+                    );
                     await (response.Passed ? output : error).WriteLineAsync(response.Text);
                     return response.Passed ? ExitCode.Ok : ExitCode.Internal;
                 }

@@ -38,11 +38,18 @@ internal sealed class HealthProbe : IDisposable
         try
         {
             using var response = await _http.GetAsync(path, token);
-            return new HealthAnswer(response.IsSuccessStatusCode, (await response.Content.ReadAsStringAsync(token)).TrimEnd());
+            return new HealthAnswer(
+                response.IsSuccessStatusCode,
+                (await response.Content.ReadAsStringAsync(token)).TrimEnd()
+            );
         }
-        catch (Exception failure) when (failure is HttpRequestException or OperationCanceledException && !token.IsCancellationRequested)
+        catch (Exception failure)
+            when (failure is HttpRequestException or OperationCanceledException && !token.IsCancellationRequested)
         {
-            return new HealthAnswer(false, $"{_http.BaseAddress!.GetLeftPart(UriPartial.Authority)} does not respond: {failure.Message}");
+            return new HealthAnswer(
+                false,
+                $"{_http.BaseAddress!.GetLeftPart(UriPartial.Authority)} does not respond: {failure.Message}"
+            );
         }
     }
 
@@ -51,7 +58,12 @@ internal sealed class HealthProbe : IDisposable
 
     private static SocketsHttpHandler Handler(NodeSecurity security)
     {
-        var handler = new SocketsHttpHandler { UseProxy = false, UseCookies = false, AllowAutoRedirect = false };
+        var handler = new SocketsHttpHandler
+        {
+            UseProxy = false,
+            UseCookies = false,
+            AllowAutoRedirect = false,
+        };
         if (security.Certificates is { } certificates)
         {
             handler.SslOptions = certificates.ToItself();
@@ -66,7 +78,10 @@ internal sealed class HealthProbe : IDisposable
     internal static Uri UrlOf(IPEndPoint listens)
     {
         var address = listens.Address;
-        address = address.Equals(IPAddress.Any) ? IPAddress.Loopback : address.Equals(IPAddress.IPv6Any) ? IPAddress.IPv6Loopback : address;
+        address =
+            address.Equals(IPAddress.Any) ? IPAddress.Loopback
+            : address.Equals(IPAddress.IPv6Any) ? IPAddress.IPv6Loopback
+            : address;
         return new Uri($"http://{new IPEndPoint(address, listens.Port)}");
     }
 }

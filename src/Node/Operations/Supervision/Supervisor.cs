@@ -19,8 +19,12 @@ internal sealed partial class Supervisor(ILogger log)
     /// <summary>
     /// The time without a heartbeat after which systemd kills this process; null if there is no watchdog.
     /// </summary>
-    public static TimeSpan? WatchdogTimeout { get; } = WatchdogTimeoutOf(
-        Environment.GetEnvironmentVariable("WATCHDOG_USEC"), Environment.GetEnvironmentVariable("WATCHDOG_PID"), Environment.ProcessId);
+    public static TimeSpan? WatchdogTimeout { get; } =
+        WatchdogTimeoutOf(
+            Environment.GetEnvironmentVariable("WATCHDOG_USEC"),
+            Environment.GetEnvironmentVariable("WATCHDOG_PID"),
+            Environment.ProcessId
+        );
 
     /// <summary>Sets the status text that <c>systemctl status</c> shows.</summary>
     public void SetStatus(string status) => Notify($"STATUS={status}");

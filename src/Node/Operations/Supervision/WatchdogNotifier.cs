@@ -17,12 +17,28 @@ internal sealed partial class WatchdogNotifier : IAsyncDisposable
     private readonly CancellationTokenSource _stopping = new();
     private readonly Task _running;
 
-    private WatchdogNotifier(NodeOptions options, Supervisor supervisor, IClusterStatus consensus, TimeProvider time, ILogger log) =>
+    private WatchdogNotifier(
+        NodeOptions options,
+        Supervisor supervisor,
+        IClusterStatus consensus,
+        TimeProvider time,
+        ILogger log
+    ) =>
         _running = BackgroundTasks.RunAsync(
-            "watchdog", OnFailure.Restart, _ => RunAsync(options, supervisor, consensus, time, log), _stopping.Token);
+            "watchdog",
+            OnFailure.Restart,
+            _ => RunAsync(options, supervisor, consensus, time, log),
+            _stopping.Token
+        );
 
     /// <summary>Reports that the node is ready, and starts the heartbeats.</summary>
-    public static WatchdogNotifier Start(NodeOptions options, Supervisor supervisor, IClusterStatus consensus, TimeProvider time, ILogger log)
+    public static WatchdogNotifier Start(
+        NodeOptions options,
+        Supervisor supervisor,
+        IClusterStatus consensus,
+        TimeProvider time,
+        ILogger log
+    )
     {
         supervisor.Ready(Describe(options, consensus.Status));
         return new(options, supervisor, consensus, time, log);
@@ -48,10 +64,17 @@ internal sealed partial class WatchdogNotifier : IAsyncDisposable
         };
         return string.Create(
             CultureInfo.InvariantCulture,
-            $"{options.Node} serves {Addresses.Format(options.Http)}, {activity}, term {status.Term}{(status.IsDrained ? ", drained" : "")}");
+            $"{options.Node} serves {Addresses.Format(options.Http)}, {activity}, term {status.Term}{(status.IsDrained ? ", drained" : "")}"
+        );
     }
 
-    private async Task RunAsync(NodeOptions options, Supervisor supervisor, IClusterStatus consensus, TimeProvider time, ILogger log)
+    private async Task RunAsync(
+        NodeOptions options,
+        Supervisor supervisor,
+        IClusterStatus consensus,
+        TimeProvider time,
+        ILogger log
+    )
     {
         if (!supervisor.IsEnabled)
         {

@@ -36,9 +36,7 @@ internal sealed class MemoryBudget
 
     /// <summary>Creates a root. A root without pools can be used as a budget directly.</summary>
     public MemoryBudget(string name, long maximum, BudgetUnit unit = BudgetUnit.Bytes)
-        : this(null, name, maximum, maximum, unit)
-    {
-    }
+        : this(null, name, maximum, maximum, unit) { }
 
     private MemoryBudget(MemoryBudget? root, string name, long guaranteed, long maximum, BudgetUnit unit)
     {
@@ -68,9 +66,10 @@ internal sealed class MemoryBudget
     /// <summary>
     /// The effective maximum, which is lower than <see cref="Maximum"/> if the root can't lend that much.
     /// </summary>
-    public long Limit => _root is null
-        ? Maximum
-        : Math.Min(Maximum, Guaranteed + _root.Maximum - _root._pools.Sum(static pool => pool.Guaranteed));
+    public long Limit =>
+        _root is null
+            ? Maximum
+            : Math.Min(Maximum, Guaranteed + _root.Maximum - _root._pools.Sum(static pool => pool.Guaranteed));
 
     /// <summary>A root's pools.</summary>
     public IReadOnlyList<MemoryBudget> Pools => _pools;
@@ -115,7 +114,10 @@ internal sealed class MemoryBudget
             throw new InvalidOperationException($"{Name} can't guarantee {guaranteed} to {name}");
         }
 
-        var pool = new MemoryBudget(this, name, guaranteed, maximum, Unit) { ShareWaiverThreshold = shareWaiverThreshold };
+        var pool = new MemoryBudget(this, name, guaranteed, maximum, Unit)
+        {
+            ShareWaiverThreshold = shareWaiverThreshold,
+        };
         _promised += guaranteed;
         _pools.Add(pool);
         return pool;
@@ -203,12 +205,13 @@ internal sealed class MemoryBudget
     }
 
     /// <summary>How many times its own share an owner must leave available.</summary>
-    private static int WeightOf(string? owner) => owner switch
-    {
-        null => 0,
-        Anonymous => 7,
-        _ => 1,
-    };
+    private static int WeightOf(string? owner) =>
+        owner switch
+        {
+            null => 0,
+            Anonymous => 7,
+            _ => 1,
+        };
 
     private Verdict CheckAdmission(string? owner, long current, long amount, Admission admission)
     {

@@ -21,9 +21,7 @@ internal sealed class NodeBudgets
 
     /// <summary>Creates the budgets for this process's memory and a generous file limit.</summary>
     public NodeBudgets()
-        : this(MemoryPlan.OfProcess, files: 65_536, clientConnections: 32_768)
-    {
-    }
+        : this(MemoryPlan.OfProcess, files: 65_536, clientConnections: 32_768) { }
 
     /// <summary>Creates the budgets of a node.</summary>
     /// <param name="plan">How its heap is divided.</param>
@@ -66,11 +64,20 @@ internal sealed class NodeBudgets
         // An application with one token may use nearly all sockets. Every caller needs busy sockets, so more of those
         // are kept free.
         Files = new MemoryBudget("files", shared + outgoing, BudgetUnit.Files);
-        ClientSockets = Files.AddPool("client-sockets", reserve, shared, shareWaiverThreshold: Math.Max(1, shared / 64));
+        ClientSockets = Files.AddPool(
+            "client-sockets",
+            reserve,
+            shared,
+            shareWaiverThreshold: Math.Max(1, shared / 64)
+        );
         BusySockets = Files.AddPool("busy-sockets", reserve, busy, shareWaiverThreshold: Math.Max(1, busy / 8));
         WebhookSockets = Files.AddPool("webhook-sockets", outgoing / 2, outgoing / 2);
         ForwardingSockets = Files.AddPool(
-            "forwarding-sockets", outgoing / 2, outgoing / 2, shareWaiverThreshold: Math.Max(1, outgoing / 128));
+            "forwarding-sockets",
+            outgoing / 2,
+            outgoing / 2,
+            shareWaiverThreshold: Math.Max(1, outgoing / 128)
+        );
     }
 
     /// <summary>How the heap is divided.</summary>

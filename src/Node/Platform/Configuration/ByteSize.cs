@@ -14,7 +14,7 @@ public static class ByteSize
     {
         string[] units = ["B", "KiB", "MiB", "GiB", "TiB"];
         var size = (double)bytes;
-var unit = 0;
+        var unit = 0;
         for (; size >= 1024 && unit < units.Length - 1; unit++)
         {
             size /= 1024;

@@ -21,12 +21,12 @@ public sealed class DataFolder : IDisposable
 
     private NodeIdentity? _identity;
 
-    private DataFolder(string path, FileStream lockFile, NodeIdentity? identity) 
-{
-Path = path;
-_lock = lockFile;
-_identity = identity;
-}
+    private DataFolder(string path, FileStream lockFile, NodeIdentity? identity)
+    {
+        Path = path;
+        _lock = lockFile;
+        _identity = identity;
+    }
 
     /// <summary>The folder, as a full path.</summary>
     public string Path { get; }
@@ -61,7 +61,10 @@ _identity = identity;
             {
                 PrivateFolder.RestrictToOwner(path);
             }
-            else if (File.Exists(System.IO.Path.Combine(path, IdentityName)) || !Directory.EnumerateFileSystemEntries(path).Any())
+            else if (
+                File.Exists(System.IO.Path.Combine(path, IdentityName))
+                || !Directory.EnumerateFileSystemEntries(path).Any()
+            )
             {
                 isOpen = PrivateFolder.RemainsOpenAfterRestricting(path);
             }
@@ -94,7 +97,8 @@ _identity = identity;
             lockFile = null;
             return null;
         }
-        catch (Exception unusable) when (unusable is IOException or UnauthorizedAccessException or NotSupportedException)
+        catch (Exception unusable)
+            when (unusable is IOException or UnauthorizedAccessException or NotSupportedException)
         {
             return Fault(path, $"can't be used: {OneLine.Of(unusable)}");
         }
@@ -126,7 +130,9 @@ _identity = identity;
 
             // Write the pid last, so that a rejected folder stays unchanged.
             File.WriteAllText(
-                System.IO.Path.Combine(Path, PidFileName), Environment.ProcessId.ToString(CultureInfo.InvariantCulture));
+                System.IO.Path.Combine(Path, PidFileName),
+                Environment.ProcessId.ToString(CultureInfo.InvariantCulture)
+            );
             return null;
         }
         catch (Exception unusable) when (unusable is IOException or UnauthorizedAccessException)
@@ -209,7 +215,12 @@ _identity = identity;
     /// are reported as they are.
     /// </summary>
     private static bool IsLockedByOther(IOException failed) =>
-        failed.HResult == (OperatingSystem.IsWindows() ? unchecked((int)0x80070020) : OperatingSystem.IsLinux() ? 11 : 35);
+        failed.HResult
+        == (
+            OperatingSystem.IsWindows() ? unchecked((int)0x80070020)
+            : OperatingSystem.IsLinux() ? 11
+            : 35
+        );
 
     private static string DescribeLockHolder(string path)
     {

@@ -46,7 +46,9 @@ internal static partial class DurableFile
     }
 
     private static readonly int OpenDirectory = OperatingSystem.IsLinux()
-        ? RuntimeInformation.ProcessArchitecture is Architecture.Arm64 or Architecture.Arm ? 0x4000 : 0x10000
+        ? RuntimeInformation.ProcessArchitecture is Architecture.Arm64 or Architecture.Arm
+            ? 0x4000
+            : 0x10000
         : 0x100000;
 
     private static readonly int OpenCloseOnExec = OperatingSystem.IsLinux() ? 0x80000 : 0x1000000;

@@ -15,7 +15,8 @@ public static class Duration
     private static readonly TimeSpan _max = TimeSpan.FromDays(365);
 
     /// <summary>Reads a duration of at most a year.</summary>
-    public static bool TryParse(ReadOnlySpan<char> text, out TimeSpan duration) => Measures.TryReadTime(text, out duration) && duration <= _max;
+    public static bool TryParse(ReadOnlySpan<char> text, out TimeSpan duration) =>
+        Measures.TryReadTime(text, out duration) && duration <= _max;
 
     /// <summary>The shortest form that <see cref="TryParse"/> reads back as the same whole milliseconds.</summary>
     public static string Format(TimeSpan duration)
@@ -23,9 +24,18 @@ public static class Duration
         var milliseconds = (long)duration.TotalMilliseconds;
         return milliseconds switch
         {
-            > 0 when milliseconds % 3_600_000 == 0 => string.Create(CultureInfo.InvariantCulture, $"{milliseconds / 3_600_000}h"),
-            > 0 when milliseconds % 60_000 == 0 => string.Create(CultureInfo.InvariantCulture, $"{milliseconds / 60_000}m"),
-            > 0 when milliseconds % 1_000 == 0 => string.Create(CultureInfo.InvariantCulture, $"{milliseconds / 1_000}s"),
+            > 0 when milliseconds % 3_600_000 == 0 => string.Create(
+                CultureInfo.InvariantCulture,
+                $"{milliseconds / 3_600_000}h"
+            ),
+            > 0 when milliseconds % 60_000 == 0 => string.Create(
+                CultureInfo.InvariantCulture,
+                $"{milliseconds / 60_000}m"
+            ),
+            > 0 when milliseconds % 1_000 == 0 => string.Create(
+                CultureInfo.InvariantCulture,
+                $"{milliseconds / 1_000}s"
+            ),
             _ => string.Create(CultureInfo.InvariantCulture, $"{milliseconds}ms"),
         };
     }

@@ -8,5 +8,6 @@ internal static class FilePathCheck
     /// looks like a problem with permissions.
     /// </summary>
     /// <returns>Null if the path is not a folder.</returns>
-    public static string? Validate(string path) => Directory.Exists(path) ? $"{path} is a folder, and a file is expected" : null;
+    public static string? Validate(string path) =>
+        Directory.Exists(path) ? $"{path} is a folder, and a file is expected" : null;
 }

@@ -24,7 +24,9 @@ internal static class MemberList
 
             if (members.Find(other => Collides(other, member)) is { } other)
             {
-                reportError($"has '{Addresses.Format(member)}' beside '{Addresses.Format(other)}': ids and addresses must differ");
+                reportError(
+                    $"has '{Addresses.Format(member)}' beside '{Addresses.Format(other)}': ids and addresses must differ"
+                );
                 continue;
             }
 
@@ -45,8 +47,8 @@ internal static class MemberList
         }
 
         var id = item[..equalsSign];
-var url = item[(equalsSign + 1)..slash];
-var peer = item[(slash + 1)..];
+        var url = item[(equalsSign + 1)..slash];
+        var peer = item[(slash + 1)..];
         var error = NodeName.IsValid(id) ? null : $"'{id}' is not a valid name: {NodeName.Form}";
         Uri? readUrl = null;
         PeerAddress? readPeer = null;

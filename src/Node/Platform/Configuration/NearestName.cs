@@ -11,7 +11,14 @@ internal static class NearestName
     public static string? Of(string written, IEnumerable<string> known)
     {
         // If the text starts with a known name, the user probably spelled out an abbreviation.
-        if (known.Where(name => name.Length >= MinPrefixLength && written.StartsWith(name, StringComparison.OrdinalIgnoreCase)).MaxBy(name => name.Length) is { } prefix)
+        if (
+            known
+                .Where(name =>
+                    name.Length >= MinPrefixLength && written.StartsWith(name, StringComparison.OrdinalIgnoreCase)
+                )
+                .MaxBy(name => name.Length) is
+            { } prefix
+        )
         {
             return prefix;
         }
@@ -29,10 +36,14 @@ internal static class NearestName
         {
             // The difference in length is a lower bound of the distance. Checking it first avoids comparing very long
             // input.
-            if (Math.Abs(written.Length - name.Length) < fewest && EditDistance(written, name) is var edits && edits < fewest)
+            if (
+                Math.Abs(written.Length - name.Length) < fewest
+                && EditDistance(written, name) is var edits
+                && edits < fewest
+            )
             {
                 nearest = name;
-fewest = edits;
+                fewest = edits;
             }
         }
 

@@ -50,18 +50,19 @@ public sealed record NodeIdentity
     public int? MadeWith { get; init; }
 
     /// <summary>The identity that a node with these options has when it is new.</summary>
-    public static NodeIdentity Of(NodeOptions options) => new()
-    {
-        Format = CurrentFormat,
-        Cluster = options.Cluster,
-        ClusterId = options.ClusterId.ToString("x16", CultureInfo.InvariantCulture),
-        Epoch = 1,
-        Node = options.Node,
-        Http = Addresses.Format(options.Http),
-        Peer = options.Peer.ToString(),
-        Members = [.. options.Members.Select(Addresses.Format)],
-        MadeWith = EntryCodec.Format,
-    };
+    public static NodeIdentity Of(NodeOptions options) =>
+        new()
+        {
+            Format = CurrentFormat,
+            Cluster = options.Cluster,
+            ClusterId = options.ClusterId.ToString("x16", CultureInfo.InvariantCulture),
+            Epoch = 1,
+            Node = options.Node,
+            Http = Addresses.Format(options.Http),
+            Peer = options.Peer.ToString(),
+            Members = [.. options.Members.Select(Addresses.Format)],
+            MadeWith = EntryCodec.Format,
+        };
 
     /// <summary>
     /// Why a node with this identity must not use a folder that has the identity <paramref name="stored"/>; null if it
@@ -72,14 +73,17 @@ public sealed record NodeIdentity
     /// Which parts of this identity were specified; the others are taken from the folder. Addresses and members may
     /// change.
     /// </param>
-    public string? ConflictWith(NodeIdentity stored, StatedOptions specified) => stored switch
-    {
-        { Format: not CurrentFormat } => $"is of format {stored.Format}; this version reads {CurrentFormat}",
-        _ when specified.Cluster && stored.Cluster != Cluster => $"belongs to cluster '{stored.Cluster}', not to '{Cluster}'",
-        _ when stored.Node != Node => $"belongs to node '{stored.Node}', not to '{Node}'",
-        _ when specified.ClusterId && stored.ClusterId != ClusterId => $"belongs to cluster {stored.ClusterId}, not to {ClusterId}",
-        _ => null,
-    };
+    public string? ConflictWith(NodeIdentity stored, StatedOptions specified) =>
+        stored switch
+        {
+            { Format: not CurrentFormat } => $"is of format {stored.Format}; this version reads {CurrentFormat}",
+            _ when specified.Cluster && stored.Cluster != Cluster =>
+                $"belongs to cluster '{stored.Cluster}', not to '{Cluster}'",
+            _ when stored.Node != Node => $"belongs to node '{stored.Node}', not to '{Node}'",
+            _ when specified.ClusterId && stored.ClusterId != ClusterId =>
+                $"belongs to cluster {stored.ClusterId}, not to {ClusterId}",
+            _ => null,
+        };
 
     internal byte[] ToJson() => JsonSerializer.SerializeToUtf8Bytes(this, IdentityJson.Default.NodeIdentity);
 
@@ -100,6 +104,7 @@ public sealed record NodeIdentity
 [JsonSourceGenerationOptions(
     PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
     WriteIndented = true,
-    RespectNullableAnnotations = true)]
+    RespectNullableAnnotations = true
+)]
 [JsonSerializable(typeof(NodeIdentity))]
 internal sealed partial class IdentityJson : JsonSerializerContext;

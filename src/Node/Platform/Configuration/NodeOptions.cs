@@ -86,7 +86,15 @@ public sealed partial record NodeOptions
         var text = new StringBuilder(cluster);
         foreach (var member in members.OrderBy(member => member.Id, StringComparer.Ordinal))
         {
-            text.Append('\n').Append(Addresses.Format(member with { Url = new UriBuilder(member.Url) { Scheme = Uri.UriSchemeHttp }.Uri }));
+            text.Append('\n')
+                .Append(
+                    Addresses.Format(
+                        member with
+                        {
+                            Url = new UriBuilder(member.Url) { Scheme = Uri.UriSchemeHttp }.Uri,
+                        }
+                    )
+                );
         }
 
         return XxHash3.HashToUInt64(Encoding.UTF8.GetBytes(text.ToString()));

@@ -53,8 +53,12 @@ internal sealed class FileOptionAttribute(string name, string help, [CallerLineN
 
 /// <summary>A duration. The bounds are inclusive, and are written as on the command line.</summary>
 internal sealed class TimeOptionAttribute(
-    string name, string min, string max, string help, [CallerLineNumber] int line = 0)
-    : OptionAttribute(name, "TIME", help, line)
+    string name,
+    string min,
+    string max,
+    string help,
+    [CallerLineNumber] int line = 0
+) : OptionAttribute(name, "TIME", help, line)
 {
     public TimeSpan Min => Parse(min);
 
@@ -66,8 +70,12 @@ internal sealed class TimeOptionAttribute(
 
 /// <summary>A number of bytes. The bounds are inclusive, and are written as on the command line.</summary>
 internal sealed class SizeOptionAttribute(
-    string name, string min, string max, string help, [CallerLineNumber] int line = 0)
-    : OptionAttribute(name, "SIZE", help, line)
+    string name,
+    string min,
+    string max,
+    string help,
+    [CallerLineNumber] int line = 0
+) : OptionAttribute(name, "SIZE", help, line)
 {
     public long Min => Parse(min);
 
@@ -91,8 +99,12 @@ internal sealed class NumberOptionAttribute(string name, int min, int max, strin
 /// value is written <c>word=Value</c>.
 /// </summary>
 internal sealed class ChoiceOptionAttribute(
-    string name, string value, string words, string help, [CallerLineNumber] int line = 0)
-    : OptionAttribute(name, value, help, line)
+    string name,
+    string value,
+    string words,
+    string help,
+    [CallerLineNumber] int line = 0
+) : OptionAttribute(name, value, help, line)
 {
     /// <summary>Further words that are accepted, but that messages do not list.</summary>
     public string Aliases { get; set; } = "";

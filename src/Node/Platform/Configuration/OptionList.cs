@@ -6,22 +6,37 @@ namespace RaftCluster.Node.Platform.Configuration;
 /// <summary>Lists the options that <see cref="NodeOptions"/> declares, and formats their help.</summary>
 internal static class OptionList
 {
-    public static readonly OptionAttribute Config =
-        new CustomOptionAttribute("config", "FILE", "a JSON file with any of these options");
+    public static readonly OptionAttribute Config = new CustomOptionAttribute(
+        "config",
+        "FILE",
+        "a JSON file with any of these options"
+    );
 
     /// <summary>Each option but <see cref="Config"/>, with the property that stores it.</summary>
     public static readonly (OptionAttribute Option, PropertyInfo Property)[] Declared =
     [
-        .. typeof(NodeOptions).GetProperties()
-            .SelectMany(property => property.GetCustomAttributes<OptionAttribute>(inherit: false)
-                .Select(option => (Option: option, Property: property)))
+        .. typeof(NodeOptions)
+            .GetProperties()
+            .SelectMany(property =>
+                property
+                    .GetCustomAttributes<OptionAttribute>(inherit: false)
+                    .Select(option => (Option: option, Property: property))
+            )
             .OrderBy(entry => entry.Option.Line),
     ];
 
     public static readonly OptionAttribute[] All = [.. Declared.Select(entry => entry.Option), Config];
 
     /// <summary>Variables that have the prefix <c>RAFT_</c> but belong to another program of the project.</summary>
-    public static readonly string[] ForeignVariables = ["RAFT_ENDPOINTS", "RAFT_TOKEN", "RAFT_TOKEN_FILE", "RAFT_CA", "RAFT_LOCK", "RAFT_FENCE"];
+    public static readonly string[] ForeignVariables =
+    [
+        "RAFT_ENDPOINTS",
+        "RAFT_TOKEN",
+        "RAFT_TOKEN_FILE",
+        "RAFT_CA",
+        "RAFT_LOCK",
+        "RAFT_FENCE",
+    ];
 
     /// <summary>What <c>--help</c> prints.</summary>
     public static string Help()
@@ -30,20 +45,23 @@ internal static class OptionList
             .AppendLine("raftcluster-node: one node of a replicated row store")
             .AppendLine()
             .AppendLine("Usage: raftcluster-node --node ID --data FOLDER [options]")
-            .AppendLine("       raftcluster-node log dump|verify FOLDER    reads a node's log without starting it: log --help")
+            .AppendLine(
+                "       raftcluster-node log dump|verify FOLDER    reads a node's log without starting it: log --help"
+            )
             .AppendLine("       raftcluster-node health [options]          checks the running node: health --help")
             .AppendLine("       raftcluster-node openapi                   prints the HTTP API as OpenAPI 3.1")
             .AppendLine();
         foreach (var line in All)
         {
-            text.AppendLine($"  {line.Flag + (line.Value is null ? "" : " " + line.Value),-28} {Describe(line)}");
+            text.AppendLine($"  {line.Flag + (line.Value is null ? "" : " " + line.Value), -28} {Describe(line)}");
         }
 
-        return text
-            .AppendLine($"  {"--help",-28} this text")
-            .AppendLine($"  {"--version",-28} the version")
+        return text.AppendLine($"  {"--help", -28} this text")
+            .AppendLine($"  {"--version", -28} the version")
             .AppendLine()
-            .AppendLine("Each is also a variable (--log-level is RAFT_LOG_LEVEL) and a name in the file (\"log-level\").")
+            .AppendLine(
+                "Each is also a variable (--log-level is RAFT_LOG_LEVEL) and a name in the file (\"log-level\")."
+            )
             .Append("The command line overrides the environment, which overrides the file.")
             .ToString();
     }
@@ -77,10 +95,11 @@ internal static class OptionList
     }
 
     /// <summary>Formats a size without rounding, so that it can be passed as the option's value.</summary>
-    private static string FormatSize(long bytes) => bytes switch
-    {
-        > 0 when bytes % (1 << 20) == 0 => $"{bytes >> 20}MiB",
-        > 0 when bytes % (1 << 10) == 0 => $"{bytes >> 10}KiB",
-        _ => $"{bytes}",
-    };
+    private static string FormatSize(long bytes) =>
+        bytes switch
+        {
+            > 0 when bytes % (1 << 20) == 0 => $"{bytes >> 20}MiB",
+            > 0 when bytes % (1 << 10) == 0 => $"{bytes >> 10}KiB",
+            _ => $"{bytes}",
+        };
 }

@@ -31,9 +31,12 @@ public sealed partial class OptionReader
         var hasTls = tls is not null;
         if (tls is not { IsOptional: true } && hasTls != (url.Scheme == Uri.UriSchemeHttps))
         {
-            AddError(name, tls is not null
-                ? $"{Addresses.Format(url)} starts with http: with --tls-cert the API is at https"
-                : $"{Addresses.Format(url)} starts with https, which requires --tls-cert");
+            AddError(
+                name,
+                tls is not null
+                    ? $"{Addresses.Format(url)} starts with http: with --tls-cert the API is at https"
+                    : $"{Addresses.Format(url)} starts with https, which requires --tls-cert"
+            );
         }
 
         return url;
@@ -67,19 +70,29 @@ public sealed partial class OptionReader
         }
 
         var clients = IsSpecified("tls-client-ca") ? ReadFilePath("tls-client-ca") : null;
-var isRequired = ReadSwitch("tls-client-required");
+        var isRequired = ReadSwitch("tls-client-required");
         if (clients is null && isRequired)
         {
             AddError("tls-client-required", "requires --tls-client-ca: the CAs that sign clients' certificates");
         }
         else if (clients is not null && !isRequired && !IsSpecified("admin-token-file"))
         {
-            AddError("tls-client-ca",
-                "does not restrict access by itself: it requires --admin-token-file, --tls-client-required, or both");
+            AddError(
+                "tls-client-ca",
+                "does not restrict access by itself: it requires --admin-token-file, --tls-client-required, or both"
+            );
         }
 
         return Array.TrueForAll(names, IsSpecified)
-            ? new TlsOptions(ReadFilePath(names[0]), ReadFilePath(names[1]), ReadFilePath(names[2]), name, ReadSwitch("tls-optional"), clients, isRequired)
+            ? new TlsOptions(
+                ReadFilePath(names[0]),
+                ReadFilePath(names[1]),
+                ReadFilePath(names[2]),
+                name,
+                ReadSwitch("tls-optional"),
+                clients,
+                isRequired
+            )
             : null;
     }
 
@@ -146,9 +159,12 @@ var isRequired = ReadSwitch("tls-client-required");
     {
         if (!IPAddress.IsLoopback(address))
         {
-            AddError(name, $"{address} is not loopback: anyone who reaches it could read and write everything, "
-                + $"so it requires --tls-cert and --admin-token-file, "
-                + $"{(IsSpecified("tls-optional") ? "without --tls-optional, " : "")}or --insecure");
+            AddError(
+                name,
+                $"{address} is not loopback: anyone who reaches it could read and write everything, "
+                    + $"so it requires --tls-cert and --admin-token-file, "
+                    + $"{(IsSpecified("tls-optional") ? "without --tls-optional, " : "")}or --insecure"
+            );
         }
     }
 
@@ -165,8 +181,10 @@ var isRequired = ReadSwitch("tls-client-required");
         {
             if (host != "*" && Uri.CheckHostName(host) == UriHostNameType.Unknown)
             {
-                AddError(name,
-                    $"'{host}' is not a host name: write it without scheme, port or path, as in raft.example.com");
+                AddError(
+                    name,
+                    $"'{host}' is not a host name: write it without scheme, port or path, as in raft.example.com"
+                );
             }
         }
 

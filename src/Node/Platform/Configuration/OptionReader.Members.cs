@@ -62,8 +62,10 @@ public sealed partial class OptionReader
             return NodeOptions.HashOf(cluster, members);
         }
 
-        if (specified.Text.Length != 16
-            || !ulong.TryParse(specified.Text, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var id))
+        if (
+            specified.Text.Length != 16
+            || !ulong.TryParse(specified.Text, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var id)
+        )
         {
             AddError("cluster-id", $"'{specified.Text}' is not 16 hexadecimal digits");
             return 0;

@@ -11,24 +11,28 @@ public sealed partial class OptionReader
     private ImmutableArray<string> ReadOrigins(string name)
     {
         var origins = ImmutableArray.CreateBuilder<string>();
-        var texts = _specified[name]?.Text.Split(
-            ',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries);
+        var texts = _specified[name]
+            ?.Text.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries);
         foreach (var text in texts ?? [])
         {
             if (text.Contains('*', StringComparison.Ordinal))
             {
                 AddError(name, $"'{text}' has a wildcard: name each origin, as https://app.example");
             }
-            else if (Uri.TryCreate(text, UriKind.Absolute, out var url)
-                && url is { Host.Length: > 0, PathAndQuery: "/" or "", Fragment: "", UserInfo: "", IsFile: false })
+            else if (
+                Uri.TryCreate(text, UriKind.Absolute, out var url)
+                && url is { Host.Length: > 0, PathAndQuery: "/" or "", Fragment: "", UserInfo: "", IsFile: false }
+            )
             {
                 var host = url.HostNameType == UriHostNameType.IPv6 ? url.Host : url.IdnHost;
                 origins.Add(url.IsDefaultPort ? $"{url.Scheme}://{host}" : $"{url.Scheme}://{host}:{url.Port}");
             }
             else
             {
-                AddError(name,
-                    $"'{text}' is not an origin: write scheme, host and port without a path, as https://app.example");
+                AddError(
+                    name,
+                    $"'{text}' is not an origin: write scheme, host and port without a path, as https://app.example"
+                );
             }
         }
 

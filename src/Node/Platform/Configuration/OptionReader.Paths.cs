@@ -19,7 +19,8 @@ public sealed partial class OptionReader
             if (Directory.Exists(path) && Directory.EnumerateFileSystemEntries(path, content).Any())
             {
                 _warnings.Add(
-                    $"{SourceOf(name)} '{PathText.Escape(path)}' {problem}. The folder exists and has data, so it is used");
+                    $"{SourceOf(name)} '{PathText.Escape(path)}' {problem}. The folder exists and has data, so it is used"
+                );
             }
             else
             {
@@ -42,5 +43,6 @@ public sealed partial class OptionReader
         return path;
     }
 
-    private static string? CheckPath(string path) => string.IsNullOrWhiteSpace(path) ? null : PathText.FindMistake(path);
+    private static string? CheckPath(string path) =>
+        string.IsNullOrWhiteSpace(path) ? null : PathText.FindMistake(path);
 }

@@ -7,8 +7,12 @@ public sealed partial class OptionReader
 {
     private OtlpOptions? ReadOtlp()
     {
-        var isOn = IsSpecified("otlp-endpoint")
-            || Array.Exists([OtlpOptions.Variable, OtlpOptions.TracesVariable], name => !string.IsNullOrWhiteSpace((string?)_environment[name]));
+        var isOn =
+            IsSpecified("otlp-endpoint")
+            || Array.Exists(
+                [OtlpOptions.Variable, OtlpOptions.TracesVariable],
+                name => !string.IsNullOrWhiteSpace((string?)_environment[name])
+            );
         foreach (var name in (string[])["otlp-protocol", "trace-sample"])
         {
             if (IsSpecified(name) && !isOn)
@@ -45,15 +49,20 @@ public sealed partial class OptionReader
 
         if (!Uri.TryCreate(specified.Text, UriKind.Absolute, out var url) || url.Scheme is not ("http" or "https"))
         {
-            AddError("otlp-endpoint",
-                $"'{specified.Text}' is not an http:// or https:// address, such as http://127.0.0.1:4317");
+            AddError(
+                "otlp-endpoint",
+                $"'{specified.Text}' is not an http:// or https:// address, such as http://127.0.0.1:4317"
+            );
             return null;
         }
 
         if (url.UserInfo.Length > 0)
         {
             // The API reports the options, so they must not contain a secret.
-            AddError("otlp-endpoint", "has a name or password in it: headers for the collector go into OTEL_EXPORTER_OTLP_HEADERS");
+            AddError(
+                "otlp-endpoint",
+                "has a name or password in it: headers for the collector go into OTEL_EXPORTER_OTLP_HEADERS"
+            );
             return null;
         }
 
@@ -72,7 +81,14 @@ public sealed partial class OptionReader
             return null;
         }
 
-        if (!double.TryParse(specified.Text, NumberStyles.AllowDecimalPoint, CultureInfo.InvariantCulture, out var ratio) || ratio is not (>= 0 and <= 1))
+        if (
+            !double.TryParse(
+                specified.Text,
+                NumberStyles.AllowDecimalPoint,
+                CultureInfo.InvariantCulture,
+                out var ratio
+            ) || ratio is not (>= 0 and <= 1)
+        )
         {
             AddError("trace-sample", $"'{specified.Text}' is not a number from 0 to 1");
         }

@@ -12,8 +12,10 @@ public sealed partial class OptionReader
 
         // Clients read three numbers from it, and etcd's releases are named with a 'v' before them.
         var text = Text("etcd-version");
-        if (Version.TryParse(text.Trim().TrimStart('v', 'V'), out var version)
-            && version is { Major: >= 3, Build: >= 0, Revision: < 0 })
+        if (
+            Version.TryParse(text.Trim().TrimStart('v', 'V'), out var version)
+            && version is { Major: >= 3, Build: >= 0, Revision: < 0 }
+        )
         {
             return version;
         }

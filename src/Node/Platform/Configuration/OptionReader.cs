@@ -9,9 +9,7 @@ namespace RaftCluster.Node.Platform.Configuration;
 /// <summary>The result of reading a node's options.</summary>
 public abstract record OptionsRead
 {
-    private OptionsRead()
-    {
-    }
+    private OptionsRead() { }
 
     /// <summary>The options are complete and valid.</summary>
     public sealed record Sound(NodeOptions Options) : OptionsRead;
@@ -34,11 +32,11 @@ public sealed partial class OptionReader
 
     private readonly IDictionary _environment;
 
-    private OptionReader(IReadOnlyList<string> arguments, IDictionary environment) 
-{
-_environment = environment;
-_specified = OptionSources.Read(arguments, environment, _errors, _warnings);
-}
+    private OptionReader(IReadOnlyList<string> arguments, IDictionary environment)
+    {
+        _environment = environment;
+        _specified = OptionSources.Read(arguments, environment, _errors, _warnings);
+    }
 
     /// <summary>Reads the options: the command line wins over the environment, and that over the file.</summary>
     /// <param name="arguments">The command line.</param>
@@ -57,9 +55,7 @@ _specified = OptionSources.Read(arguments, environment, _errors, _warnings);
         }
 
         var options = reader.Read();
-        return reader._errors.Count == 0
-            ? new OptionsRead.Sound(options)
-            : new OptionsRead.Faulty([.. reader._errors]);
+        return reader._errors.Count == 0 ? new OptionsRead.Sound(options) : new OptionsRead.Faulty([.. reader._errors]);
     }
 
     private NodeOptions Read()
@@ -93,9 +89,15 @@ _specified = OptionSources.Read(arguments, environment, _errors, _warnings);
             Listen = ReadListen(),
             Members = members,
             Join = join,
-            Specified = new StatedOptions(IsSpecified("cluster"), IsSpecified("cluster-id"), IsSpecified("http"), IsSpecified("peer")),
+            Specified = new StatedOptions(
+                IsSpecified("cluster"),
+                IsSpecified("cluster-id"),
+                IsSpecified("http"),
+                IsSpecified("peer")
+            ),
             SpecifiedAddresses = IsSpecified("members") ? members : [],
-            SpecifiedMembers = IsSpecified("members") && !members.IsEmpty ? [.. members.Select(member => member.Id)] : null,
+            SpecifiedMembers =
+                IsSpecified("members") && !members.IsEmpty ? [.. members.Select(member => member.Id)] : null,
             // Set below, because it depends on --cluster.
             ClusterId = 0,
             Tls = tls,
@@ -108,7 +110,11 @@ _specified = OptionSources.Read(arguments, environment, _errors, _warnings);
             BackupFolder = IsSpecified("backup-folder") ? ReadFolder("backup-folder", "*") : null,
             Otlp = ReadOtlp(),
             SpecifiedValues =
-                [.. OptionList.All.Where(option => IsSpecified(option.Name)).Select(option => (option.Name, Raw(option.Name)))],
+            [
+                .. OptionList
+                    .All.Where(option => IsSpecified(option.Name))
+                    .Select(option => (option.Name, Raw(option.Name))),
+            ],
         };
         ReadDeclared(options);
 
@@ -116,8 +122,11 @@ _specified = OptionSources.Read(arguments, environment, _errors, _warnings);
         CheckListen(http, peer, options.Listen, options.Insecure || isSecured);
         if (_errors.Count == 0 && options.HeartbeatInterval * 3 > options.ElectionTimeout)
         {
-            AddError("heartbeat-interval", $"{Duration.Format(options.HeartbeatInterval)} is too long: three must fit into the "
-                + $"election timeout of {Duration.Format(options.ElectionTimeout)}");
+            AddError(
+                "heartbeat-interval",
+                $"{Duration.Format(options.HeartbeatInterval)} is too long: three must fit into the "
+                    + $"election timeout of {Duration.Format(options.ElectionTimeout)}"
+            );
         }
 
         if (options.Failover == FailoverMode.Manual && members.Length == 1)
@@ -162,17 +171,18 @@ _specified = OptionSources.Read(arguments, environment, _errors, _warnings);
     }
 
     /// <returns>Null for a custom option. An invalid value is reported, and may also return null.</returns>
-    private object? Parse(OptionAttribute option, Type type) => option switch
-    {
-        SwitchOptionAttribute => ReadSwitch(option.Name),
-        NameOptionAttribute => ReadName(option.Name),
-        FileOptionAttribute => ReadFilePath(option.Name),
-        TimeOptionAttribute time => ReadDuration(time),
-        SizeOptionAttribute size => ReadSize(size),
-        NumberOptionAttribute number => ReadNumber(number),
-        ChoiceOptionAttribute choice => ReadChoice(choice, type),
-        _ => null,
-    };
+    private object? Parse(OptionAttribute option, Type type) =>
+        option switch
+        {
+            SwitchOptionAttribute => ReadSwitch(option.Name),
+            NameOptionAttribute => ReadName(option.Name),
+            FileOptionAttribute => ReadFilePath(option.Name),
+            TimeOptionAttribute time => ReadDuration(time),
+            SizeOptionAttribute size => ReadSize(size),
+            NumberOptionAttribute number => ReadNumber(number),
+            ChoiceOptionAttribute choice => ReadChoice(choice, type),
+            _ => null,
+        };
 
     private void AddError(string name, string what) => _errors.Add($"{SourceOf(name)} {what}");
 
@@ -244,7 +254,10 @@ _specified = OptionSources.Read(arguments, environment, _errors, _warnings);
 
         if (time < option.Min || time > option.Max)
         {
-            AddError(option.Name, $"{text} is out of range: {Measures.Format(option.Min)} to {Measures.Format(option.Max)}");
+            AddError(
+                option.Name,
+                $"{text} is out of range: {Measures.Format(option.Min)} to {Measures.Format(option.Max)}"
+            );
             return null;
         }
 
@@ -262,7 +275,10 @@ _specified = OptionSources.Read(arguments, environment, _errors, _warnings);
 
         if (bytes < option.Min || bytes > option.Max)
         {
-            AddError(option.Name, $"{text} is out of range: {ByteSize.Format(option.Min)} to {ByteSize.Format(option.Max)}");
+            AddError(
+                option.Name,
+                $"{text} is out of range: {ByteSize.Format(option.Min)} to {ByteSize.Format(option.Max)}"
+            );
             return null;
         }
 

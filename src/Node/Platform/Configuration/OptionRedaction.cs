@@ -6,13 +6,27 @@ public static class OptionRedaction
     /// <summary>Replaces a secret value.</summary>
     public const string Hidden = "(hidden)";
 
-    private static readonly string[] _secretWords = ["token", "password", "passphrase", "secret", "credential", "auth", "private"];
+    private static readonly string[] _secretWords =
+    [
+        "token",
+        "password",
+        "passphrase",
+        "secret",
+        "credential",
+        "auth",
+        "private",
+    ];
 
-    /// <summary>An option's value, or <see cref="Hidden"/> when its name says that it is, or leads to, a secret.</summary>
+    /// <summary>
+    /// An option's value, or <see cref="Hidden"/> when its name says that it is, or leads to, a secret.
+    /// </summary>
     /// <param name="name">The option's name, as on the command line without its dashes.</param>
     /// <param name="value">The specified value.</param>
     public static string Redact(string name, string value) =>
-        name.Split('-').Any(word => word == "key" || Array.Exists(_secretWords, secret => word.StartsWith(secret, StringComparison.Ordinal)))
+        name.Split('-')
+            .Any(word =>
+                word == "key" || Array.Exists(_secretWords, secret => word.StartsWith(secret, StringComparison.Ordinal))
+            )
             ? Hidden
             : value;
 }

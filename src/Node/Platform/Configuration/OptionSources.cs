@@ -19,11 +19,11 @@ internal sealed class OptionSources
     private readonly List<string> _errors;
     private readonly List<string> _warnings;
 
-    private OptionSources(List<string> errors, List<string> warnings) 
-{
-_errors = errors;
-_warnings = warnings;
-}
+    private OptionSources(List<string> errors, List<string> warnings)
+    {
+        _errors = errors;
+        _warnings = warnings;
+    }
 
     public bool Help { get; private set; }
 
@@ -34,7 +34,12 @@ _warnings = warnings;
     /// </summary>
     public bool IsFileUnreadable { get; private set; }
 
-    public static OptionSources Read(IReadOnlyList<string> arguments, IDictionary environment, List<string> errors, List<string> warnings)
+    public static OptionSources Read(
+        IReadOnlyList<string> arguments,
+        IDictionary environment,
+        List<string> errors,
+        List<string> warnings
+    )
     {
         var sources = new OptionSources(errors, warnings);
         sources.ReadCommandLine(arguments);
@@ -67,9 +72,11 @@ _warnings = warnings;
             else if (Array.Find(OptionList.All, line => line.Flag == flag) is not { } option)
             {
                 var hint = NearestName.Hint(flag, OptionList.All.Select(line => line.Flag));
-                _errors.Add(flag.StartsWith('-')
-                    ? $"{flag} is not a known option{hint}"
-                    : $"'{argument}' is an unexpected argument{hint}");
+                _errors.Add(
+                    flag.StartsWith('-')
+                        ? $"{flag} is not a known option{hint}"
+                        : $"'{argument}' is an unexpected argument{hint}"
+                );
                 // Skip its value, if it has one, so that it is not reported as a second error.
                 at += equalsSign < 0 && flag.StartsWith('-') && HasValueAt(arguments, at + 1) ? 1 : 0;
             }
@@ -107,15 +114,26 @@ _warnings = warnings;
     /// Stores a value unless the option has one. Values are trimmed, because a shell keeps the carriage returns of a
     /// file with Windows line ends. Paths are not trimmed but checked later, because a file may exist under that name.
     /// </summary>
-    private bool TryAdd(string name, string text, string where) => _specified.TryAdd(
-        name, new Stated(Array.Exists(OptionList.All, line => line.Name == name && line.Value is "FILE" or "FOLDER") ? text : text.Trim(), where));
+    private bool TryAdd(string name, string text, string where) =>
+        _specified.TryAdd(
+            name,
+            new Stated(
+                Array.Exists(OptionList.All, line => line.Name == name && line.Value is "FILE" or "FOLDER")
+                    ? text
+                    : text.Trim(),
+                where
+            )
+        );
 
     private void ReadEnvironment(IDictionary environment)
     {
         foreach (DictionaryEntry entry in environment)
         {
             var variable = (string)entry.Key;
-            if (!variable.StartsWith("RAFT_", StringComparison.Ordinal) || OptionList.ForeignVariables.Contains(variable))
+            if (
+                !variable.StartsWith("RAFT_", StringComparison.Ordinal)
+                || OptionList.ForeignVariables.Contains(variable)
+            )
             {
                 continue;
             }
@@ -149,7 +167,10 @@ _warnings = warnings;
                 return;
             }
 
-            using var file = JsonDocument.Parse(text, new JsonDocumentOptions { AllowTrailingCommas = true, CommentHandling = JsonCommentHandling.Skip });
+            using var file = JsonDocument.Parse(
+                text,
+                new JsonDocumentOptions { AllowTrailingCommas = true, CommentHandling = JsonCommentHandling.Skip }
+            );
             if (file.RootElement.ValueKind != JsonValueKind.Object)
             {
                 _errors.Add($"{config.Source} {config.Text} does not contain a JSON object");
@@ -166,8 +187,10 @@ _warnings = warnings;
         }
         catch (JsonException broken)
         {
-            _errors.Add($"{config.Source} {config.Text} is not valid JSON: "
-                + $"line {broken.LineNumber + 1}, byte {broken.BytePositionInLine + 1}");
+            _errors.Add(
+                $"{config.Source} {config.Text} is not valid JSON: "
+                    + $"line {broken.LineNumber + 1}, byte {broken.BytePositionInLine + 1}"
+            );
         }
         catch (InvalidOperationException)
         {
@@ -186,7 +209,10 @@ _warnings = warnings;
     private void ReadProperty(string file, JsonProperty property, bool isFirst)
     {
         var where = $"\"{property.Name}\" in {file}";
-        if (Array.Find(OptionList.All, line => line.Name == property.Name && line != OptionList.Config) is not { } option)
+        if (
+            Array.Find(OptionList.All, line => line.Name == property.Name && line != OptionList.Config)
+            is not { } option
+        )
         {
             var hint = NearestName.Hint(property.Name, OptionList.All.Select(line => line.Name));
             _errors.Add($"{where} is not a known option{hint}");
@@ -197,7 +223,8 @@ _warnings = warnings;
         {
             // Only a warning, because a node that already runs with such a file must be able to restart.
             _warnings.Add(
-                $"{where} is a duplicate: the first value is used, and {property.Value.GetRawText()} is ignored");
+                $"{where} is a duplicate: the first value is used, and {property.Value.GetRawText()} is ignored"
+            );
             return;
         }
 
@@ -205,21 +232,27 @@ _warnings = warnings;
         var text = property.Value.ValueKind switch
         {
             JsonValueKind.String => property.Value.GetString(),
-            JsonValueKind.Number when WholeNumber.Of(property.Value) is { } whole =>
-                whole.ToString(CultureInfo.InvariantCulture),
+            JsonValueKind.Number when WholeNumber.Of(property.Value) is { } whole => whole.ToString(
+                CultureInfo.InvariantCulture
+            ),
             JsonValueKind.Number or JsonValueKind.True or JsonValueKind.False => property.Value.GetRawText(),
             JsonValueKind.Object when option.Name == "members" => string.Join(
-                ',', property.Value.EnumerateObject().Select(member => $"{member.Name}={member.Value}")),
-            JsonValueKind.Array when takesList
-                && property.Value.EnumerateArray().All(member => member.ValueKind == JsonValueKind.String) =>
+                ',',
+                property.Value.EnumerateObject().Select(member => $"{member.Name}={member.Value}")
+            ),
+            JsonValueKind.Array
+                when takesList
+                    && property.Value.EnumerateArray().All(member => member.ValueKind == JsonValueKind.String) =>
                 string.Join(',', property.Value.EnumerateArray().Select(member => member.GetString())),
             _ => null,
         };
         if (text is null)
         {
-            _errors.Add(option.Name == "members"
-                ? $"{where} must be an object: {{\"n1\": \"http://127.0.0.1:8001/127.0.0.1:7001\"}}"
-                : $"{where} must be a string, a number or a boolean");
+            _errors.Add(
+                option.Name == "members"
+                    ? $"{where} must be an object: {{\"n1\": \"http://127.0.0.1:8001/127.0.0.1:7001\"}}"
+                    : $"{where} must be a string, a number or a boolean"
+            );
             return;
         }
 

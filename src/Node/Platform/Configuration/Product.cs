@@ -8,7 +8,8 @@ internal static class Product
 {
     /// <summary>Its version, without the commit it was built from.</summary>
     public static string Version { get; } =
-        typeof(Product).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()!
+        typeof(Product)
+            .Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()!
             .InformationalVersion.Split('+')[0];
 
     /// <summary>When this process started.</summary>
@@ -23,14 +24,19 @@ internal static class Product
     private static string FindCommand()
     {
         const string name = "raftcluster-node";
-        var folders = (Environment.GetEnvironmentVariable("PATH") ?? "").Split(Path.PathSeparator, StringSplitOptions.RemoveEmptyEntries);
+        var folders = (Environment.GetEnvironmentVariable("PATH") ?? "").Split(
+            Path.PathSeparator,
+            StringSplitOptions.RemoveEmptyEntries
+        );
         if (folders.Any(folder => File.Exists(Path.Combine(folder, name))))
         {
             return name;
         }
 
         var program = Environment.ProcessPath ?? name;
-        return Path.GetFileNameWithoutExtension(program) == "dotnet" ? $"{program} {Path.Combine(AppContext.BaseDirectory, name + ".dll")}" : program;
+        return Path.GetFileNameWithoutExtension(program) == "dotnet"
+            ? $"{program} {Path.Combine(AppContext.BaseDirectory, name + ".dll")}"
+            : program;
     }
 
     private static DateTimeOffset ReadStart()

@@ -34,8 +34,10 @@ public sealed class WebhookAllowList
         {
             if (ReadRule(entry) is not { } rule)
             {
-                reportError($"'{entry}' is not a host or network: write it without a path, as hooks.example.com, "
-                    + "*.example.com, 10.1.0.0/16 or http://10.1.2.3:8080");
+                reportError(
+                    $"'{entry}' is not a host or network: write it without a path, as hooks.example.com, "
+                        + "*.example.com, 10.1.0.0/16 or http://10.1.2.3:8080"
+                );
                 continue;
             }
 
@@ -89,7 +91,7 @@ public sealed class WebhookAllowList
     public string? Validate(Uri url, IPAddress address)
     {
         var host = HostOf(url);
-var reached = SpecialNetworks.Unwrap(address);
+        var reached = SpecialNetworks.Unwrap(address);
         var special = SpecialNetworks.Of(reached);
         var fitting = Array.FindAll(_rules, rule => rule.HasPort(url.Port));
         var named = Array.FindAll(fitting, rule => rule.HasName(host));
@@ -138,7 +140,7 @@ var reached = SpecialNetworks.Unwrap(address);
         var hasScheme = allowsHttp || entry.StartsWith("https://", StringComparison.OrdinalIgnoreCase);
         var host = (hasScheme ? entry[(entry.IndexOf('/', StringComparison.Ordinal) + 2)..] : entry).TrimEnd('/');
         var colon = host.LastIndexOf(':');
-var port = 0;
+        var port = 0;
         if (colon > 0 && (host[colon - 1] == ']' || host.IndexOf(':', StringComparison.Ordinal) == colon))
         {
             var isNumber = int.TryParse(host[(colon + 1)..], NumberStyles.None, CultureInfo.InvariantCulture, out port);
@@ -169,7 +171,8 @@ var port = 0;
 
         var star = host.StartsWith("*.", StringComparison.Ordinal) ? "*." : "";
         var name = host[star.Length..];
-        return Uri.CheckHostName(name) == UriHostNameType.Dns
+        return
+            Uri.CheckHostName(name) == UriHostNameType.Dns
             && Uri.TryCreate($"https://{name}", UriKind.Absolute, out var url)
             && HostOf(url).Length > 0
             ? new Rule(star + HostOf(url), null, port, allowsHttp)
@@ -189,13 +192,14 @@ var port = 0;
     {
         public bool HasPort(int port) => Port == 0 || Port == port;
 
-        public bool HasName(string host) => Name switch
-        {
-            null => false,
-            "*" => true,
-            ['*', .. var ending] => host.EndsWith(ending, StringComparison.Ordinal),
-            _ => host == Name,
-        };
+        public bool HasName(string host) =>
+            Name switch
+            {
+                null => false,
+                "*" => true,
+                ['*', .. var ending] => host.EndsWith(ending, StringComparison.Ordinal),
+                _ => host == Name,
+            };
 
         /// <summary>
         /// Whether the rule's network contains an address. A network that is wider than the address's special network,

@@ -22,7 +22,9 @@ internal static class WholeNumber
             return number;
         }
 
-        return json.GetRawText().Split('.') is [var whole, var fraction] && !fraction.AsSpan().ContainsAnyExcept('0')
+        return
+            json.GetRawText().Split('.') is [var whole, var fraction]
+            && !fraction.AsSpan().ContainsAnyExcept('0')
             && long.TryParse(whole, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out number)
             ? number
             : null;

@@ -19,13 +19,16 @@ internal static class BareServer
     /// </summary>
     public static SocketTransportFactory CreateSocketTransport(ILoggerFactory logging, long readAhead) =>
         new(
-            Options.Create(new SocketTransportOptions
-            {
-                UnsafePreferInlineScheduling = true,
-                // Each connection reads this far ahead of its request, outside of any budget.
-                MaxReadBufferSize = readAhead,
-            }),
-            logging);
+            Options.Create(
+                new SocketTransportOptions
+                {
+                    UnsafePreferInlineScheduling = true,
+                    // Each connection reads this far ahead of its request, outside of any budget.
+                    MaxReadBufferSize = readAhead,
+                }
+            ),
+            logging
+        );
 
     /// <summary>
     /// Enables TLS on an endpoint, or tracks the plaintext connections of a port that also offers TLS.
@@ -37,7 +40,10 @@ internal static class BareServer
     {
         if (isSecure)
         {
-            UseOnConnection(endpoint, static connection => connection.Features.Set<IMemoryPoolFeature>(BlockPool.Instance));
+            UseOnConnection(
+                endpoint,
+                static connection => connection.Features.Set<IMemoryPoolFeature>(BlockPool.Instance)
+            );
             _ = endpoint.UseHttps(new TlsHandshakeCallbackOptions { OnConnection = _ => new(protection!.Tls()) });
         }
         else if (protection?.Plaintext is { } clear)
@@ -46,11 +52,14 @@ internal static class BareServer
         }
     }
 
-    private static void UseOnConnection(ListenOptions endpoint, Action<ConnectionContext> act) => _ = endpoint.Use(next => connection =>
-    {
-        act(connection);
-        return next(connection);
-    });
+    private static void UseOnConnection(ListenOptions endpoint, Action<ConnectionContext> act) =>
+        _ = endpoint.Use(next =>
+            connection =>
+            {
+                act(connection);
+                return next(connection);
+            }
+        );
 
     /// <summary>Builds the services that Kestrel's TLS needs, which a web host would normally provide.</summary>
     public static IServiceProvider TlsServices(ILoggerFactory logging)
@@ -68,7 +77,11 @@ internal static class BareServer
     /// <param name="logging">Where it logs.</param>
     /// <exception cref="IOException">An address can't be listened on.</exception>
     public static async Task<KestrelServer> StartAsync<TContext>(
-        KestrelServerOptions options, IConnectionListenerFactory transport, IHttpApplication<TContext> application, ILoggerFactory logging)
+        KestrelServerOptions options,
+        IConnectionListenerFactory transport,
+        IHttpApplication<TContext> application,
+        ILoggerFactory logging
+    )
         where TContext : notnull
     {
         var server = new KestrelServer(Options.Create(options), transport, logging);

@@ -85,7 +85,11 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan maxStall)
     {
         var tokens = json.Length <= Block ? 0L : json.Count((byte)',') + json.Count((byte)':') + json.Count((byte)'[');
         var copies = CountsReplicas && json.Length > MemoryBudget.MaxSmallSize ? 2L * json.Length : 0;
-        return TryReserveExtra(http, owner, Math.Min((tokens * BytesPerToken) + copies, MaxRequestCharge - json.Length));
+        return TryReserveExtra(
+            http,
+            owner,
+            Math.Min((tokens * BytesPerToken) + copies, MaxRequestCharge - json.Length)
+        );
     }
 
     /// <summary>Reserves additional memory for what a request builds from its body, until the request ends.</summary>
@@ -101,7 +105,11 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan maxStall)
     /// <param name="maxLength">The maximum length of the body, in bytes.</param>
     /// <param name="stop">Cancelled when the client is gone.</param>
     public async ValueTask<(ReceiveStatus Receipt, ReadOnlySequence<byte> Body)> ReceiveAsync(
-        HttpContext http, string? owner, int maxLength, CancellationToken stop)
+        HttpContext http,
+        string? owner,
+        int maxLength,
+        CancellationToken stop
+    )
     {
         var reader = http.Request.BodyReader;
         Reservation? memory = null;
@@ -118,7 +126,10 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan maxStall)
                 {
                     status = ReceiveStatus.TooLong;
                 }
-                else if (length > UnchargedBytes && !(memory ??= Open(http, owner)).TryResize(length, Admission.OrAlone))
+                else if (
+                    length > UnchargedBytes
+                    && !(memory ??= Open(http, owner)).TryResize(length, Admission.OrAlone)
+                )
                 {
                     status = ReceiveStatus.NoRoom;
                 }
@@ -142,8 +153,12 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan maxStall)
                 reader.AdvanceTo(read.Buffer.Start, read.Buffer.End);
                 if (length > Block)
                 {
-                    stall ??= new Timer(static state => ((PipeReader)state!).CancelPendingRead(), reader,
-                        Timeout.Infinite, Timeout.Infinite);
+                    stall ??= new Timer(
+                        static state => ((PipeReader)state!).CancelPendingRead(),
+                        reader,
+                        Timeout.Infinite,
+                        Timeout.Infinite
+                    );
                     stall.Change(maxStall, Timeout.InfiniteTimeSpan);
                 }
             }

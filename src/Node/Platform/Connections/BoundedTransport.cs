@@ -9,14 +9,18 @@ namespace RaftCluster.Node.Platform.Connections;
 /// <param name="transport">The transport that accepts the connections.</param>
 /// <param name="slots">The port's slots.</param>
 internal sealed class BoundedTransport(IConnectionListenerFactory transport, ConnectionSlots slots)
-    : IConnectionListenerFactory, IConnectionListenerFactorySelector
+    : IConnectionListenerFactory,
+        IConnectionListenerFactorySelector
 {
     /// <inheritdoc/>
-    public bool CanBind(EndPoint endpoint) => transport is not IConnectionListenerFactorySelector selector || selector.CanBind(endpoint);
+    public bool CanBind(EndPoint endpoint) =>
+        transport is not IConnectionListenerFactorySelector selector || selector.CanBind(endpoint);
 
     /// <inheritdoc/>
-    public async ValueTask<IConnectionListener> BindAsync(EndPoint endpoint, CancellationToken cancellationToken = default) =>
-        new Listener(await transport.BindAsync(endpoint, cancellationToken), slots);
+    public async ValueTask<IConnectionListener> BindAsync(
+        EndPoint endpoint,
+        CancellationToken cancellationToken = default
+    ) => new Listener(await transport.BindAsync(endpoint, cancellationToken), slots);
 
     private sealed class Listener(IConnectionListener listener, ConnectionSlots slots) : IConnectionListener
     {
@@ -35,7 +39,8 @@ internal sealed class BoundedTransport(IConnectionListenerFactory transport, Con
             return null;
         }
 
-        public ValueTask UnbindAsync(CancellationToken cancellationToken = default) => listener.UnbindAsync(cancellationToken);
+        public ValueTask UnbindAsync(CancellationToken cancellationToken = default) =>
+            listener.UnbindAsync(cancellationToken);
 
         public ValueTask DisposeAsync() => listener.DisposeAsync();
     }

@@ -145,11 +145,15 @@ internal sealed partial class ConnectionSlots(string port, int max, TimeProvider
     /// <returns>Whether there are unused connections, which can be closed now or soon.</returns>
     private bool CloseIdleConnections()
     {
-        var idle = _connections.Keys.Where(tracked => !tracked.IsClosing && !tracked.IsBusy).OrderBy(tracked => tracked.IdleSince).ToList();
+        var idle = _connections
+            .Keys.Where(tracked => !tracked.IsClosing && !tracked.IsBusy)
+            .OrderBy(tracked => tracked.IdleSince)
+            .ToList();
         var unused = idle.FindAll(tracked => !tracked.WasUsed);
         var newest = max / 8;
         var longIdle = idle.Where(tracked => time.GetElapsedTime(tracked.IdleSince) >= _minIdleTime);
-        var closing = unused.SkipLast(newest)
+        var closing = unused
+            .SkipLast(newest)
             .Union(longIdle.OrderByDescending(tracked => tracked.WasUsed))
             .Take(Math.Max(0, 1 + (max / 64) - Volatile.Read(ref _closing)))
             .ToList();
@@ -184,6 +188,10 @@ internal sealed partial class ConnectionSlots(string port, int max, TimeProvider
         }
     }
 
-    [LoggerMessage(1, LogLevel.Warning, "all {Most} connection slots at the {Port} port are taken: idle connections are closed for new ones, and new ones rejected when none is idle")]
+    [LoggerMessage(
+        1,
+        LogLevel.Warning,
+        "all {Most} connection slots at the {Port} port are taken: idle connections are closed for new ones, and new ones rejected when none is idle"
+    )]
     private static partial void LogFull(ILogger log, string port, int most);
 }

@@ -22,11 +22,12 @@ internal sealed class HandshakeLimiter(MemoryBudget pool, TimeProvider time)
     private static readonly TimeSpan _maximumWhileCrowded = TimeSpan.FromSeconds(4);
 
     /// <summary>Creates the middleware that runs after TLS and releases the reservation.</summary>
-    public static ConnectionDelegate After(ConnectionDelegate next) => connection =>
-    {
-        connection.Features.Get<Handshake>()?.Finish();
-        return next(connection);
-    };
+    public static ConnectionDelegate After(ConnectionDelegate next) =>
+        connection =>
+        {
+            connection.Features.Get<Handshake>()?.Finish();
+            return next(connection);
+        };
 
     /// <summary>Creates the middleware that runs before TLS and reserves the memory.</summary>
     public ConnectionDelegate Before(ConnectionDelegate next) => connection => RunAsync(connection, next);

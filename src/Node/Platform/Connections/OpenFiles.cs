@@ -12,12 +12,14 @@ internal static partial class OpenFiles
     private const int NumberOfFiles = 7;
 
     /// <summary>
-    /// The limit. The soft one, which many shells and services set to 1,024 for the sake of old programs, is raised to the hard one first.
+    /// The limit. The soft one, which many shells and services set to 1,024 for the sake of old programs, is raised to
+    /// the hard one first.
     /// </summary>
     public static long Limit { get; } = Raise();
 
     /// <summary>How many files are open; 0 if the system does not report that.</summary>
-    public static int CountUsed() => OperatingSystem.IsLinux() ? Directory.EnumerateFileSystemEntries("/proc/self/fd").Count() : 0;
+    public static int CountUsed() =>
+        OperatingSystem.IsLinux() ? Directory.EnumerateFileSystemEntries("/proc/self/fd").Count() : 0;
 
     private static long Raise()
     {

@@ -16,7 +16,11 @@ namespace RaftCluster.Node.Platform.Connections;
 /// <param name="time">The clock.</param>
 /// <param name="memory">Its reservation in the pool of connections; null at the port for peers.</param>
 internal sealed class TrackedConnection(
-    ConnectionContext connection, ConnectionSlots portSlots, TimeProvider time, Reservation? memory) : ConnectionContext
+    ConnectionContext connection,
+    ConnectionSlots portSlots,
+    TimeProvider time,
+    Reservation? memory
+) : ConnectionContext
 {
     private readonly RequestSlots _slots = new();
     private int _activeRequests;

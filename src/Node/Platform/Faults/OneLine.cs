@@ -7,6 +7,9 @@ internal static class OneLine
 
     public static string Of(string text) =>
         text.AsSpan().ContainsAny('\r', '\n')
-            ? string.Join(" | ", text.Split(['\r', '\n'], StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries))
+            ? string.Join(
+                " | ",
+                text.Split(['\r', '\n'], StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries)
+            )
             : text;
 }

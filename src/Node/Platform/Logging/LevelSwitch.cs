@@ -7,7 +7,8 @@ namespace RaftCluster.Node.Platform.Logging;
 /// avoids a restart, after which the problem may be gone.
 /// </summary>
 /// <param name="configured">The level from the options.</param>
-internal sealed partial class LevelSwitch(LogLevel configured) : Microsoft.Extensions.Options.IOptionsMonitor<LoggerFilterOptions>
+internal sealed partial class LevelSwitch(LogLevel configured)
+    : Microsoft.Extensions.Options.IOptionsMonitor<LoggerFilterOptions>
 {
     /// <summary>SIGUSR1, by its number on Linux.</summary>
     private const PosixSignal Signal = (PosixSignal)10;
@@ -23,8 +24,14 @@ internal sealed partial class LevelSwitch(LogLevel configured) : Microsoft.Exten
             var level = Level;
             var filter = new LoggerFilterOptions { MinLevel = level };
             // Kestrel's messages about each request and connection are logged only at debug level.
-            filter.Rules.Add(new LoggerFilterRule(
-                providerName: null, "Microsoft", logLevel: null, (_, _, at) => at >= LogLevel.Warning || level <= LogLevel.Debug));
+            filter.Rules.Add(
+                new LoggerFilterRule(
+                    providerName: null,
+                    "Microsoft",
+                    logLevel: null,
+                    (_, _, at) => at >= LogLevel.Warning || level <= LogLevel.Debug
+                )
+            );
             return filter;
         }
     }
@@ -34,13 +41,19 @@ internal sealed partial class LevelSwitch(LogLevel configured) : Microsoft.Exten
     /// <summary>Registers the signal handler.</summary>
     /// <param name="log">Gets a message at each switch.</param>
     /// <returns>The registration; null if the system has no such signal.</returns>
-    public IDisposable? Listen(ILogger log) => !OperatingSystem.IsLinux() ? null : PosixSignalRegistration.Create(Signal, context =>
-    {
-        context.Cancel = true; // It would end the process.
-        _isDetailed = !_isDetailed;
-        _changed?.Invoke(CurrentValue, null);
-        LogSwitched(log, Level);
-    });
+    public IDisposable? Listen(ILogger log) =>
+        !OperatingSystem.IsLinux()
+            ? null
+            : PosixSignalRegistration.Create(
+                Signal,
+                context =>
+                {
+                    context.Cancel = true; // It would end the process.
+                    _isDetailed = !_isDetailed;
+                    _changed?.Invoke(CurrentValue, null);
+                    LogSwitched(log, Level);
+                }
+            );
 
     /// <inheritdoc/>
     public LoggerFilterOptions Get(string? name) => CurrentValue;

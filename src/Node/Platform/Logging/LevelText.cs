@@ -3,13 +3,14 @@ namespace RaftCluster.Node.Platform.Logging;
 /// <summary>The names of the log levels in the output.</summary>
 internal static class LevelText
 {
-    public static string Of(LogLevel level) => level switch
-    {
-        LogLevel.Trace => "trace",
-        LogLevel.Debug => "debug",
-        LogLevel.Information => "info",
-        LogLevel.Warning => "warn",
-        LogLevel.Error => "error",
-        _ => "crit",
-    };
+    public static string Of(LogLevel level) =>
+        level switch
+        {
+            LogLevel.Trace => "trace",
+            LogLevel.Debug => "debug",
+            LogLevel.Information => "info",
+            LogLevel.Warning => "warn",
+            LogLevel.Error => "error",
+            _ => "crit",
+        };
 }

@@ -17,15 +17,34 @@ internal sealed class LineFormatter(TimeProvider time) : ConsoleFormatter(Format
     public const string FormatterName = "line";
 
     /// <inheritdoc/>
-    public override void Write<TState>(in LogEntry<TState> logEntry, IExternalScopeProvider? scopeProvider, TextWriter textWriter) =>
-        textWriter.Write(Format(
-            time, logEntry.LogLevel, logEntry.Category, logEntry.Formatter(logEntry.State, logEntry.Exception), logEntry.Exception));
+    public override void Write<TState>(
+        in LogEntry<TState> logEntry,
+        IExternalScopeProvider? scopeProvider,
+        TextWriter textWriter
+    ) =>
+        textWriter.Write(
+            Format(
+                time,
+                logEntry.LogLevel,
+                logEntry.Category,
+                logEntry.Formatter(logEntry.State, logEntry.Exception),
+                logEntry.Exception
+            )
+        );
 
     /// <summary>Formats a line, including its newline.</summary>
-    public static string Format(TimeProvider time, LogLevel level, string category, string message, Exception? exception)
+    public static string Format(
+        TimeProvider time,
+        LogLevel level,
+        string category,
+        string message,
+        Exception? exception
+    )
     {
         var text = new StringBuilder();
-        text.Append(time.GetUtcNow().UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss.fff'Z'", CultureInfo.InvariantCulture));
+        text.Append(
+            time.GetUtcNow().UtcDateTime.ToString("yyyy-MM-dd'T'HH:mm:ss.fff'Z'", CultureInfo.InvariantCulture)
+        );
         text.Append(' ');
         text.Append(LevelText.Of(level).PadRight(5));
         text.Append(' ');
@@ -40,7 +59,10 @@ internal sealed class LineFormatter(TimeProvider time) : ConsoleFormatter(Format
 
         if (NodeTrace.Current is { } trace)
         {
-            text.Append(" trace_id=").Append(trace.TraceId.ToHexString()).Append(" span_id=").Append(trace.SpanId.ToHexString());
+            text.Append(" trace_id=")
+                .Append(trace.TraceId.ToHexString())
+                .Append(" span_id=")
+                .Append(trace.SpanId.ToHexString());
         }
 
         return text.Append('\n').ToString();

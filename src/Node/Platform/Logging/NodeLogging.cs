@@ -18,16 +18,25 @@ internal static class NodeLogging
     /// <param name="time">The clock.</param>
     /// <param name="levels">The minimum log level.</param>
     /// <param name="additional">An additional provider for the same messages; null for none.</param>
-    public static ILoggerFactory Create(NodeOptions options, TimeProvider time, LevelSwitch levels, ILoggerProvider? additional = null)
+    public static ILoggerFactory Create(
+        NodeOptions options,
+        TimeProvider time,
+        LevelSwitch levels,
+        ILoggerProvider? additional = null
+    )
     {
-        ConsoleFormatter formatter = options.LogFormat == LogFormat.Json ? new JsonLineFormatter(time) : new LineFormatter(time);
+        ConsoleFormatter formatter =
+            options.LogFormat == LogFormat.Json ? new JsonLineFormatter(time) : new LineFormatter(time);
         var console = new ConsoleLoggerProvider(
-            new Unchanging<ConsoleLoggerOptions>(new ConsoleLoggerOptions
-            {
-                LogToStandardErrorThreshold = LogLevel.Trace,
-                FormatterName = formatter.Name,
-            }),
-            [formatter]);
+            new Unchanging<ConsoleLoggerOptions>(
+                new ConsoleLoggerOptions
+                {
+                    LogToStandardErrorThreshold = LogLevel.Trace,
+                    FormatterName = formatter.Name,
+                }
+            ),
+            [formatter]
+        );
         FailStop.FlushBeforeExit(console);
         var factory = new LoggerFactory(additional is null ? [] : [additional], levels);
         // A provider that is added this way is disposed with the factory, which flushes the last lines. The additional
@@ -37,8 +46,9 @@ internal static class NodeLogging
     }
 
     /// <summary>Options that are read once.</summary>
-    private sealed class Unchanging<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicParameterlessConstructor)] T>(T value)
-        : IOptionsMonitor<T>
+    private sealed class Unchanging<
+        [DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicParameterlessConstructor)] T
+    >(T value) : IOptionsMonitor<T>
     {
         public T CurrentValue => value;
 

@@ -65,7 +65,10 @@ internal sealed partial class AdminTokens
     private static partial void LogSkipped(ILogger log, string reason);
 
     [LoggerMessage(
-        1807, LogLevel.Warning, "the administrators' tokens are withdrawn, and other nodes reject this one: {Reason}")]
+        1807,
+        LogLevel.Warning,
+        "the administrators' tokens are withdrawn, and other nodes reject this one: {Reason}"
+    )]
     private static partial void LogWithdrawn(ILogger log, string reason);
 
     private sealed record Set(string First, byte[][] Hashes)
@@ -89,7 +92,8 @@ internal sealed partial class AdminTokens
                 }
 
                 // Never include the line's content, because the message is logged.
-                var error = $"{file} holds no token in line {number}: {MinLength} characters or more of ASCII are "
+                var error =
+                    $"{file} holds no token in line {number}: {MinLength} characters or more of ASCII are "
                     + "expected, without spaces. A comment begins with #";
                 if (isFirst)
                 {
@@ -103,14 +107,16 @@ internal sealed partial class AdminTokens
                 ? new Set(tokens[0], [.. tokens.Select(token => SHA256.HashData(Encoding.UTF8.GetBytes(token)))])
                 : throw new InvalidDataException(
                     $"{file} holds no token: one a line is expected, as 'openssl rand -hex 32' makes them"
-                    + DescribeLikelyToken(text));
+                        + DescribeLikelyToken(text)
+                );
         }
 
         /// <summary>Describes the comment line that was most likely meant as a token, for the error message.</summary>
         private static string DescribeLikelyToken(string text)
         {
             var lines = text.ReplaceLineEndings("\n").Split('\n');
-            var longest = lines.Where(line => line.Any(char.IsLetterOrDigit) && !TokenLines.Of(line).Any())
+            var longest = lines
+                .Where(line => line.Any(char.IsLetterOrDigit) && !TokenLines.Of(line).Any())
                 .MaxBy(line => line.Split(' ').Max(word => word.Length));
             return longest is null
                 ? ""

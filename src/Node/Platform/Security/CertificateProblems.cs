@@ -33,31 +33,56 @@ internal static class CertificateProblems
     public static List<(Reason Reason, string Text)> Of(CertificateSet set, Member? self)
     {
         var certificate = set.Certificate;
-var found = new List<(Reason, string)>();
+        var found = new List<(Reason, string)>();
         if (!set.Unreadable.IsEmpty)
         {
             found.Add((Reason.Unreadable, string.Join("; ", set.Unreadable)));
         }
 
-        var status = set.StatusOf(certificate, [.. set.Context.IntermediateCertificates]).Aggregate(X509ChainStatusFlags.NoError, (all, one) => all | one.Status);
+        var status = set.StatusOf(certificate, [.. set.Context.IntermediateCertificates])
+            .Aggregate(X509ChainStatusFlags.NoError, (all, one) => all | one.Status);
         if (status.HasFlag(X509ChainStatusFlags.NotTimeValid))
         {
-            found.Add((Reason.Time, $"the certificate of {certificate.Subject}, or its CA's, does not hold now: it is from {certificate.NotBefore.ToUniversalTime():u} to {certificate.NotAfter.ToUniversalTime():u}"));
+            found.Add(
+                (
+                    Reason.Time,
+                    $"the certificate of {certificate.Subject}, or its CA's, does not hold now: it is from {certificate.NotBefore.ToUniversalTime():u} to {certificate.NotAfter.ToUniversalTime():u}"
+                )
+            );
         }
 
         if ((status & ~X509ChainStatusFlags.NotTimeValid) != 0)
         {
-            found.Add((Reason.Authority, $"the certificate of {certificate.Subject} is of none of the CAs in --tls-ca, so other nodes reject it: {certificate.Issuer} signed it"));
+            found.Add(
+                (
+                    Reason.Authority,
+                    $"the certificate of {certificate.Subject} is of none of the CAs in --tls-ca, so other nodes reject it: {certificate.Issuer} signed it"
+                )
+            );
         }
 
         if (self is not null && !NodeCertificates.BelongsTo(certificate, self.Id, self))
         {
-            found.Add((Reason.Node, $"the certificate of {certificate.Subject} names {string.Join(", ", NodeCertificates.NamesOf(certificate))}, "
-                + $"and neither {self.Id} nor {self.Url.Host}, so other nodes reject it"));
+            found.Add(
+                (
+                    Reason.Node,
+                    $"the certificate of {certificate.Subject} names {string.Join(", ", NodeCertificates.NamesOf(certificate))}, "
+                        + $"and neither {self.Id} nor {self.Url.Host}, so other nodes reject it"
+                )
+            );
         }
-        else if (self is not null && self.Url.Scheme == Uri.UriSchemeHttps && !NodeCertificates.MatchesHost(certificate, self.Url.Host))
+        else if (
+            self is not null
+            && self.Url.Scheme == Uri.UriSchemeHttps
+            && !NodeCertificates.MatchesHost(certificate, self.Url.Host)
+        )
         {
-            found.Add((Reason.Address, $"the certificate of {certificate.Subject} does not name {self.Url.Host}, which this node advertises to clients, so they may reject it"));
+            found.Add(
+                (
+                    Reason.Address,
+                    $"the certificate of {certificate.Subject} does not name {self.Url.Host}, which this node advertises to clients, so they may reject it"
+                )
+            );
         }
 
         return found;

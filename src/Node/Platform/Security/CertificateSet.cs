@@ -21,7 +21,8 @@ internal sealed record CertificateSet(
     SslStreamCertificateContext Context,
     X509Certificate2Collection Authorities,
     string? Name,
-    ImmutableArray<string> Unreadable)
+    ImmutableArray<string> Unreadable
+)
 {
     /// <summary>Parses the contents of the files.</summary>
     /// <param name="files">The paths of the files.</param>
@@ -30,12 +31,14 @@ internal sealed record CertificateSet(
     public static CertificateSet Read(TlsOptions files, byte[][] contents)
     {
         var presented = PemFile.Read(contents[0]);
-var authorities = PemFile.Read(contents[2]);
+        var authorities = PemFile.Read(contents[2]);
         var chain = Certificates(files.Certificate, presented);
         var own = NodeKey.PairWithCertificate(files, chain, contents[1]);
         if (files.Name is { } name && !own.MatchesHostname(name, allowCommonName: false))
         {
-            throw new InvalidDataException($"{files.Certificate} does not name {name}, as --tls-name says that every node's certificate does");
+            throw new InvalidDataException(
+                $"{files.Certificate} does not name {name}, as --tls-name says that every node's certificate does"
+            );
         }
 
         if (OperatingSystem.IsWindows())
@@ -52,7 +55,8 @@ var authorities = PemFile.Read(contents[2]);
             [
                 .. presented.Unreadable.Select(which => $"{files.Certificate}: {which}"),
                 .. authorities.Unreadable.Select(which => $"{files.Authorities}: {which}"),
-            ]);
+            ]
+        );
     }
 
     /// <summary>
@@ -61,25 +65,26 @@ var authorities = PemFile.Read(contents[2]);
     /// <param name="presented">The certificate that the peer presented; null for none.</param>
     /// <param name="sent">The chain that the peer sent with it.</param>
     /// <returns>Why it is not trusted; null if it is.</returns>
-    public string? Validate(X509Certificate? presented, X509Chain? sent) 
-{
-if (presented is not X509Certificate2 certificate)
-{
-return "it shows no certificate";
-}
+    public string? Validate(X509Certificate? presented, X509Chain? sent)
+    {
+        if (presented is not X509Certificate2 certificate)
+        {
+            return "it shows no certificate";
+        }
 
-if (StatusOf(certificate, sent?.ChainPolicy.ExtraStore) is { Length: > 0 } status)
-{
-return $"its certificate, {certificate.Subject}, is not to be trusted: " + string.Join("; ", status.Select(one => one.StatusInformation.Trim()));
-}
+        if (StatusOf(certificate, sent?.ChainPolicy.ExtraStore) is { Length: > 0 } status)
+        {
+            return $"its certificate, {certificate.Subject}, is not to be trusted: "
+                + string.Join("; ", status.Select(one => one.StatusInformation.Trim()));
+        }
 
-if (Name is null || certificate.MatchesHostname(Name, allowCommonName: false))
-{
-return null;
-}
+        if (Name is null || certificate.MatchesHostname(Name, allowCommonName: false))
+        {
+            return null;
+        }
 
-return $"its certificate, {certificate.Subject}, is no node's: it does not name {Name}";
-}
+        return $"its certificate, {certificate.Subject}, is no node's: it does not name {Name}";
+    }
 
     /// <summary>The errors of a certificate's chain to the nodes' CAs; empty if it is trusted.</summary>
     /// <param name="certificate">The certificate.</param>
@@ -93,7 +98,11 @@ return $"its certificate, {certificate.Subject}, is no node's: it does not name 
     /// <param name="intermediates">The intermediate certificates.</param>
     /// <param name="usage">The extended key usage that it must have, if it lists any; null for any usage.</param>
     public static X509ChainStatus[] StatusOf(
-        X509Certificate2 certificate, X509Certificate2Collection authorities, X509Certificate2[] intermediates, Oid? usage = null)
+        X509Certificate2 certificate,
+        X509Certificate2Collection authorities,
+        X509Certificate2[] intermediates,
+        Oid? usage = null
+    )
     {
         using var chain = new X509Chain();
         chain.ChainPolicy.TrustMode = X509ChainTrustMode.CustomRootTrust;
@@ -112,10 +121,13 @@ return $"its certificate, {certificate.Subject}, is no node's: it does not name 
 
     /// <summary>The certificates that a file holds.</summary>
     /// <exception cref="InvalidDataException">It holds none, or a damaged one.</exception>
-    public static X509Certificate2Collection Certificates(string file, PemFile read) => read switch
-    {
-        { Certificates.Count: > 0 } => read.Certificates,
-        { Unreadable: [var first, ..] } => throw new InvalidDataException($"{file} is damaged: {first}"),
-        _ => throw new InvalidDataException($"{file} holds no certificate: PEM is expected, from -----BEGIN CERTIFICATE----- on"),
-    };
+    public static X509Certificate2Collection Certificates(string file, PemFile read) =>
+        read switch
+        {
+            { Certificates.Count: > 0 } => read.Certificates,
+            { Unreadable: [var first, ..] } => throw new InvalidDataException($"{file} is damaged: {first}"),
+            _ => throw new InvalidDataException(
+                $"{file} holds no certificate: PEM is expected, from -----BEGIN CERTIFICATE----- on"
+            ),
+        };
 }

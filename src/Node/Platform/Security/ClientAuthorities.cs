@@ -35,7 +35,11 @@ internal sealed class ClientAuthorities
     {
         IsRequired = isRequired;
         _files = new WatchedFiles<X509Certificate2Collection>(
-            [file], contents => CertificateSet.Certificates(file, PemFile.Read(contents[0])), time, log);
+            [file],
+            contents => CertificateSet.Certificates(file, PemFile.Read(contents[0])),
+            time,
+            log
+        );
     }
 
     /// <summary>Whether a client without such a certificate is rejected at the handshake.</summary>
@@ -56,12 +60,22 @@ internal sealed class ClientAuthorities
         }
 
         // Copy the intermediate certificates, because the handshake's own do not outlive it.
-        var intermediates = cached?.Intermediates ?? [.. (sent?.ChainPolicy.ExtraStore ?? []).Select(one => X509CertificateLoader.LoadCertificate(one.RawData))];
+        var intermediates =
+            cached?.Intermediates
+            ??
+            [
+                .. (sent?.ChainPolicy.ExtraStore ?? []).Select(one =>
+                    X509CertificateLoader.LoadCertificate(one.RawData)
+                ),
+            ];
         var status = CertificateSet.StatusOf(presented, authorities, intermediates, _clientAuthentication);
         ClientIdentity identity;
         if (status.Length > 0)
         {
-            identity = new ClientIdentity(null, $"the certificate of {presented.Subject} is not to be trusted: {string.Join("; ", status.Select(one => one.StatusInformation.Trim()))}");
+            identity = new ClientIdentity(
+                null,
+                $"the certificate of {presented.Subject} is not to be trusted: {string.Join("; ", status.Select(one => one.StatusInformation.Trim()))}"
+            );
         }
         else
         {
@@ -74,10 +88,16 @@ internal sealed class ClientAuthorities
         return identity;
     }
 
-    private static string? NameOf(X509Certificate2 certificate) => certificate.SubjectName.EnumerateRelativeDistinguishedNames()
-        .Where(static part => !part.HasMultipleElements && part.GetSingleElementType().Value == CommonName)
-        .Select(static part => part.GetSingleElementValue())
-        .FirstOrDefault(static name => !string.IsNullOrEmpty(name));
+    private static string? NameOf(X509Certificate2 certificate) =>
+        certificate
+            .SubjectName.EnumerateRelativeDistinguishedNames()
+            .Where(static part => !part.HasMultipleElements && part.GetSingleElementType().Value == CommonName)
+            .Select(static part => part.GetSingleElementValue())
+            .FirstOrDefault(static name => !string.IsNullOrEmpty(name));
 
-    private sealed record Known(X509Certificate2Collection Authorities, X509Certificate2[] Intermediates, ClientIdentity Identity);
+    private sealed record Known(
+        X509Certificate2Collection Authorities,
+        X509Certificate2[] Intermediates,
+        ClientIdentity Identity
+    );
 }

@@ -22,10 +22,17 @@ internal sealed partial class NodeCertificates : IPeerProtection
     private NodeCertificates(TlsOptions options, TimeProvider time, ILogger log)
     {
         _plaintextCallers = options.IsOptional ? new PlaintextCallers(time, log) : null;
-_log = log;
-        Clients = options.ClientAuthorities is { } clients ? new ClientAuthorities(clients, options.IsClientRequired, time, log) : null;
+        _log = log;
+        Clients = options.ClientAuthorities is { } clients
+            ? new ClientAuthorities(clients, options.IsClientRequired, time, log)
+            : null;
         _files = new WatchedFiles<CertificateSet>(
-            [options.Certificate, options.Key, options.Authorities], contents => CertificateSet.Read(options, contents), time, log, FindNewProblems);
+            [options.Certificate, options.Key, options.Authorities],
+            contents => CertificateSet.Read(options, contents),
+            time,
+            log,
+            FindNewProblems
+        );
         Warn(_ => true);
     }
 
@@ -62,47 +69,63 @@ _log = log;
     /// <summary>
     /// The TLS settings of the HTTP port. Clients are asked for a certificate if CAs for them are configured.
     /// </summary>
-    public PortProtection ForClients => new(
-        () => Clients is null ? new() { ServerCertificateContext = _files.Current.Context } : new()
-        {
-            ServerCertificateContext = _files.Current.Context,
-            ClientCertificateRequired = true,
-            RemoteCertificateValidationCallback = (_, shown, chain, _) => AcceptsClient(Clients, shown as X509Certificate2, chain),
-            // A resumed session has no certificate chain.
-            AllowTlsResume = false,
-        },
-        _plaintextCallers);
+    public PortProtection ForClients =>
+        new(
+            () =>
+                Clients is null
+                    ? new() { ServerCertificateContext = _files.Current.Context }
+                    : new()
+                    {
+                        ServerCertificateContext = _files.Current.Context,
+                        ClientCertificateRequired = true,
+                        RemoteCertificateValidationCallback = (_, shown, chain, _) =>
+                            AcceptsClient(Clients, shown as X509Certificate2, chain),
+                        // A resumed session has no certificate chain.
+                        AllowTlsResume = false,
+                    },
+            _plaintextCallers
+        );
 
     /// <summary>
     /// The TLS settings of the peer port. A peer must present a certificate from one of the nodes' CAs.
     /// </summary>
-    public PortProtection ForPeers => new(
-        () => new()
-        {
-            ServerCertificateContext = _files.Current.Context,
-            ClientCertificateRequired = true,
-            RemoteCertificateValidationCallback = (_, shown, chain, _) => LogRejection("a node that calls", _files.Current.Validate(shown, chain)) is null,
-        },
-        _plaintextCallers);
+    public PortProtection ForPeers =>
+        new(
+            () =>
+                new()
+                {
+                    ServerCertificateContext = _files.Current.Context,
+                    ClientCertificateRequired = true,
+                    RemoteCertificateValidationCallback = (_, shown, chain, _) =>
+                        LogRejection("a node that calls", _files.Current.Validate(shown, chain)) is null,
+                },
+            _plaintextCallers
+        );
 
     /// <summary>The TLS settings for calling other nodes' HTTP API.</summary>
     /// <param name="known">
     /// The members that this node knows. If there are none yet, the certificate must name the requested host.
     /// </param>
-    public SslClientAuthenticationOptions ToNodes(Func<IEnumerable<Member>> known) => new()
-    {
-        RemoteCertificateValidationCallback = (sender, shown, chain, _) => _files.Current.Validate(shown, chain) is null
-            && shown is X509Certificate2 certificate
-            && (MatchesHost(certificate, ((SslStream)sender).TargetHostName) || known().Any(member => BelongsTo(certificate, member.Id, member))),
-        LocalCertificateSelectionCallback = SelectClientCertificate,
-    };
+    public SslClientAuthenticationOptions ToNodes(Func<IEnumerable<Member>> known) =>
+        new()
+        {
+            RemoteCertificateValidationCallback = (sender, shown, chain, _) =>
+                _files.Current.Validate(shown, chain) is null
+                && shown is X509Certificate2 certificate
+                && (
+                    MatchesHost(certificate, ((SslStream)sender).TargetHostName)
+                    || known().Any(member => BelongsTo(certificate, member.Id, member))
+                ),
+            LocalCertificateSelectionCallback = SelectClientCertificate,
+        };
 
     /// <summary>The TLS settings for calling this node over loopback, which its certificate need not name.</summary>
-    public SslClientAuthenticationOptions ToItself() => new()
-    {
-        RemoteCertificateValidationCallback = (_, shown, chain, _) => _files.Current.Validate(shown, chain) is null,
-        LocalCertificateSelectionCallback = SelectClientCertificate,
-    };
+    public SslClientAuthenticationOptions ToItself() =>
+        new()
+        {
+            RemoteCertificateValidationCallback = (_, shown, chain, _) => _files.Current.Validate(shown, chain) is null,
+            LocalCertificateSelectionCallback = SelectClientCertificate,
+        };
 
     /// <inheritdoc/>
     public bool Covers(Member to) => !IsOptional || to.Url.Scheme == Uri.UriSchemeHttps;
@@ -115,14 +138,18 @@ _log = log;
         var secured = new SslStream(connection);
         try
         {
-            await secured.AuthenticateAsClientAsync(
-                new SslClientAuthenticationOptions
-                {
-                    ClientCertificateContext = set.Context,
-                    RemoteCertificateValidationCallback = (_, shown, chain, _) =>
-                        (error = set.Validate(shown, chain) ?? CheckCaller(shown as X509Certificate2, to.Id, to)) is null,
-                },
-                token).ConfigureAwait(false);
+            await secured
+                .AuthenticateAsClientAsync(
+                    new SslClientAuthenticationOptions
+                    {
+                        ClientCertificateContext = set.Context,
+                        RemoteCertificateValidationCallback = (_, shown, chain, _) =>
+                            (error = set.Validate(shown, chain) ?? CheckCaller(shown as X509Certificate2, to.Id, to))
+                                is null,
+                    },
+                    token
+                )
+                .ConfigureAwait(false);
             return secured;
         }
         catch (AuthenticationException rejected)
@@ -138,16 +165,24 @@ _log = log;
     }
 
     /// <inheritdoc/>
-    public string? CheckCaller(X509Certificate2? certificate, string caller, Member? known) => certificate switch
-    {
-        null => IsOptional ? null : $"{caller} shows no certificate",
-        _ when BelongsTo(certificate, caller, known) => null,
-        _ => $"the certificate that {caller} shows names {string.Join(", ", NamesOf(certificate))}, and not {caller}"
-            + (known is null ? "" : $" or {known.Url.Host}"),
-    };
+    public string? CheckCaller(X509Certificate2? certificate, string caller, Member? known) =>
+        certificate switch
+        {
+            null => IsOptional ? null : $"{caller} shows no certificate",
+            _ when BelongsTo(certificate, caller, known) => null,
+            _ =>
+                $"the certificate that {caller} shows names {string.Join(", ", NamesOf(certificate))}, and not {caller}"
+                    + (known is null ? "" : $" or {known.Url.Host}"),
+        };
 
     /// <summary>Selects this node's certificate as the client certificate, for nodes that require one.</summary>
-    private X509Certificate2 SelectClientCertificate(object sender, string host, X509CertificateCollection own, X509Certificate? remote, string[] issuers) => _files.Current.Certificate;
+    private X509Certificate2 SelectClientCertificate(
+        object sender,
+        string host,
+        X509CertificateCollection own,
+        X509Certificate? remote,
+        string[] issuers
+    ) => _files.Current.Certificate;
 
     /// <summary>
     /// Whether a client's handshake is accepted. If certificates are not required, a bad one is reported in the
@@ -156,7 +191,10 @@ _log = log;
     private bool AcceptsClient(ClientAuthorities clients, X509Certificate2? shown, X509Chain? chain)
     {
         var error = shown is null ? "it shows no certificate" : clients.Identify(shown, chain).Error;
-        return error is null || !clients.IsRequired || IsNodeCertificate(shown, chain) || LogRejection("a client", error) is null;
+        return error is null
+            || !clients.IsRequired
+            || IsNodeCertificate(shown, chain)
+            || LogRejection("a client", error) is null;
     }
 
     private bool IsNodeCertificate(X509Certificate2? shown, X509Chain? sent)
@@ -204,21 +242,31 @@ _log = log;
     private string? FindNewProblems(CertificateSet now, CertificateSet next)
     {
         var had = CertificateProblems.Of(now, _self).Select(error => error.Reason).ToHashSet();
-        var newProblems = CertificateProblems.Of(next, _self).Where(error => !had.Contains(error.Reason)).Select(error => error.Text).ToList();
+        var newProblems = CertificateProblems
+            .Of(next, _self)
+            .Where(error => !had.Contains(error.Reason))
+            .Select(error => error.Text)
+            .ToList();
         return newProblems.Count == 0 ? null : string.Join("; ", newProblems);
     }
 
     internal static bool BelongsTo(X509Certificate2 certificate, string id, Member? member) =>
         MatchesHost(certificate, id)
-        || (member is not null && (MatchesHost(certificate, member.Url.Host) || MatchesHost(certificate, member.Peer.Host)));
+        || (
+            member is not null
+            && (MatchesHost(certificate, member.Url.Host) || MatchesHost(certificate, member.Peer.Host))
+        );
 
     internal static bool MatchesHost(X509Certificate2 certificate, string host) =>
-        Uri.CheckHostName(host) != UriHostNameType.Unknown && certificate.MatchesHostname(host.Trim('[', ']'), allowCommonName: false);
+        Uri.CheckHostName(host) != UriHostNameType.Unknown
+        && certificate.MatchesHostname(host.Trim('[', ']'), allowCommonName: false);
 
     internal static IEnumerable<string> NamesOf(X509Certificate2 certificate)
     {
         var names = certificate.Extensions.OfType<X509SubjectAlternativeNameExtension>().FirstOrDefault();
-        return names is null ? [certificate.Subject] : names.EnumerateDnsNames().Concat(names.EnumerateIPAddresses().Select(address => address.ToString()));
+        return names is null
+            ? [certificate.Subject]
+            : names.EnumerateDnsNames().Concat(names.EnumerateIPAddresses().Select(address => address.ToString()));
     }
 
     [LoggerMessage(1803, LogLevel.Warning, "{Who} is not accepted as a member of the cluster: {Reason}")]

@@ -16,7 +16,11 @@ internal static class NodeKey
     /// <exception cref="InvalidDataException">
     /// The file has no usable key, or the key of another certificate.
     /// </exception>
-    public static X509Certificate2 PairWithCertificate(TlsOptions files, X509Certificate2Collection certificates, byte[] content)
+    public static X509Certificate2 PairWithCertificate(
+        TlsOptions files,
+        X509Certificate2Collection certificates,
+        byte[] content
+    )
     {
         var key = PemFile.TextOf(content);
         foreach (var certificate in certificates)
@@ -36,36 +40,40 @@ internal static class NodeKey
         throw new InvalidDataException($"{files.Key} {DescribeError(files, certificates, key)}");
     }
 
-    private static string DescribeError(TlsOptions files, X509Certificate2Collection certificates, string key) 
-{
-if (string.IsNullOrWhiteSpace(key))
-{
-return "is empty: a private key is expected (PEM)";
-}
+    private static string DescribeError(TlsOptions files, X509Certificate2Collection certificates, string key)
+    {
+        if (string.IsNullOrWhiteSpace(key))
+        {
+            return "is empty: a private key is expected (PEM)";
+        }
 
-if (key.Contains("ENCRYPTED", StringComparison.Ordinal))
-{
-return $"holds a key that is encrypted, and the node can't prompt for its password: 'openssl pkey -in {files.Key} -out NEW-FILE' writes it without";
-}
+        if (key.Contains("ENCRYPTED", StringComparison.Ordinal))
+        {
+            return $"holds a key that is encrypted, and the node can't prompt for its password: 'openssl pkey -in {files.Key} -out NEW-FILE' writes it without";
+        }
 
-if (key.Contains("OPENSSH PRIVATE KEY", StringComparison.Ordinal))
-{
-return "holds a key for SSH: one in PEM is expected, from -----BEGIN PRIVATE KEY----- on";
-}
+        if (key.Contains("OPENSSH PRIVATE KEY", StringComparison.Ordinal))
+        {
+            return "holds a key for SSH: one in PEM is expected, from -----BEGIN PRIVATE KEY----- on";
+        }
 
-if (!key.Contains("PRIVATE KEY-----", StringComparison.Ordinal))
-{
-return "holds no private key: PEM is expected, from -----BEGIN PRIVATE KEY----- on"
-                + (key.Contains("CERTIFICATE-----", StringComparison.Ordinal) ? "; it has a certificate, which --tls-cert takes" : "");
-}
+        if (!key.Contains("PRIVATE KEY-----", StringComparison.Ordinal))
+        {
+            return "holds no private key: PEM is expected, from -----BEGIN PRIVATE KEY----- on"
+                + (
+                    key.Contains("CERTIFICATE-----", StringComparison.Ordinal)
+                        ? "; it has a certificate, which --tls-cert takes"
+                        : ""
+                );
+        }
 
-if (IsKey(key))
-{
-return $"holds another certificate's key, and not that of {string.Join(", ", certificates.Select(one => one.Subject))} in {files.Certificate}";
-}
+        if (IsKey(key))
+        {
+            return $"holds another certificate's key, and not that of {string.Join(", ", certificates.Select(one => one.Subject))} in {files.Certificate}";
+        }
 
-return "holds a private key that is damaged";
-}
+        return "holds a private key that is damaged";
+    }
 
     private static bool IsKey(string pem)
     {

@@ -16,14 +16,21 @@ internal sealed record NodeSecurity(NodeCertificates? Certificates, AdminTokens?
 
     /// <summary>Reads the files that the options name.</summary>
     /// <returns>Why one can't be used; null when all can.</returns>
-    public static StartFault? Open(TlsOptions? tls, string? adminTokenFile, TimeProvider time, ILogger log, out NodeSecurity security)
+    public static StartFault? Open(
+        TlsOptions? tls,
+        string? adminTokenFile,
+        TimeProvider time,
+        ILogger log,
+        out NodeSecurity security
+    )
     {
         security = None;
         try
         {
             security = new NodeSecurity(
                 tls is not null ? NodeCertificates.Open(tls, time, log) : null,
-                adminTokenFile is { } file ? AdminTokens.Open(file, time, log) : null);
+                adminTokenFile is { } file ? AdminTokens.Open(file, time, log) : null
+            );
             return null;
         }
         catch (Exception unusable) when (unusable is IOException or UnauthorizedAccessException or InvalidDataException)
@@ -64,8 +71,12 @@ internal sealed record NodeSecurity(NodeCertificates? Certificates, AdminTokens?
     /// Whether a request was really forwarded by another node. Anybody can claim that, but nodes also present the
     /// nodes' token.
     /// </summary>
-    public bool IsFromNode(HttpRequest request) => Admins is null
-        || (AuthenticationHeaderValue.TryParse(request.Headers.ProxyAuthorization.ToString(), out var presented) && Admins.Has(presented.Parameter ?? ""));
+    public bool IsFromNode(HttpRequest request) =>
+        Admins is null
+        || (
+            AuthenticationHeaderValue.TryParse(request.Headers.ProxyAuthorization.ToString(), out var presented)
+            && Admins.Has(presented.Parameter ?? "")
+        );
 
     /// <summary>Adds the nodes' token to a request that this node forwards for a client.</summary>
     public void AuthorizeAsProxy(HttpRequestMessage request)

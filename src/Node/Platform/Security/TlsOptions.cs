@@ -20,4 +20,5 @@ public sealed record TlsOptions(
     string? Name = null,
     bool IsOptional = false,
     string? ClientAuthorities = null,
-    bool IsClientRequired = false);
+    bool IsClientRequired = false
+);

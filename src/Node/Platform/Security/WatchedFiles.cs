@@ -34,17 +34,25 @@ internal sealed partial class WatchedFiles<T>
     /// </param>
     /// <param name="time">The clock.</param>
     /// <param name="log">Gets a warning if a change can't be used.</param>
-    /// <param name="validateChange">Returns why the current value must not be replaced by a new one; null if it may.</param>
+    /// <param name="validateChange">
+    /// Returns why the current value must not be replaced by a new one; null if it may.
+    /// </param>
     /// <exception cref="InvalidDataException">A file's content is invalid.</exception>
     /// <exception cref="IOException">A file can't be read.</exception>
     /// <exception cref="UnauthorizedAccessException">A file may not be read.</exception>
-    public WatchedFiles(string[] files, Func<byte[][], T> read, TimeProvider time, ILogger log, Func<T, T, string?>? validateChange = null)
+    public WatchedFiles(
+        string[] files,
+        Func<byte[][], T> read,
+        TimeProvider time,
+        ILogger log,
+        Func<T, T, string?>? validateChange = null
+    )
     {
         _files = files;
-_read = read;
-_time = time;
-_log = log;
-_validateChange = validateChange;
+        _read = read;
+        _time = time;
+        _log = log;
+        _validateChange = validateChange;
         _contents = ReadContents();
         _current = read(_contents);
         _polledAt = time.GetTimestamp();
@@ -105,8 +113,8 @@ _validateChange = validateChange;
             }
 
             _current = next;
-_contents = contents;
-_lastReason = null;
+            _contents = contents;
+            _lastReason = null;
             _isInFallback = false;
             LogRead(_log, string.Join(", ", _files));
         }
@@ -134,8 +142,12 @@ _lastReason = null;
     /// Whether a failure is caused by the files themselves. Others, such as too many open files, must not trigger the
     /// fallback, because a client could cause them.
     /// </summary>
-    private static bool IsCausedByFiles(Exception failure) => failure
-        is FileNotFoundException or DirectoryNotFoundException or UnauthorizedAccessException or InvalidDataException;
+    private static bool IsCausedByFiles(Exception failure) =>
+        failure
+            is FileNotFoundException
+                or DirectoryNotFoundException
+                or UnauthorizedAccessException
+                or InvalidDataException;
 
     /// <summary>
     /// Logs why the previous value stays in use, once per reason, because the files are polled repeatedly.

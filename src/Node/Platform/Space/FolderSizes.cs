@@ -24,17 +24,32 @@ internal static class FolderSizes
             var bytes = files.Sum(file => file.Bytes);
             usage = name switch
             {
-                LogFolder.Name when files.Where(file => file.Name == LogFolder.Spare).Sum(file => file.Bytes) is var spare =>
-                    usage with { Log = bytes - spare, Spare = spare },
+                LogFolder.Name
+                    when files.Where(file => file.Name == LogFolder.Spare).Sum(file => file.Bytes) is var spare =>
+                    usage with
+                    {
+                        Log = bytes - spare,
+                        Spare = spare,
+                    },
                 _ when name == rows => usage with { Rows = bytes },
                 // A file with the same name and length as one of the rows' is a hard link to it.
-                _ when name.StartsWith(StoreFolders.CopyPrefix, StringComparison.Ordinal) =>
-                    usage with { Snapshots = usage.Snapshots + files.Where(file => !rowFiles.Contains(file)).Sum(file => file.Bytes) },
-                _ when name.StartsWith(StorePointer.First.Folder, StringComparison.Ordinal) => usage with { Snapshots = usage.Snapshots + bytes },
-                _ when name.StartsWith(StoreFolders.AsidePrefix, StringComparison.Ordinal) => usage with { Aside = usage.Aside + bytes },
+                _ when name.StartsWith(StoreFolders.CopyPrefix, StringComparison.Ordinal) => usage with
+                {
+                    Snapshots = usage.Snapshots + files.Where(file => !rowFiles.Contains(file)).Sum(file => file.Bytes),
+                },
+                _ when name.StartsWith(StorePointer.First.Folder, StringComparison.Ordinal) => usage with
+                {
+                    Snapshots = usage.Snapshots + bytes,
+                },
+                _ when name.StartsWith(StoreFolders.AsidePrefix, StringComparison.Ordinal) => usage with
+                {
+                    Aside = usage.Aside + bytes,
+                },
                 LeaderlessName => usage with { Copies = TotalSize(Path.Combine(data, name)) },
-                _ when name.StartsWith($"{LeaderlessName}.damaged-", StringComparison.Ordinal) =>
-                    usage with { Aside = usage.Aside + TotalSize(Path.Combine(data, name)) },
+                _ when name.StartsWith($"{LeaderlessName}.damaged-", StringComparison.Ordinal) => usage with
+                {
+                    Aside = usage.Aside + TotalSize(Path.Combine(data, name)),
+                },
                 BackupsName => usage with { Backups = TotalSize(Path.Combine(data, name)) },
                 _ => usage with { Other = usage.Other + TotalSize(Path.Combine(data, name)) },
             };
@@ -50,7 +65,13 @@ internal static class FolderSizes
     {
         try
         {
-            return [.. new DirectoryInfo(folder).EnumerateDirectories().Where(inner => inner.LinkTarget is null).Select(inner => inner.Name)];
+            return
+            [
+                .. new DirectoryInfo(folder)
+                    .EnumerateDirectories()
+                    .Where(inner => inner.LinkTarget is null)
+                    .Select(inner => inner.Name),
+            ];
         }
         catch (DirectoryNotFoundException)
         {

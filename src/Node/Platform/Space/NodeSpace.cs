@@ -48,15 +48,23 @@ public sealed partial class NodeSpace : IAsyncDisposable
     /// <param name="volume">The disk it is on.</param>
     /// <param name="time">The clock.</param>
     /// <param name="logger">Gets a message when the disk becomes low, and when it recovers.</param>
-    public NodeSpace(string node, string folder, Func<string> rows, long? reserve, IVolume volume, TimeProvider time, ILogger logger)
+    public NodeSpace(
+        string node,
+        string folder,
+        Func<string> rows,
+        long? reserve,
+        IVolume volume,
+        TimeProvider time,
+        ILogger logger
+    )
     {
         Node = node;
-Folder = folder;
-_rows = rows;
-_specifiedReserve = reserve;
-_volume = volume;
-_time = time;
-_logger = logger;
+        Folder = folder;
+        _rows = rows;
+        _specifiedReserve = reserve;
+        _volume = volume;
+        _time = time;
+        _logger = logger;
         _space = new Room(0, 0, 0, 0, IsLow: false);
         Poll();
         _running = BackgroundTasks.RunAsync("disk space", OnFailure.Restart, _ => RunAsync(), _stopping.Token);
@@ -95,13 +103,20 @@ _logger = logger;
     }
 
     /// <summary>
-    /// The size of the data folder, no older than <see cref="UsageCacheTime"/>. Concurrent callers share one measurement.
+    /// The size of the data folder, no older than <see cref="UsageCacheTime"/>. Concurrent callers share one
+    /// measurement.
     /// </summary>
     public Task<DiskUsage> UsageAsync(CancellationToken cancellation)
     {
         lock (_measuring)
         {
-            if (_usage is null || (_usage.IsCompleted && (!_usage.IsCompletedSuccessfully || _time.GetElapsedTime(_usageAt) >= UsageCacheTime)))
+            if (
+                _usage is null
+                || (
+                    _usage.IsCompleted
+                    && (!_usage.IsCompletedSuccessfully || _time.GetElapsedTime(_usageAt) >= UsageCacheTime)
+                )
+            )
             {
                 _usageAt = _time.GetTimestamp();
                 _usage = Task.Run(() => FolderSizes.Of(Folder, _rows()), CancellationToken.None);
@@ -179,7 +194,14 @@ _logger = logger;
         var space = _space;
         if (space.IsLow && !wasLow)
         {
-            LogLow(_logger, Folder, space.Free, space.Reserve, space.Working, Reserve.RecoveryThreshold(space.Reserve, space.Working));
+            LogLow(
+                _logger,
+                Folder,
+                space.Free,
+                space.Reserve,
+                space.Working,
+                Reserve.RecoveryThreshold(space.Reserve, space.Working)
+            );
         }
         else if (wasLow && !space.IsLow)
         {
@@ -187,9 +209,19 @@ _logger = logger;
         }
     }
 
-    [LoggerMessage(1601, LogLevel.Warning,
-        "the disk of {Folder} has {Free} bytes left, below the reserve of {Reserve} and the {Working} to work with: only writes that free space are accepted until there are {Enough}")]
-    private static partial void LogLow(ILogger logger, string folder, long free, long reserve, long working, long enough);
+    [LoggerMessage(
+        1601,
+        LogLevel.Warning,
+        "the disk of {Folder} has {Free} bytes left, below the reserve of {Reserve} and the {Working} to work with: only writes that free space are accepted until there are {Enough}"
+    )]
+    private static partial void LogLow(
+        ILogger logger,
+        string folder,
+        long free,
+        long reserve,
+        long working,
+        long enough
+    );
 
     [LoggerMessage(1602, LogLevel.Information, "the disk of {Folder} has {Free} bytes left, which is enough again")]
     private static partial void LogEnough(ILogger logger, string folder, long free);

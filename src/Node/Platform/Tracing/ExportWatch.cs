@@ -43,15 +43,22 @@ internal sealed partial class ExportWatch(Uri endpoint, int queueLength, ILogger
                 if (_warnedAt is not { } at || time.GetElapsedTime(at) >= WarningInterval)
                 {
                     _reportedLost = lost;
-_warnedAt = time.GetTimestamp();
-_isWarningActive = true;
-                    LogLost(log, endpoint, lost, arrived ? "more of them are made than can be sent" : _reasons.Last ?? "the collector rejected them");
+                    _warnedAt = time.GetTimestamp();
+                    _isWarningActive = true;
+                    LogLost(
+                        log,
+                        endpoint,
+                        lost,
+                        arrived
+                            ? "more of them are made than can be sent"
+                            : _reasons.Last ?? "the collector rejected them"
+                    );
                 }
             }
             else if (arrived && _isWarningActive)
             {
                 _reportedLost = lost;
-_isWarningActive = false;
+                _isWarningActive = false;
                 LogAgain(log, endpoint, lost);
             }
         }
@@ -73,7 +80,11 @@ _isWarningActive = false;
     /// <summary>How many spans were certainly lost: their export failed, or the queue had no space for them.</summary>
     private long Lost => _failed + Math.Max(0, Interlocked.Read(ref _queued) - _handled - queueLength);
 
-    [LoggerMessage(1901, LogLevel.Warning, "traces can't be sent to {Endpoint}, {Lost} spans were lost so far: {Reason}")]
+    [LoggerMessage(
+        1901,
+        LogLevel.Warning,
+        "traces can't be sent to {Endpoint}, {Lost} spans were lost so far: {Reason}"
+    )]
     private static partial void LogLost(ILogger logger, Uri endpoint, long lost, string reason);
 
     [LoggerMessage(1902, LogLevel.Information, "traces arrive at {Endpoint} again; {Lost} spans were lost")]
@@ -97,9 +108,10 @@ _isWarningActive = false;
         protected override void OnEventWritten(EventWrittenEventArgs eventData)
         {
             var arguments = eventData.Payload?.ToArray() ?? [];
-            var text = eventData.Message is { } form && arguments.Length > 0
-                ? string.Format(System.Globalization.CultureInfo.InvariantCulture, form, arguments)
-                : eventData.Message ?? eventData.EventName ?? "";
+            var text =
+                eventData.Message is { } form && arguments.Length > 0
+                    ? string.Format(System.Globalization.CultureInfo.InvariantCulture, form, arguments)
+                    : eventData.Message ?? eventData.EventName ?? "";
             text = OneLine.Of(text);
             // Drop the stack trace, which does not help an operator.
             text = text.Split(" | at ")[0];

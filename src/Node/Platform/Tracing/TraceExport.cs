@@ -22,11 +22,11 @@ internal sealed class TraceExport : IDisposable
     private readonly TracerProvider _provider;
     private readonly ExportWatch _watch;
 
-    private TraceExport(TracerProvider provider, ExportWatch watch) 
-{
-_provider = provider;
-_watch = watch;
-}
+    private TraceExport(TracerProvider provider, ExportWatch watch)
+    {
+        _provider = provider;
+        _watch = watch;
+    }
 
     /// <summary>Starts the export.</summary>
     /// <param name="options">The node's options, with <see cref="NodeOptions.Otlp"/>.</param>
@@ -39,12 +39,14 @@ _watch = watch;
         TraceVariables.Apply(exporter, Environment.GetEnvironmentVariable);
         if (otlp.Protocol is { } protocol)
         {
-            exporter.Protocol = protocol == OtlpProtocol.Http ? OtlpExportProtocol.HttpProtobuf : OtlpExportProtocol.Grpc;
+            exporter.Protocol =
+                protocol == OtlpProtocol.Http ? OtlpExportProtocol.HttpProtobuf : OtlpExportProtocol.Grpc;
         }
 
         if (otlp.Endpoint is { } endpoint)
         {
-            exporter.Endpoint = exporter.Protocol == OtlpExportProtocol.HttpProtobuf ? WithTracesPath(endpoint) : endpoint;
+            exporter.Endpoint =
+                exporter.Protocol == OtlpExportProtocol.HttpProtobuf ? WithTracesPath(endpoint) : endpoint;
         }
 
         var queue = new BatchExportActivityProcessorOptions();
@@ -73,11 +75,18 @@ _watch = watch;
     /// Describes this node to the collector. OpenTelemetry's environment variables are applied last, so they take
     /// precedence.
     /// </summary>
-    private static ResourceBuilder ResourceOf(NodeOptions options) => ResourceBuilder.CreateEmpty()
-        .AddTelemetrySdk()
-        .AddService(Service, options.Cluster, Product.Version, autoGenerateServiceInstanceId: false, options.Node)
-        .AddAttributes([new("raftcluster.cluster.id", options.ClusterId.ToString("x16", System.Globalization.CultureInfo.InvariantCulture))])
-        .AddEnvironmentVariableDetector();
+    private static ResourceBuilder ResourceOf(NodeOptions options) =>
+        ResourceBuilder
+            .CreateEmpty()
+            .AddTelemetrySdk()
+            .AddService(Service, options.Cluster, Product.Version, autoGenerateServiceInstanceId: false, options.Node)
+            .AddAttributes([
+                new(
+                    "raftcluster.cluster.id",
+                    options.ClusterId.ToString("x16", System.Globalization.CultureInfo.InvariantCulture)
+                ),
+            ])
+            .AddEnvironmentVariableDetector();
 
     private static Uri WithTracesPath(Uri endpoint)
     {

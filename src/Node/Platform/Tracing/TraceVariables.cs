@@ -34,13 +34,18 @@ internal static class TraceVariables
             exporter.Headers = headers;
         }
 
-        if (int.TryParse(variable(Prefix + "TIMEOUT"), NumberStyles.None, CultureInfo.InvariantCulture, out var timeout))
+        if (
+            int.TryParse(variable(Prefix + "TIMEOUT"), NumberStyles.None, CultureInfo.InvariantCulture, out var timeout)
+        )
         {
             exporter.TimeoutMilliseconds = timeout;
         }
 
         // This URL is used as it is, without appending a path.
-        if (Uri.TryCreate(variable(OtlpOptions.TracesVariable)?.Trim(), UriKind.Absolute, out var endpoint) && endpoint.Scheme is "http" or "https")
+        if (
+            Uri.TryCreate(variable(OtlpOptions.TracesVariable)?.Trim(), UriKind.Absolute, out var endpoint)
+            && endpoint.Scheme is "http" or "https"
+        )
         {
             exporter.Endpoint = endpoint;
         }

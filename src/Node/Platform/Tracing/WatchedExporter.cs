@@ -19,9 +19,17 @@ internal sealed class WatchedExporter(OtlpExporterOptions options, ExportWatch w
 
 /// <summary>The exporter's queue, which also reports each queued span to <see cref="ExportWatch"/>.</summary>
 internal sealed class WatchedQueue(
-    WatchedExporter exporter, BatchExportProcessorOptions<Activity> options, ExportWatch watch)
+    WatchedExporter exporter,
+    BatchExportProcessorOptions<Activity> options,
+    ExportWatch watch
+)
     : BatchActivityExportProcessor(
-        exporter, options.MaxQueueSize, options.ScheduledDelayMilliseconds, options.ExporterTimeoutMilliseconds, options.MaxExportBatchSize)
+        exporter,
+        options.MaxQueueSize,
+        options.ScheduledDelayMilliseconds,
+        options.ExporterTimeoutMilliseconds,
+        options.MaxExportBatchSize
+    )
 {
     /// <inheritdoc/>
     public override void OnEnd(Activity data)

@@ -19,8 +19,15 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// Replicas reject a record that was read in an earlier generation, because a tombstone that covers it may be
 /// forgotten.
 /// </param>
-/// <param name="TimestampFloor">The latest time of a forgotten tombstone. New stamps are later, whatever the clock says.</param>
-internal sealed record CopyFacts(CopyHolders Members, long Generation = 0, long MinGeneration = 0, long TimestampFloor = 0)
+/// <param name="TimestampFloor">
+/// The latest time of a forgotten tombstone. New stamps are later, whatever the clock says.
+/// </param>
+internal sealed record CopyFacts(
+    CopyHolders Members,
+    long Generation = 0,
+    long MinGeneration = 0,
+    long TimestampFloor = 0
+)
 {
     /// <summary>
     /// A recovery or an accepted loss has left disks behind that may return. Until the minimum generation reaches this
@@ -44,7 +51,8 @@ internal sealed record CopyFacts(CopyHolders Members, long Generation = 0, long 
             other.Members.Configuration > Members.Configuration ? other.Members : Members,
             Math.Max(Generation, other.Generation),
             Math.Max(MinGeneration, other.MinGeneration),
-            Math.Max(TimestampFloor, other.TimestampFloor))
+            Math.Max(TimestampFloor, other.TimestampFloor)
+        )
         {
             LossUntilGeneration = Math.Max(LossUntilGeneration, other.LossUntilGeneration),
         };
@@ -57,8 +65,11 @@ internal sealed record CopyFacts(CopyHolders Members, long Generation = 0, long 
     }
 
     /// <summary>Whether no value is lower than in another state.</summary>
-    public bool Covers(CopyFacts other) => Members.Configuration >= other.Members.Configuration
-        && Generation >= other.Generation && MinGeneration >= other.MinGeneration && TimestampFloor >= other.TimestampFloor;
+    public bool Covers(CopyFacts other) =>
+        Members.Configuration >= other.Members.Configuration
+        && Generation >= other.Generation
+        && MinGeneration >= other.MinGeneration
+        && TimestampFloor >= other.TimestampFloor;
 
     /// <summary>Encodes it, as docs/internals/formats/copies.md describes.</summary>
     public byte[] Encode()
@@ -90,9 +101,9 @@ internal sealed record CopyFacts(CopyHolders Members, long Generation = 0, long 
     {
         var reader = new FrameReader(bytes);
         var generation = reader.Int64();
-var minGeneration = reader.Int64();
-var floor = reader.Int64();
-var configuration = reader.Int64();
+        var minGeneration = reader.Int64();
+        var floor = reader.Int64();
+        var configuration = reader.Int64();
         var voters = ReadNames(ref reader);
         var members = new CopyHolders(configuration, voters, voters.IndexOf(self)) { Learners = ReadNames(ref reader) };
         return new CopyFacts(members, generation, minGeneration, floor)

@@ -17,8 +17,16 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <param name="Time">The clock.</param>
 /// <param name="Logger">Where operators are warned.</param>
 internal sealed record CopyParts(
-    LeaderlessOptions Options, TableRouter Tables, LocalReplicaManager Local, Gossip Gossip, FolderGuard Guard, ReplicaPeers Peers,
-    LayoutCache Layouts, TimeProvider Time, ILogger Logger)
+    LeaderlessOptions Options,
+    TableRouter Tables,
+    LocalReplicaManager Local,
+    Gossip Gossip,
+    FolderGuard Guard,
+    ReplicaPeers Peers,
+    LayoutCache Layouts,
+    TimeProvider Time,
+    ILogger Logger
+)
 {
     /// <summary>The counters.</summary>
     public ReplicaMetrics Metrics { get; } = new();

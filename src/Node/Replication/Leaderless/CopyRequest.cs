@@ -75,7 +75,12 @@ internal enum ReplicaRequestKind : byte
 /// Usually the hash of what the sender already has. For a write, the sweep generation in which its record was read.
 /// </param>
 /// <param name="Record">The record to merge, or the end of the range to compare; otherwise empty.</param>
-internal readonly record struct CopyRequest(ReplicaRequestKind Kind, byte[] StorageKey, ulong Known, ReadOnlyMemory<byte> Record)
+internal readonly record struct CopyRequest(
+    ReplicaRequestKind Kind,
+    byte[] StorageKey,
+    ulong Known,
+    ReadOnlyMemory<byte> Record
+)
 {
     /// <summary>
     /// A flag in <see cref="Known"/>. Nodes before 0.4.0 treat a generation with this bit as outdated, and reject the
@@ -93,18 +98,21 @@ internal readonly record struct CopyRequest(ReplicaRequestKind Kind, byte[] Stor
     public int Length => 1 + 2 + StorageKey.Length + 8 + 4 + Record.Length;
 
     /// <summary>Requests a row's record, unless it equals <paramref name="known"/>.</summary>
-    public static CopyRequest Read(byte[] storageKey, ReadOnlyMemory<byte> known) => new(ReplicaRequestKind.Read, storageKey, ReplicaRecord.HashOf(known.Span), default);
+    public static CopyRequest Read(byte[] storageKey, ReadOnlyMemory<byte> known) =>
+        new(ReplicaRequestKind.Read, storageKey, ReplicaRecord.HashOf(known.Span), default);
 
     /// <summary>
     /// Requests the merge of a record that was read in <paramref name="generation"/>, or derived from one that was.
     /// </summary>
-    public static CopyRequest Write(byte[] storageKey, ReadOnlyMemory<byte> record, long generation) => new(ReplicaRequestKind.Write, storageKey, (ulong)generation, record);
+    public static CopyRequest Write(byte[] storageKey, ReadOnlyMemory<byte> record, long generation) =>
+        new(ReplicaRequestKind.Write, storageKey, (ulong)generation, record);
 
     /// <summary>The same write, with <see cref="IsAwaitedByRead"/>.</summary>
     public CopyRequest AwaitedByRead() => this with { Known = Known | AwaitedByReadFlag };
 
     /// <summary>A request about a complete table or partition.</summary>
-    public static CopyRequest ForTable(ReplicaRequestKind kind, long table) => new(kind, StorageKeys.Of(table, []), 0, default);
+    public static CopyRequest ForTable(ReplicaRequestKind kind, long table) =>
+        new(kind, StorageKeys.Of(table, []), 0, default);
 }
 
 /// <summary>The kinds of responses of a replica.</summary>
@@ -163,7 +171,8 @@ internal readonly record struct CopyAnswer(ReplicaResponseKind Kind, ReadOnlyMem
     public static CopyAnswer Same { get; } = new(ReplicaResponseKind.Same, default);
 
     /// <summary>Whether this is a rejection for the given reason.</summary>
-    public bool IsRejected(ReplicaRejection why) => Kind == ReplicaResponseKind.Refused && Record.Span is [var reason] && reason == (byte)why;
+    public bool IsRejected(ReplicaRejection why) =>
+        Kind == ReplicaResponseKind.Refused && Record.Span is [var reason] && reason == (byte)why;
 
     /// <summary>Creates a rejection.</summary>
     public static CopyAnswer Reject(ReplicaRejection why) => new(ReplicaResponseKind.Refused, new[] { (byte)why });

@@ -19,15 +19,28 @@ internal sealed class DropBarrier(CopyParts services)
     /// <param name="timeoutForAll">How long to wait for all members.</param>
     /// <param name="cancellation">Cancels the wait.</param>
     /// <returns>Whether a majority rejects the table.</returns>
-    public async Task<bool> WaitAsync(long table, TableLayout? layout, TimeSpan timeoutForAll, CancellationToken cancellation)
+    public async Task<bool> WaitAsync(
+        long table,
+        TableLayout? layout,
+        TimeSpan timeoutForAll,
+        CancellationToken cancellation
+    )
     {
-        var sets = layout?.Partitions.Select(one => one.Owners.Select(disk => disk.Node).ToArray()).ToList()
-            ?? [[.. services.Gossip.Membership.Nodes]];
+        var sets =
+            layout?.Partitions.Select(one => one.Owners.Select(disk => disk.Node).ToArray()).ToList()
+            ??
+            [
+                [.. services.Gossip.Membership.Nodes],
+            ];
         using var polling = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         var rejections = services.Gossip.Members.ToDictionary(
-            node => node, node => WaitForRejectionAsync(node, table, polling.Token));
+            node => node,
+            node => WaitForRejectionAsync(node, table, polling.Token)
+        );
         Task members = Task.WhenAll(rejections.Values);
-        await members.WaitAsync(timeoutForAll, services.Time, cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await members
+            .WaitAsync(timeoutForAll, services.Time, cancellation)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await foreach (var _ in Task.WhenEach(rejections.Values))
         {
             if (sets.TrueForAll(MajorityRejects))
@@ -58,8 +71,14 @@ internal sealed class DropBarrier(CopyParts services)
 
             while (true)
             {
-                var response = await services.Peers.RequestAsync(node, CopyRequest.ForTable(ReplicaRequestKind.Read, table), PeerChannel.CopyReads)
-                    .WaitAsync(cancellation).ConfigureAwait(false);
+                var response = await services
+                    .Peers.RequestAsync(
+                        node,
+                        CopyRequest.ForTable(ReplicaRequestKind.Read, table),
+                        PeerChannel.CopyReads
+                    )
+                    .WaitAsync(cancellation)
+                    .ConfigureAwait(false);
                 if (response?.IsRejected(ReplicaRejection.TableGone) == true)
                 {
                     return true;

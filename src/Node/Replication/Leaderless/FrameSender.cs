@@ -36,7 +36,13 @@ internal readonly record struct FolderMark(ulong Disk, ulong Run, long Position)
 /// <param name="SenderMark">The sender's own mark.</param>
 /// <param name="ReceiverMark">The highest mark that it remembers of the receiver.</param>
 /// <param name="Lineage">The ancestors of the history; null when it knows none.</param>
-internal sealed record FrameSender(string Node, ulong History, FolderMark SenderMark, FolderMark ReceiverMark, CopyLineage? Lineage)
+internal sealed record FrameSender(
+    string Node,
+    ulong History,
+    FolderMark SenderMark,
+    FolderMark ReceiverMark,
+    CopyLineage? Lineage
+)
 {
     /// <summary>Reads it; null for no bytes.</summary>
     /// <exception cref="InvalidDataException">The bytes end too early.</exception>
@@ -53,7 +59,8 @@ internal sealed record FrameSender(string Node, ulong History, FolderMark Sender
             reader.UInt64(),
             FolderMark.Read(ref reader),
             FolderMark.Read(ref reader),
-            reader.Byte() == 0 ? null : CopyLineage.Read(ref reader));
+            reader.Byte() == 0 ? null : CopyLineage.Read(ref reader)
+        );
     }
 
     /// <summary>Writes a name as <see cref="FrameReader.Text"/> reads it.</summary>

@@ -10,7 +10,12 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// Raft log, its disk and the frames of other replicas. The majorities before and after a change of members overlap. So
 /// a node whose log is behind learns of the change from a response, and repeats its request. Thread-safe.
 /// </summary>
-internal sealed class Gossip(LeaderlessOptions options, IReplicaNodes nodes, TableRouter tables, LocalReplicaManager local)
+internal sealed class Gossip(
+    LeaderlessOptions options,
+    IReplicaNodes nodes,
+    TableRouter tables,
+    LocalReplicaManager local
+)
 {
     private readonly Lock _gate = new();
     private volatile Known? _current;
@@ -27,7 +32,8 @@ internal sealed class Gossip(LeaderlessOptions options, IReplicaNodes nodes, Tab
     public byte[] Encoded => Newest().Encoded;
 
     /// <summary>The state and its encoding, read atomically.</summary>
-    public (CopyFacts Facts, byte[] Encoded) Current => Newest() is var snapshot ? (snapshot.State, snapshot.Encoded) : default;
+    public (CopyFacts Facts, byte[] Encoded) Current =>
+        Newest() is var snapshot ? (snapshot.State, snapshot.Encoded) : default;
 
     /// <summary>
     /// The folder's metadata, while the history that it names may not be the cluster's; otherwise null. Until
@@ -103,7 +109,14 @@ internal sealed class Gossip(LeaderlessOptions options, IReplicaNodes nodes, Tab
             var former = _former!;
             if (keepsState)
             {
-                Merge(former.History == nodes.HistoryId ? former.GossipState : former.GossipState with { Members = Membership });
+                Merge(
+                    former.History == nodes.HistoryId
+                        ? former.GossipState
+                        : former.GossipState with
+                        {
+                            Members = Membership,
+                        }
+                );
                 Resume();
             }
 
@@ -153,7 +166,9 @@ internal sealed class Gossip(LeaderlessOptions options, IReplicaNodes nodes, Tab
         var history = nodes.HistoryId;
         if (!ReferenceEquals(snapshot, _persisted) || history != _persistedHistory)
         {
-            await local.Open().StoreMetadataAsync(() => [.. BitConverter.GetBytes(nodes.HistoryId), .. _current!.Encoded])
+            await local
+                .Open()
+                .StoreMetadataAsync(() => [.. BitConverter.GetBytes(nodes.HistoryId), .. _current!.Encoded])
                 .ConfigureAwait(false);
             local.RecordHistory(history);
             _persisted = snapshot;

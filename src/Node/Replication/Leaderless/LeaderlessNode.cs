@@ -34,10 +34,16 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
     /// <param name="store">The state machine, which has the table definitions.</param>
     /// <param name="time">The clock.</param>
     /// <param name="logger">Where it logs.</param>
-    public LeaderlessNode(LeaderlessOptions options, IReplicaNodes nodes, IStateMachine store, TimeProvider time, ILogger logger)
+    public LeaderlessNode(
+        LeaderlessOptions options,
+        IReplicaNodes nodes,
+        IStateMachine store,
+        TimeProvider time,
+        ILogger logger
+    )
     {
         _nodes = nodes;
-_store = store;
+        _store = store;
         Tables = new TableRouter(store);
         _local = new LocalReplicaManager(options, nodes, Tables, time, logger);
         var gossip = new Gossip(options, nodes, Tables, _local);
@@ -52,7 +58,7 @@ _store = store;
         _jobs = new PartitionJobs(_services);
         _server = new ReplicaServer(_services, _entropy, transition, delivery, _jobs, () => _maintenance!.Wake());
         var disks = new DiskMonitor(_services, _server);
-var placed = new PlacedTableAdmin(_services, _server);
+        var placed = new PlacedTableAdmin(_services, _server);
         _leaving = new LeavingGate(_services, _server, disks, () => _maintenance!.Wake());
         var quorums = new Quorums(_services, _handOff);
         Placement = new Placement(_services, disks, placed, quorums);
@@ -60,8 +66,17 @@ var placed = new PlacedTableAdmin(_services, _server);
         Sweep = new TombstoneSweep(_services, _server);
         Reclaimer = new SpaceReclaimer(_services);
         _maintenance = new ReplicaMaintenance(
-            _services, _entropy, transition, delivery, Sweep, Reclaimer, new PartitionMover(_services, _server, disks, logger), HintedRows,
-            new FolderMerge(_services, quorums, logger), new LostTables(_services, store));
+            _services,
+            _entropy,
+            transition,
+            delivery,
+            Sweep,
+            Reclaimer,
+            new PartitionMover(_services, _server, disks, logger),
+            HintedRows,
+            new FolderMerge(_services, quorums, logger),
+            new LostTables(_services, store)
+        );
         Rows = new LeaderlessRows(_services, quorums, transition);
         Pages = new RowPages(_services, _server);
         Admin = new ReplicaAdmin(_services, _server, _entropy, Rows, placed);
@@ -92,9 +107,11 @@ var placed = new PlacedTableAdmin(_services, _server);
         get
         {
             var members = _nodes.Current;
-            var sharing = members.Nodes.Concat(members.Learners)
+            var sharing = members
+                .Nodes.Concat(members.Learners)
                 .Where(node => node != _services.Options.Node && _entropy.PartitionsSharedWith(node).Any());
-            return (Tables.FullyReplicated.Count > 0 && members.LocalIndex >= 0 ? members.Others : []).Union(sharing)
+            return (Tables.FullyReplicated.Count > 0 && members.LocalIndex >= 0 ? members.Others : [])
+                .Union(sharing)
                 .Select(node => (node, _entropy.AgeOf(node)));
         }
     }
@@ -124,8 +141,10 @@ var placed = new PlacedTableAdmin(_services, _server);
     public ReplicaMetrics Metrics => _services.Metrics;
 
     /// <summary>How many tables of this node's replica may lack rows that it acknowledged.</summary>
-    public int IncompleteTables => Tables.Leaderless.Count > 0 && _local.Current is not null
-        && _services.Gossip.FormerHistory is not null ? Tables.Leaderless.Count : UnfilledTables;
+    public int IncompleteTables =>
+        Tables.Leaderless.Count > 0 && _local.Current is not null && _services.Gossip.FormerHistory is not null
+            ? Tables.Leaderless.Count
+            : UnfilledTables;
 
     private int UnfilledTables =>
         (_nodes.Current.LocalIndex >= 0 ? Tables.FullyReplicated.Count(table => _local.IsIncomplete(table.Created)) : 0)
@@ -138,15 +157,19 @@ var placed = new PlacedTableAdmin(_services, _server);
     public int OpenConflicts => _local.Current?.Conflicts.Count ?? 0;
 
     /// <summary>How often a row has acquired several versions, in the tables with this conflict rule.</summary>
-    public long FoundConflicts(ConflictRule rule) => _local.Current is { } replica
-        ? Tables.Leaderless.Where(table => table.Definition.Conflicts == rule).Sum(table => replica.Conflicts.FoundIn(table.Created))
-        : 0;
+    public long FoundConflicts(ConflictRule rule) =>
+        _local.Current is { } replica
+            ? Tables
+                .Leaderless.Where(table => table.Definition.Conflicts == rule)
+                .Sum(table => replica.Conflicts.FoundIn(table.Created))
+            : 0;
 
     /// <summary>The number of pending hints for each node.</summary>
     public IReadOnlyDictionary<string, int> PendingHints => _handOff.Waiting;
 
     /// <inheritdoc/>
-    public ValueTask<byte[]> RespondAsync(PeerChannel channel, ReadOnlyMemory<byte> body, CancellationToken token) => _server.RespondAsync(body);
+    public ValueTask<byte[]> RespondAsync(PeerChannel channel, ReadOnlyMemory<byte> body, CancellationToken token) =>
+        _server.RespondAsync(body);
 
     /// <inheritdoc/>
     public ValueTask<string?> PrepareVoteChangeAsync(string node, bool isAlive, CancellationToken cancellation) =>
@@ -176,12 +199,20 @@ var placed = new PlacedTableAdmin(_services, _server);
         if (_local.Current?.Tables.States.Keys.FirstOrDefault() is > 0 and var table)
         {
             Task sent = Task.WhenAll(
-                (Tables.Placed.Count > 0
-                    ? _services.Gossip.Members.Remove(_services.Options.Node)
-                    : _services.Gossip.Membership.Others)
-                .Select(node =>
-                    _services.Peers.RequestAsync(node, CopyRequest.ForTable(ReplicaRequestKind.Ping, table), PeerChannel.CopyWrites)));
-            await sent.WaitAsync(_shutdownTimeout, _services.Time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                (
+                    Tables.Placed.Count > 0
+                        ? _services.Gossip.Members.Remove(_services.Options.Node)
+                        : _services.Gossip.Membership.Others
+                ).Select(node =>
+                    _services.Peers.RequestAsync(
+                        node,
+                        CopyRequest.ForTable(ReplicaRequestKind.Ping, table),
+                        PeerChannel.CopyWrites
+                    )
+                )
+            );
+            await sent.WaitAsync(_shutdownTimeout, _services.Time)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
         await _handOff.DisposeAsync();

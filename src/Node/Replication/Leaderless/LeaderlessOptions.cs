@@ -69,19 +69,21 @@ internal sealed record LeaderlessOptions(string Node, string Data)
     public CopyMachine Machine { get; init; } = CopyMachine.Real;
 
     /// <summary>Builds them from a node's options.</summary>
-    public static LeaderlessOptions Of(NodeOptions options, string data, NodeSpace? space) => new(options.Node, data)
-    {
-        ClusterId = options.ClusterId,
-        CompareEvery = options.CompareEvery,
-        CompareRate = options.CompareRate,
-        Zone = options.Zone,
-        Weight = options.Weight,
-        MoveRate = options.MoveRate,
-        MaxClockSkew = options.MaxClockSkew,
-        IsDiskLow = () => space?.GetRecent().IsLow == true,
-        HasSpaceForRepairs = () => space?.GetRecent() is not { } disk
-            || disk.Free > disk.Working + Math.Min(disk.Reserve / 2, MaxProtectedReserve),
-        FreeBytes = () => space?.GetRecent().Free ?? long.MaxValue,
-        Budget = space?.Budget ?? new DiskBudget(),
-    };
+    public static LeaderlessOptions Of(NodeOptions options, string data, NodeSpace? space) =>
+        new(options.Node, data)
+        {
+            ClusterId = options.ClusterId,
+            CompareEvery = options.CompareEvery,
+            CompareRate = options.CompareRate,
+            Zone = options.Zone,
+            Weight = options.Weight,
+            MoveRate = options.MoveRate,
+            MaxClockSkew = options.MaxClockSkew,
+            IsDiskLow = () => space?.GetRecent().IsLow == true,
+            HasSpaceForRepairs = () =>
+                space?.GetRecent() is not { } disk
+                || disk.Free > disk.Working + Math.Min(disk.Reserve / 2, MaxProtectedReserve),
+            FreeBytes = () => space?.GetRecent().Free ?? long.MaxValue,
+            Budget = space?.Budget ?? new DiskBudget(),
+        };
 }

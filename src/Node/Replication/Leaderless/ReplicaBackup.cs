@@ -30,14 +30,17 @@ internal sealed class ReplicaBackup : IReplicaRows
     private ReplicaBackup(CopyParts services, RowPages pages, ReplicaServer server, Table[] tables, bool isLocal)
     {
         _services = services;
-_pages = pages;
-_tables = tables;
-_isLocal = isLocal;
+        _pages = pages;
+        _tables = tables;
+        _isLocal = isLocal;
         _server = server;
         var pings = Array.ConvertAll(tables, table => CopyRequest.ForTable(ReplicaRequestKind.Ping, table.Created));
         _pings =
-            [.. services.Gossip.Membership.Nodes.Select(
-                node => server.RequestAsync(node, pings, CancellationToken.None, PeerChannel.CopyReads))];
+        [
+            .. services.Gossip.Membership.Nodes.Select(node =>
+                server.RequestAsync(node, pings, CancellationToken.None, PeerChannel.CopyReads)
+            ),
+        ];
     }
 
     /// <inheritdoc/>
@@ -52,7 +55,12 @@ _isLocal = isLocal;
     /// <returns>Null when there are no such tables.</returns>
     /// <exception cref="IOException">Too few replicas respond.</exception>
     public static async Task<IReplicaRows?> StartAsync(
-        CopyParts services, RowPages pages, ReplicaServer server, bool isLocal, CancellationToken stop)
+        CopyParts services,
+        RowPages pages,
+        ReplicaServer server,
+        bool isLocal,
+        CancellationToken stop
+    )
     {
         Table[] tables = [.. services.Tables.Leaderless.OrderBy(table => table.Created)];
         if (tables.Length == 0)
@@ -72,14 +80,17 @@ _isLocal = isLocal;
             if (Partitions.ArePlaced(tables[at]))
             {
                 var emptyRange = PlaceRange.Of(tables[at].Created) with { To = StorageKeys.Of(tables[at].Created, []) };
-                await backup.ReadPlacedAsync(tables[at], emptyRange, new RowOptions(Sloppy: isLocal), stop)
+                await backup
+                    .ReadPlacedAsync(tables[at], emptyRange, new RowOptions(Sloppy: isLocal), stop)
                     .ConfigureAwait(false);
                 continue;
             }
 
             // Wait only until enough have responded, so that a silent node does not delay the start.
-            while (Array.FindAll(backup._pings, ping => !ping.IsCompleted) is { Length: > 0 } pending
-                && !backup.IsEnough(backup.CountUsableReplicas(at)))
+            while (
+                Array.FindAll(backup._pings, ping => !ping.IsCompleted) is { Length: > 0 } pending
+                && !backup.IsEnough(backup.CountUsableReplicas(at))
+            )
             {
                 await Task.WhenAny(pending).WaitAsync(stop).ConfigureAwait(false);
             }
@@ -95,15 +106,21 @@ _isLocal = isLocal;
     {
         var responses = await Task.WhenAll(_pings).WaitAsync(stop).ConfigureAwait(false);
         // Expiry is judged by the slowest clock, so that a fast clock removes no row from the backup.
-        var now = responses.OfType<CopyAnswer[]>().Select(replies => PingReply.Of(replies[0]).Time).DefaultIfEmpty().Min();
+        var now = responses
+            .OfType<CopyAnswer[]>()
+            .Select(replies => PingReply.Of(replies[0]).Time)
+            .DefaultIfEmpty()
+            .Min();
         var output = new ArrayBufferWriter<byte>();
         foreach (var (at, table) in _tables.Index())
         {
-            for (var remaining = PlaceRange.Of(table.Created); !remaining.IsEmpty;)
+            for (var remaining = PlaceRange.Of(table.Created); !remaining.IsEmpty; )
             {
-                var page = await (Partitions.ArePlaced(table)
-                    ? ReadPlacedAsync(table, remaining, new RowOptions(R: RowOptions.All, Sloppy: true), stop)
-                    : ReadPageAsync(table, remaining, CountUsableReplicas(at), stop)).ConfigureAwait(false);
+                var page = await (
+                    Partitions.ArePlaced(table)
+                        ? ReadPlacedAsync(table, remaining, new RowOptions(R: RowOptions.All, Sloppy: true), stop)
+                        : ReadPageAsync(table, remaining, CountUsableReplicas(at), stop)
+                ).ConfigureAwait(false);
                 output.ResetWrittenCount();
                 foreach (var row in page.Rows.Where(row => BelongsInBackup(row.Record, now)))
                 {
@@ -125,16 +142,22 @@ _isLocal = isLocal;
         try
         {
             await using var file = new FileStream(
-                path, FileMode.CreateNew, FileAccess.Write, FileShare.Read, 128 << 10);
+                path,
+                FileMode.CreateNew,
+                FileAccess.Write,
+                FileShare.Read,
+                128 << 10
+            );
             await foreach (var page in ReadAsync(stop).ConfigureAwait(false))
             {
                 if (file.Position + page.Length > BytesAllowedOnLowDisk && _services.Options.IsDiskLow())
                 {
                     throw new IOException(
                         $"the disk of {_services.Options.Node} has no space to gather the tables without a leader in a "
-                        + $"file: request format 3, "
-                        + "which needs none, with the newest raftctl or with 'Accept: "
-                        + "application/vnd.raftcluster.backup; format=3'");
+                            + $"file: request format 3, "
+                            + "which needs none, with the newest raftctl or with 'Accept: "
+                            + "application/vnd.raftcluster.backup; format=3'"
+                    );
                 }
 
                 await file.WriteAsync(page, stop).ConfigureAwait(false);
@@ -154,16 +177,30 @@ _isLocal = isLocal;
     private static bool BelongsInBackup(byte[] record, long now) =>
         ReplicaRecord.TryRead(record) is not { } row || !Tombstones.IsDead(row, now);
 
-    private async Task<CopyPage> ReadPageAsync(Table table, PlaceRange range, int usableReplicas, CancellationToken stop)
+    private async Task<CopyPage> ReadPageAsync(
+        Table table,
+        PlaceRange range,
+        int usableReplicas,
+        CancellationToken stop
+    )
     {
-        var options = new RowOptions(R: Math.Clamp(usableReplicas, 1, _services.Gossip.Membership.Nodes.Length), Sloppy: true);
-        var pages = (await _pages.ReadFromQuorumAsync(table, range, options, reservation: null, stop).ConfigureAwait(false)).Pages
+        var options = new RowOptions(
+            R: Math.Clamp(usableReplicas, 1, _services.Gossip.Membership.Nodes.Length),
+            Sloppy: true
+        );
+        var pages =
+            (
+                await _pages.ReadFromQuorumAsync(table, range, options, reservation: null, stop).ConfigureAwait(false)
+            ).Pages
             ?? [];
         stop.ThrowIfCancellationRequested();
         Require(table, pages.Count);
         var replica = _services.Local.Open();
-        if (_services.Gossip.Membership.LocalIndex < 0 || pages.Count == 0
-            || replica.Tables.CompletenessOf(table.Created) != Completeness.Complete)
+        if (
+            _services.Gossip.Membership.LocalIndex < 0
+            || pages.Count == 0
+            || replica.Tables.CompletenessOf(table.Created) != Completeness.Complete
+        )
         {
             // A replica that does not count for reads may still be the only one with a row.
             pages.Add(CopyPage.Read(replica, range));
@@ -173,7 +210,11 @@ _isLocal = isLocal;
     }
 
     private async Task<CopyPage> ReadPlacedAsync(
-        Table table, PlaceRange range, RowOptions options, CancellationToken stop)
+        Table table,
+        PlaceRange range,
+        RowOptions options,
+        CancellationToken stop
+    )
     {
         var page = new PlacedPage(_services, _server, table, range, options);
         await page.ReadAsync(reservation: null, stop).ConfigureAwait(false);
@@ -186,20 +227,26 @@ _isLocal = isLocal;
         if (!_isLocal && _services.Layouts.Of(table.Created) is { IsLoading: true })
         {
             throw new IOException(
-                $"the rows of {table.Name} are not loaded since the restore: run 'raftctl backup load' first");
+                $"the rows of {table.Name} are not loaded since the restore: run 'raftctl backup load' first"
+            );
         }
 
-        return _isLocal || page.CheckQuorums(default) is not { } few ? RowPages.Merge(page.Pages) : throw new IOException(
-            $"only {few.Responded} of {few.Total} owners of a partition of {table.Name} respond, so the backup might lack "
-            + $"acknowledged writes: see 'raftctl table copies {table.Name}', or request a local backup");
+        return _isLocal || page.CheckQuorums(default) is not { } few
+            ? RowPages.Merge(page.Pages)
+            : throw new IOException(
+                $"only {few.Responded} of {few.Total} owners of a partition of {table.Name} respond, so the backup might lack "
+                    + $"acknowledged writes: see 'raftctl table copies {table.Name}', or request a local backup"
+            );
     }
 
     private static IOException Dropped(Table table) =>
         new($"{table.Name} was dropped while the backup was made: make it again");
 
-    private int CountUsableReplicas(int table) => _pings.Count(ping =>
-        ping is { IsCompletedSuccessfully: true, Result: { } replies }
-            && replies[table].Completeness != Completeness.Incomplete);
+    private int CountUsableReplicas(int table) =>
+        _pings.Count(ping =>
+            ping is { IsCompletedSuccessfully: true, Result: { } replies }
+            && replies[table].Completeness != Completeness.Incomplete
+        );
 
     private bool IsEnough(int replicas) => _isLocal || replicas >= _services.Gossip.Membership.Majority;
 
@@ -207,10 +254,13 @@ _isLocal = isLocal;
     {
         if (!IsEnough(replicas))
         {
-            throw _services.Tables.IsDropped(table.Created) ? Dropped(table) : new IOException(
-                $"only {replicas} of {_services.Gossip.Membership.Nodes.Length} replicas of {table.Name} respond and are "
-                + $"complete, so the backup might lack "
-                + $"acknowledged writes: see 'raftctl table copies {table.Name}', or request a local backup");
+            throw _services.Tables.IsDropped(table.Created)
+                ? Dropped(table)
+                : new IOException(
+                    $"only {replicas} of {_services.Gossip.Membership.Nodes.Length} replicas of {table.Name} respond and are "
+                        + $"complete, so the backup might lack "
+                        + $"acknowledged writes: see 'raftctl table copies {table.Name}', or request a local backup"
+                );
         }
     }
 }

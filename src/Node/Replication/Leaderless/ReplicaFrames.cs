@@ -105,8 +105,11 @@ internal static class ReplicaFrames
         for (var at = 0; at < responses.Length; at++)
         {
             var reply = (ReplicaResponseKind)reader.Byte();
-var completeness = (Completeness)reader.Byte();
-            responses[at] = new CopyAnswer(reply, reader.Bytes(reader.Length()).ToArray()) { Completeness = completeness };
+            var completeness = (Completeness)reader.Byte();
+            responses[at] = new CopyAnswer(reply, reader.Bytes(reader.Length()).ToArray())
+            {
+                Completeness = completeness,
+            };
         }
 
         return (gossipState, responses);
@@ -120,7 +123,8 @@ var completeness = (Completeness)reader.Byte();
         return body[(16 + gossipState.Length)..];
     }
 
-    private static void WriteChecksum(Span<byte> body) => BinaryPrimitives.WriteUInt64LittleEndian(body, XxHash3.HashToUInt64(body[8..]));
+    private static void WriteChecksum(Span<byte> body) =>
+        BinaryPrimitives.WriteUInt64LittleEndian(body, XxHash3.HashToUInt64(body[8..]));
 
     private static FrameReader VerifyChecksum(ReadOnlySpan<byte> body)
     {

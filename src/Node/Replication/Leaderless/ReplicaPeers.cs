@@ -9,21 +9,33 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// Sends requests to the replicas on other nodes. It has one <see cref="ReplicaQueue"/> for each node and channel.
 /// </summary>
 internal sealed class ReplicaPeers(
-    IReplicaNodes nodes, FolderGuard guard, TableRouter tables, LayoutCache layouts, TimeProvider time,
-    MemoryBudget memory)
+    IReplicaNodes nodes,
+    FolderGuard guard,
+    TableRouter tables,
+    LayoutCache layouts,
+    TimeProvider time,
+    MemoryBudget memory
+)
 {
     private readonly ConcurrentDictionary<(string, PeerChannel), ReplicaQueue> _queues = new();
 
     /// <summary>The queue to a node.</summary>
-    public ReplicaQueue QueueTo(string node, PeerChannel channel) => _queues.TryGetValue((node, channel), out var queue)
-        ? queue
-        : _queues.GetOrAdd(
-            (node, channel), new ReplicaQueue(node, channel, nodes, guard, tables, layouts, time, memory));
+    public ReplicaQueue QueueTo(string node, PeerChannel channel) =>
+        _queues.TryGetValue((node, channel), out var queue)
+            ? queue
+            : _queues.GetOrAdd(
+                (node, channel),
+                new ReplicaQueue(node, channel, nodes, guard, tables, layouts, time, memory)
+            );
 
     /// <summary>Sends a request to another replica.</summary>
     /// <returns>The response; null when none came.</returns>
     public Task<CopyAnswer?> RequestAsync(
-        string node, in CopyRequest request, PeerChannel channel = PeerChannel.CopyComparisons, bool keepsRecord = true)
+        string node,
+        in CopyRequest request,
+        PeerChannel channel = PeerChannel.CopyComparisons,
+        bool keepsRecord = true
+    )
     {
         var waiter = new Waiter(keepsRecord);
         QueueTo(node, channel).Ask(request, waiter, 0);
@@ -40,13 +52,21 @@ internal sealed class ReplicaPeers(
     /// </param>
     /// <returns>The responses; null if one is missing or is a rejection.</returns>
     public async Task<CopyAnswer[]?> RequestAllAsync(
-        string node, IEnumerable<CopyRequest> requests, CancellationToken stop,
+        string node,
+        IEnumerable<CopyRequest> requests,
+        CancellationToken stop,
         PeerChannel channel = PeerChannel.CopyComparisons,
-        bool keepsRecords = true)
+        bool keepsRecords = true
+    )
     {
-        var responses = await Task.WhenAll(requests.Select(request => RequestAsync(node, request, channel, keepsRecords)))
-            .WaitAsync(stop).ConfigureAwait(false);
-        return Array.TrueForAll(responses, response => response is { IsDone: true }) ? Array.ConvertAll(responses, response => response!.Value) : null;
+        var responses = await Task.WhenAll(
+                requests.Select(request => RequestAsync(node, request, channel, keepsRecords))
+            )
+            .WaitAsync(stop)
+            .ConfigureAwait(false);
+        return Array.TrueForAll(responses, response => response is { IsDone: true })
+            ? Array.ConvertAll(responses, response => response!.Value)
+            : null;
     }
 
     /// <summary>
@@ -57,7 +77,7 @@ internal sealed class ReplicaPeers(
     {
         var order = new int[replicaSet.Nodes.Length - (replicaSet.LocalIndex < 0 ? 0 : 1)];
         var first = 0;
-var last = order.Length;
+        var last = order.Length;
         for (var step = 1; step <= order.Length; step++)
         {
             var at = (replicaSet.LocalIndex + step) % replicaSet.Nodes.Length;
@@ -68,12 +88,18 @@ var last = order.Length;
     }
 
     private sealed class Waiter(bool keepsRecord)
-        : TaskCompletionSource<CopyAnswer?>(TaskCreationOptions.RunContinuationsAsynchronously), IReplicaWaiter
+        : TaskCompletionSource<CopyAnswer?>(TaskCreationOptions.RunContinuationsAsynchronously),
+            IReplicaWaiter
     {
-        public void OnResponse(int replicaIndex, CopyAnswer? response) => TrySetResult(
-            !keepsRecord && response is { Record.Length: > 1 } received
-                ? received with { Record = received.Record[..1].ToArray() }
-                : response);
+        public void OnResponse(int replicaIndex, CopyAnswer? response) =>
+            TrySetResult(
+                !keepsRecord && response is { Record.Length: > 1 } received
+                    ? received with
+                    {
+                        Record = received.Record[..1].ToArray(),
+                    }
+                    : response
+            );
 
         public void OnDelay(int replicaIndex, bool isDown)
         {

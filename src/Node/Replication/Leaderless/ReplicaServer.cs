@@ -15,7 +15,13 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <param name="jobs">Fills and compares partitions.</param>
 /// <param name="wakeMaintenance">Starts the comparisons that are due.</param>
 internal sealed class ReplicaServer(
-    CopyParts services, AntiEntropy entropy, VoteTransition transition, LearnerDelivery delivery, PartitionJobs jobs, Action wakeMaintenance)
+    CopyParts services,
+    AntiEntropy entropy,
+    VoteTransition transition,
+    LearnerDelivery delivery,
+    PartitionJobs jobs,
+    Action wakeMaintenance
+)
 {
     /// <summary>
     /// The maximum bytes of records in one response frame. The sender repeats the requests that don't fit.
@@ -27,9 +33,10 @@ internal sealed class ReplicaServer(
     {
         var (gossipState, requests) = ReplicaFrames.DecodeRequests(body);
         var sender = await services.Guard.ReceiveAsync(gossipState).ConfigureAwait(false);
-        var abandonedTables = sender is null || services.Gossip.State.Losses.IsEmpty
-            ? []
-            : services.Abandoned.UnknownTo(sender.Node, services.Guard.GossipStateOf(gossipState));
+        var abandonedTables =
+            sender is null || services.Gossip.State.Losses.IsEmpty
+                ? []
+                : services.Abandoned.UnknownTo(sender.Node, services.Guard.GossipStateOf(gossipState));
         var responses = await RespondAsync(requests, abandonedTables).ConfigureAwait(false);
         // Send the gossip state from after the writes: a comparison under newer members may have scanned past these
         // rows before they were written.
@@ -41,13 +48,18 @@ internal sealed class ReplicaServer(
     /// <summary>Sends requests to any node's replica, including this node's.</summary>
     /// <returns>The responses; null if one is missing or is a rejection.</returns>
     public async Task<CopyAnswer[]?> RequestAsync(
-        string node, IEnumerable<CopyRequest> requests, CancellationToken stop,
+        string node,
+        IEnumerable<CopyRequest> requests,
+        CancellationToken stop,
         PeerChannel channel = PeerChannel.CopyComparisons,
-        bool keepsRecords = true)
+        bool keepsRecords = true
+    )
     {
         if (node != services.Options.Node)
         {
-            return await services.Peers.RequestAllAsync(node, requests, stop, channel, keepsRecords).ConfigureAwait(false);
+            return await services
+                .Peers.RequestAllAsync(node, requests, stop, channel, keepsRecords)
+                .ConfigureAwait(false);
         }
 
         if (services.Gossip.FormerHistory is not null)
@@ -75,13 +87,13 @@ internal sealed class ReplicaServer(
     {
         await services.Gossip.PersistAsync().ConfigureAwait(false);
         var responses = new CopyAnswer[requests.Length];
-var writes = new List<CopyWrite>();
-var merges = new List<(int, IncomingMerge)>();
-var responseBytes = 0L;
+        var writes = new List<CopyWrite>();
+        var merges = new List<(int, IncomingMerge)>();
+        var responseBytes = 0L;
         for (var at = 0; at < requests.Length; at++)
         {
             var request = requests[at];
-var table = StorageKeys.TableOf(requests[at].StorageKey);
+            var table = StorageKeys.TableOf(requests[at].StorageKey);
             if (request.Kind is ReplicaRequestKind.Layout or ReplicaRequestKind.Disk)
             {
 #if CHAOS
@@ -123,13 +135,17 @@ var table = StorageKeys.TableOf(requests[at].StorageKey);
             {
                 // Read the completeness first, so that it holds for the rows that are read afterwards.
                 var completeness = replica.Tables.CompletenessOf(StorageKeys.PartitionOf(request.StorageKey));
-                var response = request.Kind == ReplicaRequestKind.Read
-                    ? Read(replica, request)
-                    : await ServeQueryAsync(replica, table, request).ConfigureAwait(false);
+                var response =
+                    request.Kind == ReplicaRequestKind.Read
+                        ? Read(replica, request)
+                        : await ServeQueryAsync(replica, table, request).ConfigureAwait(false);
                 var exceedsFrame = responseBytes > 0 && responseBytes + response.Record.Length > MaxResponseBytes;
                 responses[at] = exceedsFrame
                     ? CopyAnswer.Reject(ReplicaRejection.TooMuch)
-                    : response with { Completeness = completeness };
+                    : response with
+                    {
+                        Completeness = completeness,
+                    };
                 responseBytes += response.Record.Length;
             }
         }
@@ -166,7 +182,11 @@ var table = StorageKeys.TableOf(requests[at].StorageKey);
             {
                 var options = services.Options;
                 responses[at] = new DiskReply(
-                    services.Local.Open().Origin, options.Weight, options.IsDiskLow(), options.Zone ?? options.Node).ToResponse();
+                    services.Local.Open().Origin,
+                    options.Weight,
+                    options.IsDiskLow(),
+                    options.Zone ?? options.Node
+                ).ToResponse();
             }
         }
     }
@@ -174,7 +194,10 @@ var table = StorageKeys.TableOf(requests[at].StorageKey);
     private CopyAnswer Read(LocalReplica replica, in CopyRequest request)
     {
         var record = replica.Find(request.StorageKey);
-        if (WriteAttempt.Read(request.Record.Span) is { } attempt && !services.Local.Attempts.TryRead(attempt, record.Span))
+        if (
+            WriteAttempt.Read(request.Record.Span) is { } attempt
+            && !services.Local.Attempts.TryRead(attempt, record.Span)
+        )
         {
             return CopyAnswer.Reject(ReplicaRejection.Superseded);
         }
@@ -182,16 +205,20 @@ var table = StorageKeys.TableOf(requests[at].StorageKey);
         return ReplicaRecord.HashOf(record.Span) == request.Known ? CopyAnswer.Same : CopyAnswer.WithRecord(record);
     }
 
-    private CopyWrite Forget(byte[] storageKey, ulong hash) => new(storageKey, stored =>
-    {
-        if (ReplicaRecord.HashOf(stored.Span) != hash)
-        {
-            return stored;
-        }
+    private CopyWrite Forget(byte[] storageKey, ulong hash) =>
+        new(
+            storageKey,
+            stored =>
+            {
+                if (ReplicaRecord.HashOf(stored.Span) != hash)
+                {
+                    return stored;
+                }
 
-        services.Metrics.Forgotten.Add();
-        return default;
-    });
+                services.Metrics.Forgotten.Add();
+                return default;
+            }
+        );
 
     private async ValueTask<CopyAnswer> ServeQueryAsync(LocalReplica replica, long table, CopyRequest request)
     {
@@ -208,7 +235,8 @@ var table = StorageKeys.TableOf(requests[at].StorageKey);
                     ? PartitionList.FindOpen(replica, request.StorageKey, (int)request.Known)
                     : replica.Conflicts.First(replica, rest, CopyPage.MaxRows);
                 return CopyAnswer.WithRecord(
-                    RowHashes.Write([.. open.Select(storageKey => new KeptRow(storageKey, []))], isComplete: true));
+                    RowHashes.Write([.. open.Select(storageKey => new KeptRow(storageKey, []))], isComplete: true)
+                );
             case ReplicaRequestKind.Ping:
                 await replica.DrainAsync().ConfigureAwait(false);
                 return new PingReply(services.Clock.Now, delivery.IsPending(services.Gossip.Membership)).ToResponse();
@@ -226,12 +254,19 @@ var table = StorageKeys.TableOf(requests[at].StorageKey);
             case ReplicaRequestKind.Repeat:
                 return CopyAnswer.WithRecord(services.Local.Attempts.Announce(request.Record.Span));
             case ReplicaRequestKind.AcceptLoss:
-                await replica.ChangeTablesAsync(tables => tables.Has(table) ? tables.With(table, Completeness.Complete) : tables).ConfigureAwait(false);
+                await replica
+                    .ChangeTablesAsync(tables => tables.Has(table) ? tables.With(table, Completeness.Complete) : tables)
+                    .ConfigureAwait(false);
                 return CopyAnswer.Kept;
             case ReplicaRequestKind.Settled or ReplicaRequestKind.Prepare:
                 // The request names the newest table, which this node may not know yet.
-                var isDone = services.Tables.Leaderless.Any(known => known.Created == table)
-                    && (request.Kind == ReplicaRequestKind.Settled ? entropy.IsCaughtUp(services.Gossip.Membership) : transition.Prepare(services.Gossip.Membership));
+                var isDone =
+                    services.Tables.Leaderless.Any(known => known.Created == table)
+                    && (
+                        request.Kind == ReplicaRequestKind.Settled
+                            ? entropy.IsCaughtUp(services.Gossip.Membership)
+                            : transition.Prepare(services.Gossip.Membership)
+                    );
                 wakeMaintenance();
                 return isDone ? CopyAnswer.Same : CopyAnswer.Reject(ReplicaRejection.NotYet);
             default:

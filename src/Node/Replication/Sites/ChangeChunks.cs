@@ -64,8 +64,8 @@ internal sealed class ChangeChunks(long maxBytes)
         {
             _full.Enqueue((_open.WrittenMemory, _weight));
             _open = new ArrayBufferWriter<byte>();
-_bytes = 0;
-_weight = 0;
+            _bytes = 0;
+            _weight = 0;
         }
     }
 
@@ -75,7 +75,11 @@ _weight = 0;
     /// </summary>
     /// <returns>The site's row with its new revision.</returns>
     public async Task<SiteRow> ApplyFullAsync(
-        LocalSite local, SiteRow site, IEnumerable<Table> tables, CancellationToken stop)
+        LocalSite local,
+        SiteRow site,
+        IEnumerable<Table> tables,
+        CancellationToken stop
+    )
     {
         for (; _full.TryPeek(out var chunk); _full.Dequeue())
         {
@@ -89,7 +93,11 @@ _weight = 0;
     /// <summary>Frees memory: applies the full chunks, and stages most of a long unfinished one in the store.</summary>
     /// <returns>The site's row with its new revision.</returns>
     public async Task<SiteRow> FreeMemoryAsync(
-        LocalSite local, SiteRow site, IEnumerable<Table> tables, CancellationToken stop)
+        LocalSite local,
+        SiteRow site,
+        IEnumerable<Table> tables,
+        CancellationToken stop
+    )
     {
         site = await ApplyFullAsync(local, site, tables, stop);
         (site, _staged, var unstaged) = await local.StageAsync(site, _staged with { Weight = _weight }, Rest, stop);

@@ -32,7 +32,12 @@ internal sealed class DefinitionSync(LocalSite local)
     /// <exception cref="LinkException">
     /// A table that is already followed differs. Nothing may be applied then, because its changes would be skipped.
     /// </exception>
-    public async Task<(List<LinkedTable> Tables, LinkException? Problem)> DefineAsync(OwnSite self, SiteRow site, PageHead head, CancellationToken stop)
+    public async Task<(List<LinkedTable> Tables, LinkException? Problem)> DefineAsync(
+        OwnSite self,
+        SiteRow site,
+        PageHead head,
+        CancellationToken stop
+    )
     {
         if (_read.Count > head.Tables.Length)
         {
@@ -43,7 +48,7 @@ internal sealed class DefinitionSync(LocalSite local)
         }
 
         var tables = new List<LinkedTable>();
-var problem = (LinkException?)null;
+        var problem = (LinkException?)null;
         var copies = site.Copied.ToDictionary(static copy => copy.Table, StringComparer.Ordinal);
         foreach (var advertised in head.Tables)
         {
@@ -66,8 +71,12 @@ var problem = (LinkException?)null;
     public async Task AdoptHomesAsync(LinkedTable table, string self, string remoteSite, CancellationToken stop)
     {
         var mine = table.Local.Definition;
-        if (!mine.Homes.IsEmpty && HomeDefinition.Merge(
-            mine.Homes, table.RemoteDefinition.Homes, self, remoteSite, mine.Sites) is var merged && !merged.SequenceEqual(mine.Homes))
+        if (
+            !mine.Homes.IsEmpty
+            && HomeDefinition.Merge(mine.Homes, table.RemoteDefinition.Homes, self, remoteSite, mine.Sites)
+                is var merged
+            && !merged.SequenceEqual(mine.Homes)
+        )
         {
             _ = await local.DefineAsync(table.Local.Name, table.Local, mine with { Homes = merged }, stop);
         }
@@ -76,17 +85,29 @@ var problem = (LinkException?)null;
     /// <summary>Whether rows that were written under one definition can be read under a later one.</summary>
     private static bool CanFollow(TableDefinition older, TableDefinition newer, bool hasJoined) =>
         // The owner has checked each single change of the columns, and several changes can do what one can't.
-        DefinitionChange.Decide(hasJoined && older.IsFree == newer.IsFree
-            ? older with { Columns = newer.Columns }
-            : older, newer, out _) is null;
+        DefinitionChange.Decide(
+            hasJoined && older.IsFree == newer.IsFree ? older with { Columns = newer.Columns } : older,
+            newer,
+            out _
+        )
+            is null;
 
     /// <returns>The table if it is shared, or else why it can't start; neither if it is ignored.</returns>
     private async ValueTask<(LinkedTable? Table, LinkException? Problem)> DefineOneAsync(
-        OwnSite self, SiteRow site, PageHead head, ToldTable advertised, CopiedTable? copy, CancellationToken stop)
+        OwnSite self,
+        SiteRow site,
+        PageHead head,
+        ToldTable advertised,
+        CopiedTable? copy,
+        CancellationToken stop
+    )
     {
         var known = TableNames.IsValid(advertised.Name)
             ? local.FindTable(advertised.Name)
-            : throw new LinkException(LinkReason.Malformed, $"it shares '{advertised.Name}', which is not a valid table name");
+            : throw new LinkException(
+                LinkReason.Malformed,
+                $"it shares '{advertised.Name}', which is not a valid table name"
+            );
         var isFollowed = copy is { Here: not 0 } && copy.Here == known?.Definition.Sharing.Base;
         try
         {
@@ -124,7 +145,10 @@ var problem = (LinkException?)null;
             }
 
             var linked = new LinkedTable(known, theirs, advertised);
-            return (self.Rules is null ? linked : await _lineages.RecordMergeAsync(linked, isFollowed, self.Name, stop), null);
+            return (
+                self.Rules is null ? linked : await _lineages.RecordMergeAsync(linked, isFollowed, self.Name, stop),
+                null
+            );
         }
         catch (LinkException fault) when (fault.Reason is LinkReason.Definition or LinkReason.Version && !isFollowed)
         {
@@ -150,20 +174,29 @@ var problem = (LinkException?)null;
             : new LinkException(
                 LinkReason.Clock,
                 $"it accepts no writes of this site, whose history is {ahead} s ahead of its clock: upgrade all sites "
-                + "and run 'raftctl upgrade finish' at each, or follow 'A clock was far ahead' "
-                + "in docs/operate/site-recovery.md");
+                    + "and run 'raftctl upgrade finish' at each, or follow 'A clock was far ahead' "
+                    + "in docs/operate/site-recovery.md"
+            );
     }
 
     private bool IsAgreed(Table? known, TableDefinition theirs) =>
-        known is not null && _agreed.TryGetValue(known.Name, out var agreed) && agreed.Revision == known.Revision
-            && ReferenceEquals(agreed.Theirs, theirs);
+        known is not null
+        && _agreed.TryGetValue(known.Name, out var agreed)
+        && agreed.Revision == known.Revision
+        && ReferenceEquals(agreed.Theirs, theirs);
 
     /// <summary>The definition to store locally; null if the current one stays.</summary>
     private TableDefinition? Decide(
-        string table, Table? known, TableDefinition theirs, OwnSite site, PageHead head, bool joins)
+        string table,
+        Table? known,
+        TableDefinition theirs,
+        OwnSite site,
+        PageHead head,
+        bool joins
+    )
     {
         var self = site.Name;
-var remoteSite = head.Site.Name;
+        var remoteSite = head.Site.Name;
         if (known is not { Definition: var mine })
         {
             // This cluster may replace a lost one, whose rows the others have. So its homes wait until it has caught
@@ -173,7 +206,11 @@ var remoteSite = head.Site.Name;
             {
                 Homes = HomeDefinition.InitialHomes(theirs.Homes, self),
                 Sharing = new TableSharing(
-                    theirs.Sharing.Edition, local.Store.Applied.Revision, SiteIds.New(self), isHeld),
+                    theirs.Sharing.Edition,
+                    local.Store.Applied.Revision,
+                    SiteIds.New(self),
+                    isHeld
+                ),
             };
         }
 
@@ -184,19 +221,29 @@ var remoteSite = head.Site.Name;
         }
 
         var editionOrder = theirs.Sharing.Edition.CompareTo(mine.Sharing.Edition);
-var isSame = SitesDefinition.IsSameShape(mine, theirs);
-        var isContested = mine.Sites[0] != theirs.Sites[0]
+        var isSame = SitesDefinition.IsSameShape(mine, theirs);
+        var isContested =
+            mine.Sites[0] != theirs.Sites[0]
             && (joins || (editionOrder > 0 ? mine.Sites[0] == self : theirs.Sites[0] == remoteSite));
         var (older, newer) = editionOrder > 0 ? (mine, theirs) : (theirs, mine);
-        if (!isSame
-            && (editionOrder == 0 || isContested
-                || !CanFollow(older, newer, editionOrder > 0 ? HasJoined(known) : IsFollowed(known, remoteSite))))
+        if (
+            !isSame
+            && (
+                editionOrder == 0
+                || isContested
+                || !CanFollow(older, newer, editionOrder > 0 ? HasJoined(known) : IsFollowed(known, remoteSite))
+            )
+        )
         {
             throw new LinkException(LinkReason.Definition, ShareAdvice.OfDifferent(table, mine, theirs, remoteSite));
         }
 
-        if (editionOrder > 0 && head.Without is null && !theirs.Sites.Contains(mine.Sites[0])
-            && IsFollowed(known, mine.Sites[0]))
+        if (
+            editionOrder > 0
+            && head.Without is null
+            && !theirs.Sites.Contains(mine.Sites[0])
+            && IsFollowed(known, mine.Sites[0])
+        )
         {
             // A site of 0.2.0 that the owner has removed believes that the owner has left.
             return null;
@@ -209,8 +256,11 @@ var isSame = SitesDefinition.IsSameShape(mine, theirs);
         }
 
         // Two sites that started sharing at the same time each named itself as the owner, and must agree on one.
-        if (editionOrder == 0 && string.CompareOrdinal(theirs.Sites[0], mine.Sites[0]) < 0
-            && mine.Sites.Contains(theirs.Sites[0]))
+        if (
+            editionOrder == 0
+            && string.CompareOrdinal(theirs.Sites[0], mine.Sites[0]) < 0
+            && mine.Sites.Contains(theirs.Sites[0])
+        )
         {
             // The other site learns of additional sites only through a new edition.
             ImmutableArray<string> both = [.. theirs.Sites.Union(mine.Sites)];
@@ -221,7 +271,12 @@ var isSame = SitesDefinition.IsSameShape(mine, theirs);
         return null;
 
         TableDefinition Adopt(ImmutableArray<string> sites, long edition) =>
-            theirs with { Sites = sites, Homes = mine.Homes, Sharing = mine.Sharing with { Edition = edition } };
+            theirs with
+            {
+                Sites = sites,
+                Homes = mine.Homes,
+                Sharing = mine.Sharing with { Edition = edition },
+            };
     }
 
     private TableDefinition Read(ToldTable advertised, OwnSite self, SiteRow site)
@@ -235,16 +290,34 @@ var isSame = SitesDefinition.IsSameShape(mine, theirs);
         var definition = StoredDefinition.Read(text);
         if (!DefinitionWriter.Stored(definition).AsSpan().SequenceEqual(text))
         {
-            throw new LinkException(LinkReason.Version, $"its definition of {advertised.Name} has parts that this version does not know: upgrade this site");
+            throw new LinkException(
+                LinkReason.Version,
+                $"its definition of {advertised.Name} has parts that this version does not know: upgrade this site"
+            );
         }
 
         // A home may belong to a site that has left, until another takes it over. So validate with the homes replaced.
-        using var json = JsonDocument.Parse(DefinitionWriter.Told(definition with { Homes = [.. definition.Homes.Select(home => home with { Site = site.Name })] }));
-        var fault = DefinitionReader.Read(advertised.Name, json.RootElement, out _)
-            ?? (definition.Sites.Contains(self.Name) && definition.Sites.Contains(site.Name) ? null : new Fault("sites", "does not name both sites"));
+        using var json = JsonDocument.Parse(
+            DefinitionWriter.Told(
+                definition with
+                {
+                    Homes = [.. definition.Homes.Select(home => home with { Site = site.Name })],
+                }
+            )
+        );
+        var fault =
+            DefinitionReader.Read(advertised.Name, json.RootElement, out _)
+            ?? (
+                definition.Sites.Contains(self.Name) && definition.Sites.Contains(site.Name)
+                    ? null
+                    : new Fault("sites", "does not name both sites")
+            );
         _read[advertised.Name] = fault is null
             ? (advertised.Definition, definition)
-            : throw new LinkException(LinkReason.Definition, $"its table {advertised.Name} can't be made here: {fault.Path} {fault.Detail}");
+            : throw new LinkException(
+                LinkReason.Definition,
+                $"its table {advertised.Name} can't be made here: {fault.Path} {fault.Detail}"
+            );
         return definition;
     }
 
@@ -255,8 +328,9 @@ var isSame = SitesDefinition.IsSameShape(mine, theirs);
     {
         using var rows = local.Store.Read();
         return rows.SizeOf(table.Name).Rows == 0
-            || SiteRow.ReadAll(rows).Others.Any(
-                site => site.Copied.Any(copy => copy.Here == table.Definition.Sharing.Base));
+            || SiteRow
+                .ReadAll(rows)
+                .Others.Any(site => site.Copied.Any(copy => copy.Here == table.Definition.Sharing.Base));
     }
 
     private bool IsFollowed(Table table, string site)

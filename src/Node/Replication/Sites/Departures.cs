@@ -25,15 +25,24 @@ internal sealed class Departures(LocalSite local)
 
         await FollowLeftAsync(self, site, head, stop);
         var advertised = head.Tables.Select(static table => table.Name).ToHashSet(StringComparer.Ordinal);
-var copied = site.Copied;
+        var copied = site.Copied;
         foreach (var copy in site.Copied.Where(copy => !advertised.Contains(copy.Table)))
         {
             var isUndecided = false;
-            if (local.FindTable(copy.Table) is { } table && IsOf(copy, table)
-                && table.Definition.Sites.Contains(site.Name))
+            if (
+                local.FindTable(copy.Table) is { } table
+                && IsOf(copy, table)
+                && table.Definition.Sites.Contains(site.Name)
+            )
             {
                 var after = Decide(
-                    table.Definition, self.Name, site.Name, copy.There, head, AreOthersSilent(table, self, site));
+                    table.Definition,
+                    self.Name,
+                    site.Name,
+                    copy.There,
+                    head,
+                    AreOthersSilent(table, self, site)
+                );
                 isUndecided = after is null;
                 if (after is not null)
                 {
@@ -60,8 +69,10 @@ var copied = site.Copied;
     /// <param name="shared">The names of all tables that this site shares.</param>
     public static ImmutableArray<LeftTable>? FindLeft(SiteRow site, HashSet<string> shared)
     {
-        var left = site.Copied.Where(copy => !shared.Contains(copy.Table))
-            .Select(static copy => new LeftTable(copy.Table, copy.There)).ToImmutableArray();
+        var left = site
+            .Copied.Where(copy => !shared.Contains(copy.Table))
+            .Select(static copy => new LeftTable(copy.Table, copy.There))
+            .ToImmutableArray();
         return left.IsEmpty ? null : left;
     }
 
@@ -69,13 +80,16 @@ var copied = site.Copied;
     /// The error for a table that a site has stopped sending without a reason; null if there is none.
     /// </summary>
     public static LinkException? FindSilence(SiteRow site, PageHead head) =>
-        site.Copied.FirstOrDefault(
-            copy => copy.Silent != 0 && head.Tables.All(advertised => advertised.Name != copy.Table)) is { Table: var table }
+        site.Copied.FirstOrDefault(copy =>
+            copy.Silent != 0 && head.Tables.All(advertised => advertised.Name != copy.Table)
+        )
+            is { Table: var table }
             ? new LinkException(
                 LinkReason.Definition,
                 $"it no longer shares {table} with this site, and has not said why. If this site was taken out, run "
-                + $"'raftctl table unshare {table}'. "
-                + $"If {site.Name} has left, define the table without it by PUT /v1/tables/{table}?force=true")
+                    + $"'raftctl table unshare {table}'. "
+                    + $"If {site.Name} has left, define the table without it by PUT /v1/tables/{table}?force=true"
+            )
             : null;
 
     /// <summary>
@@ -88,7 +102,13 @@ var copied = site.Copied;
     /// <param name="head">The head of its page.</param>
     /// <param name="areOthersSilent">Whether the table's other sites have stopped, too.</param>
     private static TableDefinition? Decide(
-        TableDefinition mine, string self, string remoteSite, ulong there, PageHead head, bool areOthersSilent)
+        TableDefinition mine,
+        string self,
+        string remoteSite,
+        ulong there,
+        PageHead head,
+        bool areOthersSilent
+    )
     {
         if (head.Without is not { } without)
         {
@@ -122,8 +142,11 @@ var copied = site.Copied;
     {
         foreach (var left in head.Left ?? [])
         {
-            if (!TableNames.IsValid(left.Name) || local.FindTable(left.Name) is not { } table
-                || site.Copied.Any(copy => copy.Table == left.Name))
+            if (
+                !TableNames.IsValid(left.Name)
+                || local.FindTable(left.Name) is not { } table
+                || site.Copied.Any(copy => copy.Table == left.Name)
+            )
             {
                 continue;
             }
@@ -147,7 +170,8 @@ var copied = site.Copied;
     private bool AreOthersSilent(Table table, OwnSite self, SiteRow site)
     {
         using var rows = local.Store.Read();
-        return table.Definition.Sites.Where(other => other != self.Name && other != site.Name)
+        return table
+            .Definition.Sites.Where(other => other != self.Name && other != site.Name)
             .All(other => SiteRow.Read(rows, other)?.Copied.Any(copy => IsSilent(copy, table)) == true);
     }
 }

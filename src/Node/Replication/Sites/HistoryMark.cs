@@ -20,7 +20,9 @@ internal sealed record HistoryMark(long Revision, long Time)
 
         using var iterator = rows.Changes(new ChangePlace(revision));
         iterator.ShowsRanges = true;
-        return iterator.NextTransaction() && iterator.Revision == revision ? new HistoryMark(revision, iterator.Time) : null;
+        return iterator.NextTransaction() && iterator.Revision == revision
+            ? new HistoryMark(revision, iterator.Time)
+            : null;
     }
 
     /// <summary>Whether two marks have the same revision but are different transactions.</summary>

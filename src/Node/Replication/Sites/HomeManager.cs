@@ -10,7 +10,9 @@ namespace RaftCluster.Node.Replication.Sites;
 /// up with all other sites of the table.
 /// </summary>
 /// <param name="local">This cluster.</param>
-/// <param name="caughtUpHead">The last head from a site up to which all its changes have arrived; null for none.</param>
+/// <param name="caughtUpHead">
+/// The last head from a site up to which all its changes have arrived; null for none.
+/// </param>
 internal sealed class HomeManager(LocalSite local, Func<string, PageHead?> caughtUpHead)
 {
     /// <summary>Blocks writes to the rows whose home this site is, because it was restored or rolled back.</summary>
@@ -44,7 +46,10 @@ internal sealed class HomeManager(LocalSite local, Func<string, PageHead?> caugh
     }
 
     private static TableDefinition Held(TableDefinition definition, bool isHeld) =>
-        definition with { Sharing = definition.Sharing with { IsHeld = isHeld } };
+        definition with
+        {
+            Sharing = definition.Sharing with { IsHeld = isHeld },
+        };
 
     private TableDefinition? Decide(Table table)
     {
@@ -61,12 +66,20 @@ internal sealed class HomeManager(LocalSite local, Func<string, PageHead?> caugh
         }
 
         // A home may be taken over only if every site knows that it has left, and none has received its rows from it.
-        departed.RemoveAll(home => theirs.Exists(other => other.Sites.Contains(home.Site) || !other.Homes.Contains(home)));
-        return mine.Sites[0] != self || departed.Count == 0 ? null : mine with
-        {
-            Homes = [.. mine.Homes.Select(
-                home => departed.Contains(home) ? new TableHome(home.Prefix, self, home.Turn + 1, null) : home)],
-        };
+        departed.RemoveAll(home =>
+            theirs.Exists(other => other.Sites.Contains(home.Site) || !other.Homes.Contains(home))
+        );
+        return mine.Sites[0] != self || departed.Count == 0
+            ? null
+            : mine with
+            {
+                Homes =
+                [
+                    .. mine.Homes.Select(home =>
+                        departed.Contains(home) ? new TableHome(home.Prefix, self, home.Turn + 1, null) : home
+                    ),
+                ],
+            };
     }
 
     /// <summary>
@@ -76,11 +89,14 @@ internal sealed class HomeManager(LocalSite local, Func<string, PageHead?> caugh
     {
         using var rows = local.Store.Read();
         var self = OwnSite.Read(rows)?.Name;
-var theirs = new List<TableDefinition>();
+        var theirs = new List<TableDefinition>();
         foreach (var site in table.Definition.Sites.Where(site => site != self))
         {
-            if (caughtUpHead(site)?.Tables.FirstOrDefault(advertised => advertised.Name == table.Name) is not { } advertised
-                || SiteRow.Read(rows, site)?.Copied.Any(copy => copy.Here == table.Definition.Sharing.Base) != true)
+            if (
+                caughtUpHead(site)?.Tables.FirstOrDefault(advertised => advertised.Name == table.Name)
+                    is not { } advertised
+                || SiteRow.Read(rows, site)?.Copied.Any(copy => copy.Here == table.Definition.Sharing.Base) != true
+            )
             {
                 return null;
             }
@@ -99,7 +115,11 @@ var theirs = new List<TableDefinition>();
         }
 
         using var rows = local.Store.Read();
-        return [.. SitePageBuilder.SharedTables(rows, local.Definitions).Where(
-            static table => !table.Definition.Homes.IsEmpty)];
+        return
+        [
+            .. SitePageBuilder
+                .SharedTables(rows, local.Definitions)
+                .Where(static table => !table.Definition.Homes.IsEmpty),
+        ];
     }
 }

@@ -34,11 +34,21 @@ internal static class IncomingChanges
     {
         var record = Parse(change.Record, SharedRecord.Read);
         var row = record.Versions;
-        if (change.Kind is not
-                (SiteChangeKind.Row or SiteChangeKind.Lost or SiteChangeKind.CopiedLost or SiteChangeKind.Replaced)
-            || record.Key.Length is 0 or > FieldLimits.MaximumKeyLength || row.Versions.Length is 0 or > byte.MaxValue
-            || row.Seen.Has(Stamp.At(1, SharedRecord.Unstamped)) || record.IsResolution || !record.Agreed.IsEmpty
-            || (row.Merged is not null && table.Definition.Conflicts != ConflictRule.Merge))
+        if (
+            change.Kind
+                is not (
+                    SiteChangeKind.Row
+                    or SiteChangeKind.Lost
+                    or SiteChangeKind.CopiedLost
+                    or SiteChangeKind.Replaced
+                )
+            || record.Key.Length is 0 or > FieldLimits.MaximumKeyLength
+            || row.Versions.Length is 0 or > byte.MaxValue
+            || row.Seen.Has(Stamp.At(1, SharedRecord.Unstamped))
+            || record.IsResolution
+            || !record.Agreed.IsEmpty
+            || (row.Merged is not null && table.Definition.Conflicts != ConflictRule.Merge)
+        )
         {
             throw new LinkException(LinkReason.Malformed, $"it sends a row of {change.Table} that can't be one");
         }
@@ -49,12 +59,14 @@ internal static class IncomingChanges
         // Once the sender's clock is corrected, waiting would only delay the same result.
         if (ahead > MaxClockLead.TotalSeconds && (latest > MaximumTime || !PageFormats.AcceptsFutureTimes(rows)))
         {
-            var remedy = latest > MaximumTime
-                ? "Follow 'A clock was far ahead' in docs/operate/site-recovery.md"
-                : "The link continues when all sites have state version 6, or when that time has come";
+            var remedy =
+                latest > MaximumTime
+                    ? "Follow 'A clock was far ahead' in docs/operate/site-recovery.md"
+                    : "The link continues when all sites have state version 6, or when that time has come";
             throw new LinkException(
                 LinkReason.Clock,
-                $"it has a write of {change.Table} whose time is {ahead} s ahead: a clock is wrong, or was. {remedy}");
+                $"it has a write of {change.Table} whose time is {ahead} s ahead: a clock is wrong, or was. {remedy}"
+            );
         }
 
         foreach (var version in row.Versions)
@@ -63,7 +75,10 @@ internal static class IncomingChanges
             while (!version.IsDelete && json.Read())
             {
                 // Merging by columns reads the names, and must not fail then.
-                _ = table.Definition.Conflicts == ConflictRule.Merge && json.TokenType == JsonTokenType.PropertyName ? json.GetString() : null;
+                _ =
+                    table.Definition.Conflicts == ConflictRule.Merge && json.TokenType == JsonTokenType.PropertyName
+                        ? json.GetString()
+                        : null;
             }
         }
 
@@ -75,7 +90,9 @@ internal static class IncomingChanges
         change.Table == table.Name && change.Kind is SiteChangeKind.Row or SiteChangeKind.Lost
             ? Check(change, table, now, rows)
             : throw new LinkException(
-                LinkReason.Malformed, $"it sends rows of {change.Table} in the copy of {table.Name}");
+                LinkReason.Malformed,
+                $"it sends rows of {change.Table} in the copy of {table.Name}"
+            );
 
     /// <summary>
     /// The change that adopts the version vector of a table's forgotten tombstones; null if it adds nothing. It must be
@@ -92,7 +109,9 @@ internal static class IncomingChanges
         var seen = Parse(encoded, SharedRecord.Read).Versions.Seen;
         // Adopting times from the future would push later local writes beyond them.
         var isAhead = TimeSpan.FromMicroseconds(SharedRows.LatestIn(seen) - local.Now) > MaxClockLead;
-        return isAhead || seen.Has(Stamp.At(1, SharedRecord.Unstamped))
+        return
+            isAhead
+            || seen.Has(Stamp.At(1, SharedRecord.Unstamped))
             || SharedRows.Forgotten(rows, table.Name, rows.Position.Revision).Covers(seen)
             ? null
             : new SiteChange(SiteChangeKind.Forgotten, table.Name, encoded);
@@ -105,19 +124,21 @@ internal static class IncomingChanges
     public static bool IsNew(IRowReader rows, Table table, SiteChangeKind kind, SharedRecord theirs)
     {
         var revision = rows.Position.Revision;
-var stamp = theirs.Versions.Newest!.Stamp;
+        var stamp = theirs.Versions.Newest!.Stamp;
         if (kind != SiteChangeKind.Row)
         {
             // An earlier change of the same page may bring the version that is replaced.
             return kind == SiteChangeKind.Replaced
                 || rows.Get(SystemTables.Conflicts, SharedRows.LostKey(table.Name, theirs.Key.Span, stamp), revision)
                     is not { } stored
-                || ConflictRecord.MoreWinners(
-                    ConflictRecord.Read(stored.Value), ConflictRecord.WinnersOf(theirs)) is not null;
+                || ConflictRecord.MoreWinners(ConflictRecord.Read(stored.Value), ConflictRecord.WinnersOf(theirs))
+                    is not null;
         }
 
         var mine = SharedRows.Read(rows, table.Name, theirs.Key, revision, table.Definition.Sharing.Base);
-        var isForgotten = mine.Versions.Newest is null && theirs.IsTombstone
+        var isForgotten =
+            mine.Versions.Newest is null
+            && theirs.IsTombstone
             && SharedRows.Forgotten(rows, table.Name, revision).Has(stamp);
         return !isForgotten && mine.Lacks(theirs) && !mine.MustDelayRevival(theirs);
     }

@@ -16,8 +16,11 @@ internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTab
     private const int MaxBytes = 8 << 20;
 
     private readonly Dictionary<string, Table> _written = new(StringComparer.Ordinal);
-    private readonly Dictionary<string, Table> _tables =
-        followed.ToDictionary(static table => table.Local.Name, static table => table.Local, StringComparer.Ordinal);
+    private readonly Dictionary<string, Table> _tables = followed.ToDictionary(
+        static table => table.Local.Name,
+        static table => table.Local,
+        StringComparer.Ordinal
+    );
 
     /// <summary>The changes to apply.</summary>
     public ChangeChunks Chunks { get; } = new(MaxBytes);
@@ -45,7 +48,7 @@ internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTab
     private HashSet<long> Add(ReadOnlyMemory<byte> changes)
     {
         var now = local.Now;
-var leasesToRenew = new HashSet<long>();
+        var leasesToRenew = new HashSet<long>();
         using var rows = local.Store.Read();
         foreach (var change in IncomingChanges.ListOf(changes))
         {

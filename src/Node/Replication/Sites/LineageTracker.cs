@@ -28,7 +28,13 @@ internal sealed class LineageTracker(LocalSite local)
     /// Why its rows must not be replicated, or null; and whether the local table joins an older sharing.
     /// </returns>
     public (string? Refusal, bool Joins) Check(
-        ToldTable advertised, TableDefinition theirs, TableDefinition? mine, CopiedTable? copy, SiteRow site, string self)
+        ToldTable advertised,
+        TableDefinition theirs,
+        TableDefinition? mine,
+        CopiedTable? copy,
+        SiteRow site,
+        string self
+    )
     {
         using var rows = local.Store.Read();
         var here = TableLineage.Of(TableLineage.Read(rows, advertised.Name).Text, mine?.Sharing ?? default);
@@ -56,10 +62,14 @@ internal sealed class LineageTracker(LocalSite local)
     /// <returns>The table as it is defined afterwards.</returns>
     /// <exception cref="LinkException">Another link has changed the lineage meanwhile.</exception>
     public async ValueTask<LinkedTable> RecordMergeAsync(
-        LinkedTable table, bool isFollowed, string self, CancellationToken stop)
+        LinkedTable table,
+        bool isFollowed,
+        string self,
+        CancellationToken stop
+    )
     {
         var name = table.Local.Name;
-var advertised = table.Advertised;
+        var advertised = table.Advertised;
         if (_recorded.GetValueOrDefault(name) == (table.Local.Revision, advertised))
         {
             return table;
@@ -79,12 +89,15 @@ var advertised = table.Advertised;
         }
 
         var mine = table.Local.Definition;
-var merged = here.With(there);
+        var merged = here.With(there);
         if (mine.Sites[0] == self && here.SeesReturnIn(merged))
         {
             // A site that was away may have mistaken the old departure for a new one. A new edition restates the list
             // of sites.
-            var restated = mine with { Sharing = mine.Sharing with { Edition = mine.Sharing.Edition + 1 } };
+            var restated = mine with
+            {
+                Sharing = mine.Sharing with { Edition = mine.Sharing.Edition + 1 },
+            };
             table = table with { Local = await local.DefineAsync(name, table.Local, restated, stop) ?? table.Local };
         }
 

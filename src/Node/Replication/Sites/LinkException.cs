@@ -43,22 +43,32 @@ internal sealed class LinkException(LinkReason reason, string message) : Excepti
     public LinkReason Reason => reason;
 
     /// <summary>Converts any exception from a link's work.</summary>
-    public static LinkException Of(Exception fault) => fault switch
-    {
-        _ when fault.GetBaseException() is LinkException link => link,
-        OutOfMemoryException => new(LinkReason.Here, "this node has too little memory for its changes"),
-        OperationCanceledException => new(LinkReason.Unreachable, "it does not respond in time"),
-        HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } => new(LinkReason.Tls, $"TLS fails: {fault.GetBaseException().Message}"),
-        HttpRequestException { HttpRequestError: HttpRequestError.ConnectionError or HttpRequestError.NameResolutionError } =>
-            new(LinkReason.Unreachable, $"it can't be reached: {fault.Message}"),
-        HttpRequestException or IOException => new(LinkReason.Unreachable, $"the connection broke: {fault.GetBaseException().Message}"),
-        _ => new(LinkReason.Malformed, $"its response can't be read: {fault.Message}"),
-    };
+    public static LinkException Of(Exception fault) =>
+        fault switch
+        {
+            _ when fault.GetBaseException() is LinkException link => link,
+            OutOfMemoryException => new(LinkReason.Here, "this node has too little memory for its changes"),
+            OperationCanceledException => new(LinkReason.Unreachable, "it does not respond in time"),
+            HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } => new(
+                LinkReason.Tls,
+                $"TLS fails: {fault.GetBaseException().Message}"
+            ),
+            HttpRequestException
+            {
+                HttpRequestError: HttpRequestError.ConnectionError or HttpRequestError.NameResolutionError
+            } => new(LinkReason.Unreachable, $"it can't be reached: {fault.Message}"),
+            HttpRequestException or IOException => new(
+                LinkReason.Unreachable,
+                $"the connection broke: {fault.GetBaseException().Message}"
+            ),
+            _ => new(LinkReason.Malformed, $"its response can't be read: {fault.Message}"),
+        };
 
     /// <summary>A reason's name in metrics and responses.</summary>
-    public static string NameOf(LinkReason reason) => reason switch
-    {
-        LinkReason.OtherSite => "other-site",
-        _ => reason.ToString().ToLowerInvariant(),
-    };
+    public static string NameOf(LinkReason reason) =>
+        reason switch
+        {
+            LinkReason.OtherSite => "other-site",
+            _ => reason.ToString().ToLowerInvariant(),
+        };
 }

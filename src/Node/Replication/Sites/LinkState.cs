@@ -60,11 +60,14 @@ internal sealed record LinkState(LinkException? Fault, long CaughtUpAt)
     /// <summary>The tables that the site knows of but does not share, so that its rows differ.</summary>
     /// <param name="shared">The tables that this site shares with it.</param>
     public List<string> FindRejected(IEnumerable<Table> shared) =>
-    [
-        .. shared.Where(table => table.Revision <= Confirmed).Select(static table => table.Name)
-            .Except(AdvertisedTables.Select(static advertised => advertised.Name)),
-    ];
+        [
+            .. shared
+                .Where(table => table.Revision <= Confirmed)
+                .Select(static table => table.Name)
+                .Except(AdvertisedTables.Select(static advertised => advertised.Name)),
+        ];
 
     /// <summary>For how long changes of the site may have been missing here.</summary>
-    public TimeSpan Lag(TimeProvider time) => Fault is null && Behind == 0 && Copying is null ? TimeSpan.Zero : time.GetElapsedTime(CaughtUpAt);
+    public TimeSpan Lag(TimeProvider time) =>
+        Fault is null && Behind == 0 && Copying is null ? TimeSpan.Zero : time.GetElapsedTime(CaughtUpAt);
 }

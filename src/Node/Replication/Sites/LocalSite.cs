@@ -20,8 +20,12 @@ namespace RaftCluster.Node.Replication.Sites;
 /// Returns why the disks lack space for a transaction and changes of some weight; null if they have it.
 /// </param>
 internal sealed record LocalSite(
-    IConsensus Consensus, IStateMachine Store, Definitions Definitions, TimeProvider Time,
-    Func<byte[], long, string?> CheckDiskSpace)
+    IConsensus Consensus,
+    IStateMachine Store,
+    Definitions Definitions,
+    TimeProvider Time,
+    Func<byte[], long, string?> CheckDiskSpace
+)
 {
     private const int MaxCopiedTablesInRow = 4;
 
@@ -74,13 +78,20 @@ internal sealed record LocalSite(
     /// <param name="stop">Cancels the wait.</param>
     /// <returns>The row with its new revision.</returns>
     public Task<SiteRow> ApplyAsync(
-        SiteRow site, ReadOnlyMemory<byte> changes, IEnumerable<Table> tables, CancellationToken stop) =>
-        ApplyAsync(site, default, changes, tables, stop);
+        SiteRow site,
+        ReadOnlyMemory<byte> changes,
+        IEnumerable<Table> tables,
+        CancellationToken stop
+    ) => ApplyAsync(site, default, changes, tables, stop);
 
     /// <summary>Applies changes whose first chunks are already staged.</summary>
     public async Task<SiteRow> ApplyAsync(
-        SiteRow site, StagedParts staged, ReadOnlyMemory<byte> changes, IEnumerable<Table> tables,
-        CancellationToken stop)
+        SiteRow site,
+        StagedParts staged,
+        ReadOnlyMemory<byte> changes,
+        IEnumerable<Table> tables,
+        CancellationToken stop
+    )
     {
         Invariant.Holds(site.Revision > 0, "a link writes only a row that it has read");
         (site, staged, changes) = await StageAsync(site, staged, changes, stop);
@@ -90,7 +101,8 @@ internal sealed record LocalSite(
             [.. tables.Take(Transaction.MaximumRequirements).Select(static table => table.Requirement!.Value)],
             [site.Unchanged()],
             [new Operation.MergeChanges(site.Id, changes, prefix), .. puts, .. DropLeftOver(site.Name, staged)],
-            []);
+            []
+        );
         site = site with { Revision = await ProposeAsync(merge, site.EntryFormat, stop, staged.Weight) };
         if (staged.Count > 0)
         {
@@ -103,13 +115,20 @@ internal sealed record LocalSite(
     /// <summary>Stages changes in the store, except for the last ones, which fit into one entry.</summary>
     /// <returns>The row with its new revision, all chunks staged so far, and those last changes.</returns>
     public async Task<(SiteRow Site, StagedParts Staged, ReadOnlyMemory<byte> Left)> StageAsync(
-        SiteRow site, StagedParts staged, ReadOnlyMemory<byte> changes, CancellationToken stop)
+        SiteRow site,
+        StagedParts staged,
+        ReadOnlyMemory<byte> changes,
+        CancellationToken stop
+    )
     {
         for (; changes.Length > StagedParts.MaxChunkBytes; changes = changes[StagedParts.MaxChunkBytes..])
         {
             var next = staged.ToNext(site, changes[..StagedParts.MaxChunkBytes]);
             staged = staged with { Count = staged.Count + 1 };
-            var needed = _maxTriedWeight[site.Name] = Math.Max(staged.Weight, _maxTriedWeight.GetValueOrDefault(site.Name));
+            var needed = _maxTriedWeight[site.Name] = Math.Max(
+                staged.Weight,
+                _maxTriedWeight.GetValueOrDefault(site.Name)
+            );
             site = site with { Revision = await ProposeAsync(next, EntryFormats.OfLeaderless, stop, needed) };
         }
 
@@ -126,10 +145,18 @@ internal sealed record LocalSite(
     /// <summary>Writes a definition, unless the table has changed since it was read.</summary>
     /// <returns>The table afterwards.</returns>
     public async Task<Table?> DefineAsync(
-        string table, Table? known, TableDefinition definition, CancellationToken stop)
+        string table,
+        Table? known,
+        TableDefinition definition,
+        CancellationToken stop
+    )
     {
-        var put = new Operation.Put(SystemTables.Tables, Encoding.UTF8.GetBytes(table),
-            DefinitionWriter.Stored(definition), SystemTables.ContentType);
+        var put = new Operation.Put(
+            SystemTables.Tables,
+            Encoding.UTF8.GetBytes(table),
+            DefinitionWriter.Stored(definition),
+            SystemTables.ContentType
+        );
         var define = new Transaction([new TableRequirement(table, known?.Revision ?? 0)], [], [put], []);
         _ = await ProposeAsync(define, SitesDefinition.EntryFormatOf(definition), stop);
         return FindTable(table);
@@ -159,10 +186,14 @@ internal sealed record LocalSite(
     private async Task<long> ProposeAsync(Transaction transaction, byte format, CancellationToken stop, long weight = 0)
     {
         var encoded = EntryCodec.EncodeTransactionWithFormat(
-            Rules is null ? format : Math.Max(format, EntryFormats.OfSharedExpiry), transaction);
+            Rules is null ? format : Math.Max(format, EntryFormats.OfSharedExpiry),
+            transaction
+        );
         // Positions and names need almost no space, and storing a confirmation lets history be compacted.
-        if ((weight > 0 || transaction.Then is [Operation.MergeChanges { Changes.IsEmpty: false }, ..])
-            && CheckDiskSpace(encoded, weight) is { } full)
+        if (
+            (weight > 0 || transaction.Then is [Operation.MergeChanges { Changes.IsEmpty: false }, ..])
+            && CheckDiskSpace(encoded, weight) is { } full
+        )
         {
             throw new LinkException(LinkReason.Here, full);
         }
@@ -171,10 +202,18 @@ internal sealed record LocalSite(
         return await Consensus.ProposeAsync(encoded, Durability.Quorum, limit.Token) switch
         {
             Proposal.Done { Outcome: Outcome.Transacted { Succeeded: true } done } => done.Revision,
-            Proposal.Done => throw new LinkException(LinkReason.Starting, "the site or a table was changed here meanwhile"),
-            Proposal.TooNew => throw new LinkException(LinkReason.Version, "not all nodes here run a version with shared tables: 'raftctl status' shows them"),
+            Proposal.Done => throw new LinkException(
+                LinkReason.Starting,
+                "the site or a table was changed here meanwhile"
+            ),
+            Proposal.TooNew => throw new LinkException(
+                LinkReason.Version,
+                "not all nodes here run a version with shared tables: 'raftctl status' shows them"
+            ),
             Proposal.NoRoom tight => throw new LinkException(
-                LinkReason.Here, $"the disk of {tight.Node} has too little free space for the changes: give it more space"),
+                LinkReason.Here,
+                $"the disk of {tight.Node} has too little free space for the changes: give it more space"
+            ),
             Proposal.Overloaded => throw new LinkException(LinkReason.Here, "too many writes wait in this cluster"),
             _ => throw new LinkException(LinkReason.Here, "this cluster commits no writes now"),
         };

@@ -49,7 +49,7 @@ internal sealed class LostVersionRetention(IProposer consensus, IStateMachine st
         var isDue = _checkedAt is not { } last || time.GetElapsedTime(last) >= _period;
         _lowChecks = IsDiskLow() ? _lowChecks + 1 : 0;
         var upTo = _lowChecks >= ChecksWhileLow ? OldestRevision() : 0;
-var isComplete = true;
+        var isComplete = true;
         foreach (var (table, count) in store.Conflicts.Lost)
         {
             if (isDue || count > MaxVersions || upTo > _forgottenUpTo)
@@ -74,8 +74,13 @@ var isComplete = true;
         foreach (var keys in InBatches(Find(table, upTo)))
         {
             using var limit = new TimeLimit(_proposalTimeout, time, stop);
-            var removal = Transaction.Of([.. keys.Select(static key => new Operation.Delete(SystemTables.Conflicts, key))]);
-            if (await consensus.ProposeAsync(EntryCodec.EncodeTransaction(removal), Durability.Quorum, limit.Token) is not Proposal.Done)
+            var removal = Transaction.Of([
+                .. keys.Select(static key => new Operation.Delete(SystemTables.Conflicts, key)),
+            ]);
+            if (
+                await consensus.ProposeAsync(EntryCodec.EncodeTransaction(removal), Durability.Quorum, limit.Token)
+                is not Proposal.Done
+            )
             {
                 // The next leader continues.
                 return false;
@@ -88,7 +93,7 @@ var isComplete = true;
     private static IEnumerable<List<byte[]>> InBatches(List<(byte[] Key, int Length)> versions)
     {
         var batch = new List<byte[]>();
-var bytes = 0L;
+        var bytes = 0L;
         foreach (var (key, length) in versions)
         {
             batch.Add(key);
@@ -97,7 +102,7 @@ var bytes = 0L;
             {
                 yield return batch;
                 batch = [];
-bytes = 0;
+                bytes = 0;
             }
         }
 
@@ -112,7 +117,7 @@ bytes = 0;
         using var rows = store.Read();
         var oldest = rows.Position.Time - (MaxAge.Ticks / TimeSpan.TicksPerMicrosecond);
         var gone = new List<(byte[], int)>();
-var kept = new List<(long Noted, byte[] Key, int Length)>();
+        var kept = new List<(long Noted, byte[] Key, int Length)>();
         foreach (var row in rows.Range(SystemTables.Conflicts, SharedRows.KeysOf(table), rows.Position.Revision))
         {
             if (LostAt(row.Value) is not { } lostAt)
@@ -135,7 +140,9 @@ var kept = new List<(long Noted, byte[] Key, int Length)>();
             // Remove a tenth more than needed, or each new version would cause another full scan.
             kept.Sort(static (one, other) => one.Noted.CompareTo(other.Noted));
             gone.AddRange(
-                kept.Take((int)(kept.Count - MaxVersions + (MaxVersions / 10))).Select(static row => (row.Key, row.Length)));
+                kept.Take((int)(kept.Count - MaxVersions + (MaxVersions / 10)))
+                    .Select(static row => (row.Key, row.Length))
+            );
         }
 
         return gone;

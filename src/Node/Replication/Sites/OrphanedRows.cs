@@ -54,9 +54,10 @@ internal sealed partial class OrphanedRows(LocalSite local, ILogger log)
     /// The table of a row on a lease. The record of an open conflict is on the lease of a concurrent version, and has
     /// the table in its key.
     /// </summary>
-    private static string TableOf(RowName row) => row.Table == SystemTables.Conflicts
-        ? Encoding.UTF8.GetString(row.Key.Span[..row.Key.Span.IndexOf((byte)0)])
-        : row.Table;
+    private static string TableOf(RowName row) =>
+        row.Table == SystemTables.Conflicts
+            ? Encoding.UTF8.GetString(row.Key.Span[..row.Key.Span.IndexOf((byte)0)])
+            : row.Table;
 
     private List<Orphans> Find()
     {
@@ -68,7 +69,10 @@ internal sealed partial class OrphanedRows(LocalSite local, ILogger log)
         {
             if (self is not null && expiry.LeaseSite == SiteNames.HashOf(self))
             {
-                localLeases ??= [.. LeaseRecord.All(rows).Select(one => ExpiryLeases.OfClientLease(self, one.Id, one.Lease))];
+                localLeases ??=
+                [
+                    .. LeaseRecord.All(rows).Select(one => ExpiryLeases.OfClientLease(self, one.Id, one.Lease)),
+                ];
                 if (!localLeases.Contains(expiry))
                 {
                     found.Add(new Orphans(id, created, expiry.LeaseSite, TimeSpan.Zero));
@@ -100,19 +104,23 @@ internal sealed partial class OrphanedRows(LocalSite local, ILogger log)
     }
 
     /// <summary>The rows of a lease whose tables are not shared with a site; all of them for null.</summary>
-    private IEnumerable<RowName> RowsWithoutHolder(IRowReader rows, long lease, ulong? holder) => rows
-        .RowsOfLease(lease)
-        .Where(static row => row.Table != SystemTables.Locks)
-        .GroupBy(TableOf)
-        .Where(table => local.Definitions.Find(rows, table.Key, rows.Position.Revision)?.Definition.Sites
-            .Any(site => SiteNames.HashOf(site) == holder) != true)
-        .SelectMany(static table => table);
+    private IEnumerable<RowName> RowsWithoutHolder(IRowReader rows, long lease, ulong? holder) =>
+        rows.RowsOfLease(lease)
+            .Where(static row => row.Table != SystemTables.Locks)
+            .GroupBy(TableOf)
+            .Where(table =>
+                local
+                    .Definitions.Find(rows, table.Key, rows.Position.Revision)
+                    ?.Definition.Sites.Any(site => SiteNames.HashOf(site) == holder) != true
+            )
+            .SelectMany(static table => table);
 
     [LoggerMessage(
         2323,
         LogLevel.Warning,
         "rows are on {Count} leases of a site that no longer shares their tables with this one: they end after one "
-        + "term of their lease, unless you put them again without it")]
+            + "term of their lease, unless you put them again without it"
+    )]
     private static partial void LogOrphans(ILogger log, int count);
 
     /// <summary>A proxy lease with orphaned rows.</summary>

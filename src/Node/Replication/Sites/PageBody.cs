@@ -27,10 +27,14 @@ internal sealed class PageBody(int maxBytes, TimeProvider time) : IDisposable
     /// <param name="idleTimeout">How long the connection may be idle.</param>
     /// <param name="stop">Cancels the read.</param>
     public async Task<SitePage> ReadHeadAsync(
-        HttpResponseMessage response, byte format, TimeSpan idleTimeout, CancellationToken stop)
+        HttpResponseMessage response,
+        byte format,
+        TimeSpan idleTimeout,
+        CancellationToken stop
+    )
     {
         _response = response;
-_idleTimeout = idleTimeout;
+        _idleTimeout = idleTimeout;
         _bytes = new((int)Math.Min(response.Content.Headers.ContentLength ?? maxBytes, 4 << 20) + 1);
         _body = await response.Content.ReadAsStreamAsync(stop);
         await FillAsync(maxBytes, stop);

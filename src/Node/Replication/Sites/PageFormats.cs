@@ -20,12 +20,13 @@ internal static class PageFormats
     /// The newest format under a state version. A site announces the format of its cluster's state version, not of its
     /// programs. Otherwise a page from another site would raise the state version here, and prevent a downgrade.
     /// </summary>
-    public static byte OfNode(int stateVersion) => stateVersion switch
-    {
-        >= EntryFormats.OfHeldVersions => Third,
-        StateVersionOfSecond => Second,
-        _ => First,
-    };
+    public static byte OfNode(int stateVersion) =>
+        stateVersion switch
+        {
+            >= EntryFormats.OfHeldVersions => Third,
+            StateVersionOfSecond => Second,
+            _ => First,
+        };
 
     /// <summary>Whether this site accepts writes whose times are in the future.</summary>
     /// <remarks>
@@ -42,8 +43,12 @@ internal static class PageFormats
     /// </summary>
     /// <param name="rows">A read view.</param>
     /// <param name="sites">The sites of a table, with this one or without.</param>
-    public static byte OfAll(IRowReader rows, IEnumerable<string> sites) => OwnSite.Read(rows) is { } self
-        ? sites.Where(site => site != self.Name).Select(site => SiteRow.Read(rows, site)?.Format ?? First).Append(
-            self.Format).Min()
-        : First;
+    public static byte OfAll(IRowReader rows, IEnumerable<string> sites) =>
+        OwnSite.Read(rows) is { } self
+            ? sites
+                .Where(site => site != self.Name)
+                .Select(site => SiteRow.Read(rows, site)?.Format ?? First)
+                .Append(self.Format)
+                .Min()
+            : First;
 }

@@ -34,7 +34,8 @@ internal static class ShareAdvice
     /// <summary>The table here has rows from before its sharing, and this site has shared it earlier.</summary>
     public static string OfOldRows(string table, bool hasSums)
     {
-        var refill = $"To fill {table} again, save its rows with 'raftctl row list {table} --json', and run 'raftctl "
+        var refill =
+            $"To fill {table} again, save its rows with 'raftctl row list {table} --json', and run 'raftctl "
             + $"table unshare {table}' and 'raftctl table drop {table}' here. To keep the rows here instead, do that "
             + "at the other sites";
         return hasSums
@@ -62,10 +63,10 @@ internal static class ShareAdvice
     /// <summary>Both tables are shared, and their definitions differ.</summary>
     public static string OfDifferent(string table, TableDefinition mine, TableDefinition theirs, string remoteSite) =>
         mine.Conflicts == theirs.Conflicts
-        ? $"both sites have defined the table {table}, and the definitions differ: "
-            + $"make them the same with PUT /v1/tables/{table}?force=true, or unshare it at one site"
-        : $"it shares {table} with the rule {theirs.Conflicts.Name()}, and this site with {mine.Conflicts.Name()}: "
-            + $"to follow it, run 'raftctl table unshare {table}', and then {Remedy(table, theirs, remoteSite)}";
+            ? $"both sites have defined the table {table}, and the definitions differ: "
+                + $"make them the same with PUT /v1/tables/{table}?force=true, or unshare it at one site"
+            : $"it shares {table} with the rule {theirs.Conflicts.Name()}, and this site with {mine.Conflicts.Name()}: "
+                + $"to follow it, run 'raftctl table unshare {table}', and then {Remedy(table, theirs, remoteSite)}";
 
     /// <summary>A site that has left a table takes it only under a new sharing.</summary>
     private static string ChoiceOfTwoAges(string table) =>
@@ -82,18 +83,24 @@ internal static class ShareAdvice
     {
         var rule = theirs.Conflicts.Name();
         // No option states the rules of columns, and a shell would misread other beginnings of keys.
-        if (MergeDefinition.RulesOf(theirs).Values.Any(static column => column != ColumnRule.Newest)
-            || theirs.Homes.Any(
-                static home => !home.Prefix.All(
-                    static letter => char.IsAsciiLetterOrDigit(letter) || letter is '/' or '_' or '.' or ':')))
+        if (
+            MergeDefinition.RulesOf(theirs).Values.Any(static column => column != ColumnRule.Newest)
+            || theirs.Homes.Any(static home =>
+                !home.Prefix.All(static letter =>
+                    char.IsAsciiLetterOrDigit(letter) || letter is '/' or '_' or '.' or ':'
+                )
+            )
+        )
         {
             return $"PUT its definition, which has the rule {rule}, to /v1/tables/{table}"
                 + (MergeDefinition.HasSums(theirs) ? " with this site first in sites" : "");
         }
 
         var homes = string.Concat(
-            theirs.Homes.Select(
-                static home => home.Prefix.Length == 0 ? $" {home.Site}" : $" {home.Prefix}={home.Site}"));
+            theirs.Homes.Select(static home =>
+                home.Prefix.Length == 0 ? $" {home.Site}" : $" {home.Prefix}={home.Site}"
+            )
+        );
         return $"run 'raftctl table share {table} --with {remoteSite} --conflicts {rule}{(homes.Length > 0 ? " --home" : "")}{homes}'";
     }
 }

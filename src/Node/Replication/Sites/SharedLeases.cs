@@ -34,7 +34,9 @@ internal static class SharedLeases
         foreach (var chunk in leases.Chunk(MaximumRenewals))
         {
             _ = await local.ProposeAsync(
-                Transaction.Of([.. chunk.Select(static id => new Operation.RenewExpiry(id))]), stop);
+                Transaction.Of([.. chunk.Select(static id => new Operation.RenewExpiry(id))]),
+                stop
+            );
         }
     }
 
@@ -53,7 +55,8 @@ internal static class SharedLeases
         var sharings = tables.ToDictionary(
             static table => table.Local.Name,
             table => HistoryMark.Of(rows, table.Local.Definition.Sharing.Since + 1),
-            StringComparer.Ordinal);
+            StringComparer.Ordinal
+        );
         var leases = new List<long>();
         foreach (var (id, created, lease) in LeaseRecord.All(rows))
         {
@@ -64,12 +67,16 @@ internal static class SharedLeases
 
             // An earlier leader may have received keep-alives. One TTL after the sharing started, those have run out,
             // and a renewal would only bring back rows that the other sites have expired.
-            bool MayLive(HistoryMark? sharing) => created < sharing?.Revision
+            bool MayLive(HistoryMark? sharing) =>
+                created < sharing?.Revision
                 && local.Now < sharing?.Time + (1000 * lease.TtlMs)
                 && IsOfEarlierLeader(local, rows, created);
             var isKeptAlive = local.IsKeptAlive(id);
-            if ((isKeptAlive || sharings.Values.Any(MayLive)) && rows.RowsOfLease(id).Any(
-                row => sharings.TryGetValue(row.Table, out var sharing) && (isKeptAlive || MayLive(sharing))))
+            if (
+                (isKeptAlive || sharings.Values.Any(MayLive))
+                && rows.RowsOfLease(id)
+                    .Any(row => sharings.TryGetValue(row.Table, out var sharing) && (isKeptAlive || MayLive(sharing)))
+            )
             {
                 leases.Add(id);
             }
@@ -86,8 +93,10 @@ internal static class SharedLeases
     }
 
     /// <summary>Whether a row of a table is on a lease that a client has created here.</summary>
-    public static bool HasRowOnClientLease(IRowReader rows, string table) => LeaseRecord.All(rows)
-        .Any(one => !one.Lease.Implicit && rows.RowsOfLease(one.Id).Any(row => row.Table == table));
+    public static bool HasRowOnClientLease(IRowReader rows, string table) =>
+        LeaseRecord
+            .All(rows)
+            .Any(one => !one.Lease.Implicit && rows.RowsOfLease(one.Id).Any(row => row.Table == table));
 
     /// <summary>
     /// The lease of a row that another site has expired too early; 0 for none. Keep-alives from before the sharing are
@@ -96,16 +105,19 @@ internal static class SharedLeases
     public static long EndedEarly(LocalSite local, IRowReader rows, Table table, SharedRecord theirs)
     {
         var revision = rows.Position.Revision;
-        if (!theirs.Expiries.HasEnded(theirs.Versions.Newest!)
+        if (
+            !theirs.Expiries.HasEnded(theirs.Versions.Newest!)
             || rows.Get(table.Name, theirs.Key.Span, revision)?.Lease is not (> 0 and var id)
-            || !local.IsKeptAlive(id))
+            || !local.IsKeptAlive(id)
+        )
         {
             return 0;
         }
 
         // An end long before the first deadline is a revocation.
         var lease = LeaseRecord.Read(rows.Get(SystemTables.Leases, LeaseRecord.KeyOf(id), revision)!.Value.Span);
-        return lease is { Implicit: true, SharedId: 0 }
+        return
+            lease is { Implicit: true, SharedId: 0 }
             && ExpiryLeases.ExpiryOf(id, lease).Deadline <= local.Now + UsualClockOffset
             ? id
             : 0;
@@ -126,15 +138,18 @@ internal static class SharedLeases
     private static bool IsShared(IRowReader rows, Definitions definitions, long id)
     {
         var revision = rows.Position.Revision;
-        if (OwnSite.Read(rows)?.Rules is null
+        if (
+            OwnSite.Read(rows)?.Rules is null
             || rows.Get(SystemTables.Leases, LeaseRecord.KeyOf(id), revision) is not { } stored
-            || LeaseRecord.Read(stored.Value.Span) is not { Implicit: true } lease)
+            || LeaseRecord.Read(stored.Value.Span) is not { Implicit: true } lease
+        )
         {
             return false;
         }
 
         // A lease that other sites have known may get shared rows again, so its deadline must stay true.
-        return lease.SharedId != 0 || rows.RowsOfLease(id).Any(
-            row => definitions.Find(rows, row.Table, revision) is { Definition.Sites.IsEmpty: false });
+        return lease.SharedId != 0
+            || rows.RowsOfLease(id)
+                .Any(row => definitions.Find(rows, row.Table, revision) is { Definition.Sites.IsEmpty: false });
     }
 }

@@ -12,7 +12,9 @@ namespace RaftCluster.Node.Replication.Sites;
 /// row.
 /// </summary>
 /// <param name="local">This cluster.</param>
-/// <param name="caughtUpHead">The last head from a site up to which all its changes have arrived; null for none.</param>
+/// <param name="caughtUpHead">
+/// The last head from a site up to which all its changes have arrived; null for none.
+/// </param>
 internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> caughtUpHead)
 {
     private const int RecordsPerBatch = 5000;
@@ -22,7 +24,10 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
     /// <summary>Sweeps the tables for which more is confirmed than last time.</summary>
     public async Task SweepAsync(CancellationToken stop)
     {
-        foreach (var (table, horizon) in FindHorizons().Where(found => _swept.GetValueOrDefault(found.Table.Name) != found.Horizon))
+        foreach (
+            var (table, horizon) in FindHorizons()
+                .Where(found => _swept.GetValueOrDefault(found.Table.Name) != found.Horizon)
+        )
         {
             for (KeyRange? keys = SharedRows.KeysOf(table.Name); keys is { } rest; stop.ThrowIfCancellationRequested())
             {
@@ -30,7 +35,15 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
                 keys = Find(table, rest, horizon, changes);
                 if (changes.WrittenCount > 0)
                 {
-                    _ = await local.ProposeAsync(new Transaction([table.Requirement!.Value], [], [new Operation.MergeChanges(0, changes.WrittenMemory)], []), stop);
+                    _ = await local.ProposeAsync(
+                        new Transaction(
+                            [table.Requirement!.Value],
+                            [],
+                            [new Operation.MergeChanges(0, changes.WrittenMemory)],
+                            []
+                        ),
+                        stop
+                    );
                 }
             }
 
@@ -38,13 +51,19 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
         }
     }
 
-    /// <summary>For each table: the revision that all its sites have, and the time before which all their writes are here.</summary>
+    /// <summary>
+    /// For each table: the revision that all its sites have, and the time before which all their writes are here.
+    /// </summary>
     private List<(Table Table, (long Revision, long Time) Horizon)> FindHorizons()
     {
         using var rows = local.Store.Read();
         var self = OwnSite.Read(rows)?.Name;
-var found = new List<(Table, (long, long))>();
-        foreach (var table in SitePageBuilder.SharedTables(rows, local.Definitions).Where(static table => table.Definition.Conflicts != ConflictRule.Merge))
+        var found = new List<(Table, (long, long))>();
+        foreach (
+            var table in SitePageBuilder
+                .SharedTables(rows, local.Definitions)
+                .Where(static table => table.Definition.Conflicts != ConflictRule.Merge)
+        )
         {
             var heads = table.Definition.Sites.Where(site => site != self).Select(caughtUpHead).ToList();
 #if CHAOS
@@ -55,9 +74,23 @@ var found = new List<(Table, (long, long))>();
             }
 
 #endif
-            if (heads.TrueForAll(head => head?.Tables.Any(advertised => advertised.Name == table.Name && advertised.Follows == table.Definition.Sharing.Base) == true))
+            if (
+                heads.TrueForAll(head =>
+                    head?.Tables.Any(advertised =>
+                        advertised.Name == table.Name && advertised.Follows == table.Definition.Sharing.Base
+                    ) == true
+                )
+            )
             {
-                found.Add((table, (heads.Min(static head => head!.Confirmed), Math.Min(rows.Position.Time, heads.Min(static head => head!.Time)))));
+                found.Add(
+                    (
+                        table,
+                        (
+                            heads.Min(static head => head!.Confirmed),
+                            Math.Min(rows.Position.Time, heads.Min(static head => head!.Time))
+                        )
+                    )
+                );
             }
         }
 
@@ -66,7 +99,12 @@ var found = new List<(Table, (long, long))>();
 
     /// <summary>Scans a batch of records, and writes a change for each tombstone that can be forgotten.</summary>
     /// <returns>The remaining keys; null for none.</returns>
-    private KeyRange? Find(Table table, KeyRange keys, (long Revision, long Time) horizon, ArrayBufferWriter<byte> changes)
+    private KeyRange? Find(
+        Table table,
+        KeyRange keys,
+        (long Revision, long Time) horizon,
+        ArrayBufferWriter<byte> changes
+    )
     {
         using var rows = local.Store.Read();
         var scanned = 0;
@@ -77,7 +115,11 @@ var found = new List<(Table, (long, long))>();
                 return keys with { Start = row.Key };
             }
 
-            if (row.Revision <= horizon.Revision && SharedRecord.Read(row.Value) is { IsTombstone: true } record && SharedRows.LatestIn(record.Versions.Seen) < horizon.Time)
+            if (
+                row.Revision <= horizon.Revision
+                && SharedRecord.Read(row.Value) is { IsTombstone: true } record
+                && SharedRows.LatestIn(record.Versions.Seen) < horizon.Time
+            )
             {
                 new SiteChange(SiteChangeKind.Forget, table.Name, row.Value).WriteTo(changes);
             }

@@ -26,9 +26,12 @@ internal static class SharingChange
         requested = requested with
         {
             Columns =
-                [.. requested.Columns.Select(column => column with { Merge = rules.GetValueOrDefault(column.Name) })],
+            [
+                .. requested.Columns.Select(column => column with { Merge = rules.GetValueOrDefault(column.Name) }),
+            ],
         };
-        return requested.Columns.Select(static column => MergeDefinition.Check(column)?.In(JsonPaths.Member("", column.Name)))
+        return requested
+            .Columns.Select(static column => MergeDefinition.Check(column)?.In(JsonPaths.Member("", column.Name)))
             .FirstOrDefault(static fault => fault is not null);
     }
 
@@ -41,15 +44,21 @@ internal static class SharingChange
     /// <param name="after">The new definition.</param>
     public static TableDefinition KeepRules(IRowReader rows, TableDefinition? before, TableDefinition after)
     {
-        if (before is not { Sites.IsEmpty: false }
+        if (
+            before is not { Sites.IsEmpty: false }
             || after is not { Sites.IsEmpty: true, Leaderless: null, IsFree: false, Conflicts: not ConflictRule.Merge }
             || MergeDefinition.RulesOf(before) is not { Count: > 0 } rules
-            || (OwnSite.Read(rows)?.Rules is null && rows.SizeOf(SystemTables.Devices).Rows == 0))
+            || (OwnSite.Read(rows)?.Rules is null && rows.SizeOf(SystemTables.Devices).Rows == 0)
+        )
         {
             return after;
         }
 
-        return after with { Conflicts = ConflictRule.Merge, Columns = [.. after.Columns.Select(WithRule)] };
+        return after with
+        {
+            Conflicts = ConflictRule.Merge,
+            Columns = [.. after.Columns.Select(WithRule)],
+        };
 
         Column WithRule(Column column)
         {
@@ -67,7 +76,7 @@ internal static class SharingChange
     public static Fault? Decide(IRowReader rows, Table? known, bool isForced, ref TableDefinition after)
     {
         var self = OwnSite.Read(rows)?.Name;
-var before = known?.Definition;
+        var before = known?.Definition;
         if (after.Sites.IsEmpty)
         {
             if (!isForced && before is { Sites.IsEmpty: false } && SharedLeases.HasRowOnClientLease(rows, known!.Name))
@@ -75,7 +84,8 @@ var before = known?.Definition;
                 return new Fault(
                     "sites",
                     "can't end while rows are on leases of this site's clients, since the other sites can't follow "
-                    + "those leases then: revoke the leases first, or unshare the table with --force");
+                        + "those leases then: revoke the leases first, or unshare the table with --force"
+                );
             }
 
             // With two sites the sharing ends for both, and no home is left behind.
@@ -83,13 +93,19 @@ var before = known?.Definition;
                 ? new Fault(
                     "home",
                     $"has rows that are written at {self}, and the other sites continue: give them away first with "
-                    + "'raftctl table home'. If no other site has this table any more, unshare it with --force")
+                        + "'raftctl table home'. If no other site has this table any more, unshare it with --force"
+                )
                 : null;
         }
 
         if (self is null || !after.Sites.Contains(self))
         {
-            return new Fault("sites", self is null ? "needs a name for this cluster: run 'raftctl site name NAME' first" : $"must name this site, {self}, too");
+            return new Fault(
+                "sites",
+                self is null
+                    ? "needs a name for this cluster: run 'raftctl site name NAME' first"
+                    : $"must name this site, {self}, too"
+            );
         }
 
         if (HomeDefinition.Decide(before, after, self, isForced, out var homes) is { } elsewhere)
@@ -104,7 +120,10 @@ var before = known?.Definition;
             after = after with { Homes = homes, Sharing = sharing };
             var hasSums = MergeDefinition.HasSums(after);
             return hasSums && after.Sites[0] != self && hasRows
-                ? new Fault("sites", $"names {after.Sites[0]} first, and the sums in the rows here would be added to those there: drop the table here, and it is copied")
+                ? new Fault(
+                    "sites",
+                    $"names {after.Sites[0]} first, and the sums in the rows here would be added to those there: drop the table here, and it is copied"
+                )
                 : null;
         }
 
@@ -123,8 +142,15 @@ var before = known?.Definition;
 
         // The overruling site becomes the owner, so that the others can detect it if the former owner kept changing the
         // table.
-        after = after with { Sites = [self, .. after.Sites.Remove(self)] };
-        return isForced ? null : new Fault(
-            "sites", $"names {before.Sites[0]} first, where the table is defined: change it there, and the others follow. If that site is lost for good, add force=true");
+        after = after with
+        {
+            Sites = [self, .. after.Sites.Remove(self)],
+        };
+        return isForced
+            ? null
+            : new Fault(
+                "sites",
+                $"names {before.Sites[0]} first, where the table is defined: change it there, and the others follow. If that site is lost for good, add force=true"
+            );
     }
 }

@@ -29,7 +29,10 @@ internal readonly record struct SiteBacklog(long Revisions, TimeSpan Age)
             // No site confirms a revision that only moves a link's position.
             if (skipped == 1000 || !iterator.NextChange() || !iterator.Table.SequenceEqual("$sites"u8))
             {
-                return new SiteBacklog(rows.Position.Revision - last - skipped, TimeSpan.FromMicroseconds(Math.Max(0, now - iterator.Time)));
+                return new SiteBacklog(
+                    rows.Position.Revision - last - skipped,
+                    TimeSpan.FromMicroseconds(Math.Max(0, now - iterator.Time))
+                );
             }
         }
 
@@ -41,7 +44,9 @@ internal readonly record struct SiteBacklog(long Revisions, TimeSpan Age)
     {
         var sites = SiteRow.ReadAll(rows).Others;
         var tables = sites.IsEmpty ? [] : SitePageBuilder.SharedTables(rows, new Definitions()).ToList();
-        return sites.Min(site => NeededFrom(tables.FindAll(table => table.Definition.Sites.Contains(site.Name)), site.Confirmed));
+        return sites.Min(site =>
+            NeededFrom(tables.FindAll(table => table.Definition.Sites.Contains(site.Name)), site.Confirmed)
+        );
     }
 
     private static long? NeededFrom(IReadOnlyList<Table> shared, long confirmed) =>

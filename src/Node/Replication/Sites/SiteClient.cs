@@ -23,27 +23,39 @@ internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisp
     private readonly ConcurrentDictionary<Uri, long> _failed = new();
     private readonly TableLists _tableLists = new();
     private readonly SiteTokens _tokens = new(options.SiteTokens);
-    private readonly HttpClient _http = new(options.Network ?? new SocketsHttpHandler
+    private readonly HttpClient _http = new(
+        options.Network
+            ?? new SocketsHttpHandler
+            {
+                UseProxy = false,
+                AllowAutoRedirect = false,
+                ConnectTimeout = TimeSpan.FromSeconds(3),
+                // So that names are resolved and certificates are checked again.
+                PooledConnectionLifetime = TimeSpan.FromMinutes(5),
+                SslOptions =
+                {
+                    RemoteCertificateValidationCallback = new SiteTrust(
+                        options.SiteAuthorities,
+                        options.Tls?.Authorities
+                    ).Accept,
+                    LocalCertificateSelectionCallback = options
+                        .Security.Certificates?.ToItself()
+                        .LocalCertificateSelectionCallback,
+                },
+            }
+    )
     {
-        UseProxy = false,
-        AllowAutoRedirect = false,
-        ConnectTimeout = TimeSpan.FromSeconds(3),
-        // So that names are resolved and certificates are checked again.
-        PooledConnectionLifetime = TimeSpan.FromMinutes(5),
-        SslOptions =
-        {
-            RemoteCertificateValidationCallback = new SiteTrust(options.SiteAuthorities, options.Tls?.Authorities).Accept,
-            LocalCertificateSelectionCallback = options.Security.Certificates?.ToItself().LocalCertificateSelectionCallback,
-        },
-    })
-    { Timeout = Timeout.InfiniteTimeSpan };
+        Timeout = Timeout.InfiniteTimeSpan,
+    };
 
     private long _failures;
 
     /// <summary>The URL of a target at a node. The target is not normalized, so dot segments stay.</summary>
     public static Uri At(Uri node, string target) =>
-        new(node.GetLeftPart(UriPartial.Authority)
-            + target, new UriCreationOptions { DangerousDisablePathAndQueryCanonicalization = true });
+        new(
+            node.GetLeftPart(UriPartial.Authority) + target,
+            new UriCreationOptions { DangerousDisablePathAndQueryCanonicalization = true }
+        );
 
     /// <summary>
     /// A site's addresses, with the most recently failed last, so that a hanging node does not fail every request.
@@ -55,7 +67,12 @@ internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisp
 
     /// <summary>Sends a request.</summary>
     /// <exception cref="LinkException">The token can't be read.</exception>
-    public Task<HttpResponseMessage> SendAsync(string site, HttpRequestMessage request, HttpCompletionOption until, CancellationToken stop)
+    public Task<HttpResponseMessage> SendAsync(
+        string site,
+        HttpRequestMessage request,
+        HttpCompletionOption until,
+        CancellationToken stop
+    )
     {
         if (_tokens.Find(site) is { } token)
         {
@@ -77,16 +94,29 @@ internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisp
     /// <param name="body">Takes ownership of the response, and streams the changes that the result lacks.</param>
     /// <param name="stop">Cancels the request.</param>
     public async Task<SitePage> GetPageAsync(
-        OwnSite self, string site, Uri url, string query, TimeSpan idleTimeout, PageBody body, CancellationToken stop)
+        OwnSite self,
+        string site,
+        Uri url,
+        string query,
+        TimeSpan idleTimeout,
+        PageBody body,
+        CancellationToken stop
+    )
     {
         using var limit = new TimeLimit(idleTimeout, time, stop);
         using var request = new HttpRequestMessage(
             HttpMethod.Get,
-            At(url, $"/v1/sites/{self.Name}/changes?id={SiteIds.Text(self.Id)}&lineage={SiteIds.Text(self.Lineage)}&{query}"));
+            At(
+                url,
+                $"/v1/sites/{self.Name}/changes?id={SiteIds.Text(self.Id)}&lineage={SiteIds.Text(self.Lineage)}&{query}"
+            )
+        );
         // Older sites reject a parameter that they don't know, and ignore this header.
         var known = _tableLists.Of(site);
         request.Headers.TryAddWithoutValidation(
-            "Accept", $"{SitePage.ContentType}; format={self.Format}; list={SiteIds.Text(known?.Id ?? 0)}");
+            "Accept",
+            $"{SitePage.ContentType}; format={self.Format}; list={SiteIds.Text(known?.Id ?? 0)}"
+        );
         var response = await SendAsync(site, request, HttpCompletionOption.ResponseHeadersRead, limit.Token);
         if (response.Content.Headers.ContentType?.MediaType != SitePage.ContentType)
         {
@@ -106,7 +136,10 @@ internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisp
     {
         if (response.Content.Headers.ContentType?.MediaType != "application/problem+json")
         {
-            return new LinkException(LinkReason.Unreachable, $"its address returns {(int)response.StatusCode} {response.ReasonPhrase}, and not as a node does");
+            return new LinkException(
+                LinkReason.Unreachable,
+                $"its address returns {(int)response.StatusCode} {response.ReasonPhrase}, and not as a node does"
+            );
         }
 
         using var problem = JsonDocument.Parse(body);
@@ -116,9 +149,13 @@ internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisp
             (_, "no-such-resource") => new(LinkReason.Version, "it runs a version without shared tables: upgrade it"),
             (_, "unauthenticated" or "forbidden") => new(
                 LinkReason.Refused,
-                $"it rejects the request: {detail}. Run 'raftctl token create {self} --role site' there, and put the line '{site} TOKEN' into the file of --site-tokens here"),
+                $"it rejects the request: {detail}. Run 'raftctl token create {self} --role site' there, and put the line '{site} TOKEN' into the file of --site-tokens here"
+            ),
             (HttpStatusCode.Conflict, _) => new(LinkReason.OtherSite, $"it rejects the request: {detail}"),
-            ( >= HttpStatusCode.InternalServerError, _) => new(LinkReason.Unreachable, $"it can't respond now: {detail}"),
+            (>= HttpStatusCode.InternalServerError, _) => new(
+                LinkReason.Unreachable,
+                $"it can't respond now: {detail}"
+            ),
             _ => new(LinkReason.Refused, $"it rejects the request: {detail}"),
         };
     }

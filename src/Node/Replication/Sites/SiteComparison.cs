@@ -52,8 +52,13 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
     /// <param name="stop">Cancels the step.</param>
     /// <returns>Whether the comparison has ended.</returns>
     public async Task<bool> StepAsync(
-        OwnSite self, SiteRow site, PageHead head, List<LinkedTable> tables, Func<string, Task<SitePage>> fetch,
-        CancellationToken stop)
+        OwnSite self,
+        SiteRow site,
+        PageHead head,
+        List<LinkedTable> tables,
+        Func<string, Task<SitePage>> fetch,
+        CancellationToken stop
+    )
     {
         var table = tables.Find(one => one.Copy == _table) ?? tables.Find(one => !_done.Contains(one.Local.Name));
         if (table is null)
@@ -110,8 +115,11 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
     {
         using var rows = local.Store.Read();
         var changes = new SitePageBuilder(rows, local.Definitions, self, site, site.Id, local.Consensus.Clock)
-        { Format = site.Format };
-        return changes.Copy(table.Name, rows.Position.Revision, _after, withLost: false) is { } mine
+        {
+            Format = site.Format,
+        };
+        return
+            changes.Copy(table.Name, rows.Position.Revision, _after, withLost: false) is { } mine
             && mine.ToDigest().Head.Digest == theirs.Digest
             && mine.Head.After.AsSpan().SequenceEqual(theirs.After)
             ? SiteChange.ReadAll(mine.Changes).Count()
@@ -121,8 +129,8 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
     private async Task<SiteRow> RepairAsync(SiteRow site, Table table, SitePage page, CancellationToken stop)
     {
         var chunks = new ChangeChunks(MaxBytes);
-var lacking = new List<SharedRecord>();
-var count = 0;
+        var lacking = new List<SharedRecord>();
+        var count = 0;
         using (var rows = local.Store.Read())
         {
             // Each site drops lost versions on its own schedule, so they don't count as differences.

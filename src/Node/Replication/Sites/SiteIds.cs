@@ -25,12 +25,14 @@ internal static class SiteIds
     /// </summary>
     public static bool StartedWithRows(ulong baseOrigin) => (baseOrigin & WithRows) != 0;
 
-    public static ulong New(string site) =>
-        (SiteNames.HashOf(site) << 32) | (uint)RandomNumbers.Next(1, int.MaxValue);
+    public static ulong New(string site) => (SiteNames.HashOf(site) << 32) | (uint)RandomNumbers.Next(1, int.MaxValue);
 
     public static string Text(ulong id) => id.ToString("x16", CultureInfo.InvariantCulture);
 
     /// <summary>Reads 16 hexadecimal digits; null for any other text.</summary>
     public static ulong? Read(string? text) =>
-        text is { Length: 16 } && ulong.TryParse(text, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var id) ? id : null;
+        text is { Length: 16 }
+        && ulong.TryParse(text, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out var id)
+            ? id
+            : null;
 }

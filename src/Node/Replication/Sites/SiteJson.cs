@@ -10,7 +10,8 @@ namespace RaftCluster.Node.Replication.Sites;
     DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull,
     RespectNullableAnnotations = true,
     RespectRequiredConstructorParameters = true,
-    Converters = [typeof(IdConverter)])]
+    Converters = [typeof(IdConverter)]
+)]
 [JsonSerializable(typeof(PageHead))]
 [JsonSerializable(typeof(SiteRow))]
 [JsonSerializable(typeof(OwnSite))]
@@ -24,6 +25,7 @@ internal sealed partial class SiteJson : JsonSerializerContext
         public override ulong Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) =>
             SiteIds.Read(reader.GetString()) ?? throw new JsonException("an id is 16 hexadecimal digits");
 
-        public override void Write(Utf8JsonWriter writer, ulong value, JsonSerializerOptions options) => writer.WriteStringValue(SiteIds.Text(value));
+        public override void Write(Utf8JsonWriter writer, ulong value, JsonSerializerOptions options) =>
+            writer.WriteStringValue(SiteIds.Text(value));
     }
 }

@@ -51,7 +51,13 @@ internal sealed partial class SiteLink
 
         var started = local.Time.GetTimestamp();
         var hasEnded = await _comparison.StepAsync(
-            self, site, head, followed, query => GetPageAsync(self, site, query, stop), stop);
+            self,
+            site,
+            head,
+            followed,
+            query => GetPageAsync(self, site, query, stop),
+            stop
+        );
         _lastPage = (local.Time.GetTimestamp(), local.Time.GetElapsedTime(started));
         if (hasEnded && _comparison.Found is var found && found.Repaired + found.Left > 0)
         {
@@ -70,12 +76,14 @@ internal sealed partial class SiteLink
     [LoggerMessage(
         2321,
         LogLevel.Warning,
-        "rows differed from those of the site {Site}: {Repaired} were repaired, and {Left} still differ")]
+        "rows differed from those of the site {Site}: {Repaired} were repaired, and {Left} still differ"
+    )]
     private static partial void LogDiffered(ILogger log, string site, long repaired, long left);
 
     [LoggerMessage(
         2322,
         LogLevel.Warning,
-        "the comparison with the site {Site} left out {Count} of the tables, first {Table}: {Why}")]
+        "the comparison with the site {Site} left out {Count} of the tables, first {Table}: {Why}"
+    )]
     private static partial void LogSkipped(ILogger log, string site, int count, string table, string why);
 }

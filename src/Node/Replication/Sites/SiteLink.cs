@@ -34,6 +34,7 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
     private readonly DefinitionSync _tables = new(local);
     private readonly Queue<TimeSpan> _offsets = new();
     private readonly SiteRollbackDetector _rollback = new(local);
+
     // The position in memory, which may be ahead of the stored one. It is valid while the site's row has the revision
     // Row.
     private (long Row, long Next, bool Moved, long Noted, HistoryMark? Mark) _cursor;
@@ -45,7 +46,8 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
     private int _timeouts;
 
     /// <summary>The link's status. Safe to read from any thread.</summary>
-    public LinkState State { get; private set; } = new(new LinkException(LinkReason.Starting, "it was not contacted yet"), local.Time.GetTimestamp());
+    public LinkState State { get; private set; } =
+        new(new LinkException(LinkReason.Starting, "it was not contacted yet"), local.Time.GetTimestamp());
 
     /// <summary>Runs while this node is the leader.</summary>
     public async Task RunAsync(CancellationToken stop)
@@ -56,7 +58,7 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
             {
                 await StepAsync(stop);
                 _failures = 0;
-_timeouts = 0;
+                _timeouts = 0;
             }
             catch (StorageException failed)
             {
@@ -73,10 +75,11 @@ _timeouts = 0;
                 }
 
                 _addressIndex = _addressIndex + 1;
-_failures = Math.Min(_failures + 1, 10);
-_isCaughtUp = false;
+                _failures = Math.Min(_failures + 1, 10);
+                _isCaughtUp = false;
                 _timeouts += failed is OperationCanceledException ? 1 : 0;
-                await Task.Delay(_pause * _failures, local.Time, stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                await Task.Delay(_pause * _failures, local.Time, stop)
+                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }
         }
     }
@@ -89,11 +92,16 @@ _isCaughtUp = false;
             throw new LinkException(LinkReason.Here, ShareAdvice.OfRestored(self.Name));
         }
 
-        _cursor = _cursor.Row == site.Revision
-            ? _cursor
-            : (site.Revision, site.Position + 1, false, local.Time.GetTimestamp(), site.Mark);
+        _cursor =
+            _cursor.Row == site.Revision
+                ? _cursor
+                : (site.Revision, site.Position + 1, false, local.Time.GetTimestamp(), site.Mark);
         var from = _cursor.Next;
-        var wait = Duration.Format(!_isCaughtUp ? TimeSpan.Zero : _comparison is null ? SiteClient.Poll : _batchDelay);
+        var wait = Duration.Format(
+            !_isCaughtUp ? TimeSpan.Zero
+            : _comparison is null ? SiteClient.Poll
+            : _batchDelay
+        );
         var query = string.Create(CultureInfo.InvariantCulture, $"from={from}&wait={wait}");
         using var body = new PageBody(StagedParts.MaxChunkBytes, local.Time);
         var page = await GetPageAsync(self, site, query, body, stop);
@@ -110,12 +118,15 @@ _isCaughtUp = false;
             throw new LinkException(
                 LinkReason.OtherSite,
                 "it shows an id that it has retired: its folders were rolled back. It gets a new id when it contacts this "
-                + "site");
+                    + "site"
+            );
         }
 
         // Handle the tables that the other site no longer advertises, unless it was rolled back.
-        if (!HistoryMark.Differ(_cursor.Mark, head.Before)
-            && await new Departures(local).FollowAsync(self, site, head, stop))
+        if (
+            !HistoryMark.Differ(_cursor.Mark, head.Before)
+            && await new Departures(local).FollowAsync(self, site, head, stop)
+        )
         {
             return;
         }
@@ -151,8 +162,9 @@ _isCaughtUp = false;
             throw new LinkException(
                 LinkReason.OtherSite,
                 $"it has lost its revision {from - 1}: its folders were rolled back. It gets a new id when it contacts this "
-                + $"site. "
-                + "If it runs 0.2.0, upgrade it, or restore it from a backup of itself");
+                    + $"site. "
+                    + "If it runs 0.2.0, upgrade it, or restore it from a backup of itself"
+            );
         }
 
         var (tables, problem) = await _tables.DefineAsync(self, site, head, stop);
@@ -160,7 +172,10 @@ _isCaughtUp = false;
         var followed = tables.FindAll(table => copies.Contains(table.Copy));
         // A new table is copied at the revision of those that are followed, so that no transaction is split between
         // them.
-        var missing = tables.Except(followed).Where(table => followed.Count == 0 || table.Advertised.Revision < from).ToList();
+        var missing = tables
+            .Except(followed)
+            .Where(table => followed.Count == 0 || table.Advertised.Revision < from)
+            .ToList();
         if (missing.Count > 0)
         {
             await CopyAsync(self, site, missing, followed.Count == 0 ? null : from - 1, head, problem, stop);
@@ -168,9 +183,10 @@ _isCaughtUp = false;
         }
 
 #if CHAOS
-        page = Mutant.Is(SiteMutants.IgnorePosition) && _failures > 0
-            ? new SitePage(head with { Next = head.Revision + 1 }, default)
-            : page;
+        page =
+            Mutant.Is(SiteMutants.IgnorePosition) && _failures > 0
+                ? new SitePage(head with { Next = head.Revision + 1 }, default)
+                : page;
 #endif
         var count = await ApplyPageAsync(self, site, page, body, followed, stop);
         foreach (var table in followed.Where(table => table.Advertised.Revision < head.Next))
@@ -195,7 +211,11 @@ _isCaughtUp = false;
     {
         if (!site.Copied.IsEmpty)
         {
-            LogCompares(log, name, head.Site.Id == site.Id ? "has dropped changes that are missing here" : "was restored");
+            LogCompares(
+                log,
+                name,
+                head.Site.Id == site.Id ? "has dropped changes that are missing here" : "was restored"
+            );
         }
 
         if (head.Site.Id == site.Id && !site.Copied.IsEmpty && SharedLeases.HasDeadlines(local))
@@ -211,18 +231,34 @@ _isCaughtUp = false;
                 Position = head.Revision,
                 Mark = null,
                 Copied = [],
-                Confirmed = head.Confirmed
-            }, default, [], stop);
+                Confirmed = head.Confirmed,
+            },
+            default,
+            [],
+            stop
+        );
     }
 
-    private async Task CopyAsync(OwnSite self, SiteRow site, List<LinkedTable> tables, long? revision, PageHead head, LinkException? problem, CancellationToken stop)
+    private async Task CopyAsync(
+        OwnSite self,
+        SiteRow site,
+        List<LinkedTable> tables,
+        long? revision,
+        PageHead head,
+        LinkException? problem,
+        CancellationToken stop
+    )
     {
         if (_transfer is not { } copy || !copy.IsOf(site, tables) || (revision ?? copy.Revision) != copy.Revision)
         {
             await SharedLeases.RenewKeptAliveAsync(local, tables, stop);
             _transfer = copy = new TableTransfer(
-                local, site.Id, revision ?? head.Revision, tables.ConvertAll(static table => table.Copy),
-                Math.Max(1, tables.Max(static table => table.Local.Definition.Sites.Length) - 1));
+                local,
+                site.Id,
+                revision ?? head.Revision,
+                tables.ConvertAll(static table => table.Copy),
+                Math.Max(1, tables.Max(static table => table.Local.Definition.Sites.Length) - 1)
+            );
         }
 
         var pages = 0;
@@ -250,10 +286,16 @@ _isCaughtUp = false;
     /// <summary>Applies a page.</summary>
     /// <returns>How many transactions it had.</returns>
     private async Task<int> ApplyPageAsync(
-        OwnSite self, SiteRow site, SitePage page, PageBody body, List<LinkedTable> followed, CancellationToken stop)
+        OwnSite self,
+        SiteRow site,
+        SitePage page,
+        PageBody body,
+        List<LinkedTable> followed,
+        CancellationToken stop
+    )
     {
         var head = page.Head;
-var incoming = new IncomingPage(local, self, followed);
+        var incoming = new IncomingPage(local, self, followed);
         Invariant.Holds(head.Site.Id == site.Id, "a position counts only under the id that gave it");
         await incoming.AddAsync(page.Changes, stop);
         while (!body.IsAtEnd)
@@ -265,11 +307,10 @@ var incoming = new IncomingPage(local, self, followed);
         // The changes of a table that is not followed are skipped, so its earlier copy is no longer valid.
         var copied = site.Copied.Select(copy => incoming.Follows(copy.Table) ? copy : copy with { Here = 0 }).ToList();
         var hasRows = incoming.Written.Count > 0;
-var moved = _cursor.Moved || head.Moved;
+        var moved = _cursor.Moved || head.Moved;
         var isWorthStoring = moved || head.Confirmed - site.Confirmed >= MinRevisionsToStore;
-        var isDue = isWorthStoring
-            && !head.Tables.IsEmpty
-            && local.Time.GetElapsedTime(_cursor.Noted) >= SiteClient.Poll / 2;
+        var isDue =
+            isWorthStoring && !head.Tables.IsEmpty && local.Time.GetElapsedTime(_cursor.Noted) >= SiteClient.Poll / 2;
         if (hasRows || incoming.IsAwaited || isDue || !copied.SequenceEqual(site.Copied))
         {
             site = await incoming.Chunks.ApplyFullAsync(local, site, incoming.Written, stop);
@@ -280,9 +321,11 @@ var moved = _cursor.Moved || head.Moved;
                 Confirmed = head.Confirmed,
                 Copied = [.. copied],
             };
-            await (hasRows
-                ? incoming.Chunks.ApplyRestAsync(local, site, incoming.Written, stop)
-                : local.ApplyAsync(site, default, [], stop));
+            await (
+                hasRows
+                    ? incoming.Chunks.ApplyRestAsync(local, site, incoming.Written, stop)
+                    : local.ApplyAsync(site, default, [], stop)
+            );
         }
 
         _cursor = _cursor with { Next = head.Next, Moved = moved, Mark = head.Last };
@@ -292,7 +335,7 @@ var moved = _cursor.Moved || head.Moved;
     private void UpdateState(PageHead head, List<LinkedTable> followed, string? toCopy)
     {
         var now = local.Time.GetTimestamp();
-var behind = head.Revision - head.Next + 1;
+        var behind = head.Revision - head.Next + 1;
         var caughtUpAt = State.CaughtUpAt;
         if (State.Fault is null && toCopy is null && (behind == 0 || head.Next > _goal.Revision))
         {
@@ -309,7 +352,13 @@ var behind = head.Revision - head.Next + 1;
             Copying = toCopy,
             RemoteRound = head.Round,
             RemoteComparison = head.Compared,
-            CaughtUpHead = behind == 0 ? head with { Tables = [.. followed.Select(static table => table.Advertised)] } : State.CaughtUpHead,
+            CaughtUpHead =
+                behind == 0
+                    ? head with
+                    {
+                        Tables = [.. followed.Select(static table => table.Advertised)],
+                    }
+                    : State.CaughtUpHead,
         };
     }
 
@@ -321,11 +370,24 @@ var behind = head.Revision - head.Next + 1;
     }
 
     private async Task<SitePage> GetPageAsync(
-        OwnSite self, SiteRow site, string query, PageBody body, CancellationToken stop)
+        OwnSite self,
+        SiteRow site,
+        string query,
+        PageBody body,
+        CancellationToken stop
+    )
     {
         // The other site takes long to read a huge transaction, so every fifth attempt has a longer timeout.
         var idleTimeout = _timeouts % 5 == 4 ? _idleTimeout * 10 : _idleTimeout;
-        var page = await client.GetPageAsync(self, name, site.Urls[_addressIndex % site.Urls.Length], query, idleTimeout, body, stop);
+        var page = await client.GetPageAsync(
+            self,
+            name,
+            site.Urls[_addressIndex % site.Urls.Length],
+            query,
+            idleTimeout,
+            body,
+            stop
+        );
         var head = page.Head;
         if (head.Site.Name != name)
         {
@@ -336,7 +398,8 @@ var behind = head.Revision - head.Next + 1;
         {
             throw new LinkException(
                 LinkReason.OtherSite,
-                $"another cluster than before is called {name}. If it replaces a lost one, run 'raftctl site remove {name}' and add it again; otherwise rename it");
+                $"another cluster than before is called {name}. If it replaces a lost one, run 'raftctl site remove {name}' and add it again; otherwise rename it"
+            );
         }
 
         // A slow response makes the remote clock look late, so the fastest of the recent ones counts.
@@ -359,15 +422,20 @@ var behind = head.Revision - head.Next + 1;
         };
         return ahead <= IncomingChanges.MaxClockLead
             ? page
-            : throw new LinkException(LinkReason.Clock, $"its clock is {(long)ahead.TotalSeconds} s ahead of this site's, so its writes would win for as long: set the clocks");
+            : throw new LinkException(
+                LinkReason.Clock,
+                $"its clock is {(long)ahead.TotalSeconds} s ahead of this site's, so its writes would win for as long: set the clocks"
+            );
     }
 
     private (OwnSite Own, SiteRow Site) Read()
     {
         using var rows = local.Store.Read();
         return (
-            OwnSite.Read(rows) ?? throw new LinkException(LinkReason.Here, "this site has no name: 'raftctl site name NAME'"),
-            SiteRow.Read(rows, name) ?? throw new LinkException(LinkReason.Starting, "it was removed"));
+            OwnSite.Read(rows)
+                ?? throw new LinkException(LinkReason.Here, "this site has no name: 'raftctl site name NAME'"),
+            SiteRow.Read(rows, name) ?? throw new LinkException(LinkReason.Starting, "it was removed")
+        );
     }
 
     private void Report(LinkException? fault)
@@ -394,8 +462,10 @@ var behind = head.Revision - head.Next + 1;
     private static partial void LogCompares(ILogger log, string site, string why);
 
     [LoggerMessage(
-        2320, LogLevel.Warning,
+        2320,
+        LogLevel.Warning,
         "the folders of this site were rolled back, as the site {Site} shows: it has a new id, and all shared tables are "
-        + "compared")]
+            + "compared"
+    )]
     private static partial void LogSetBack(ILogger log, string site);
 }

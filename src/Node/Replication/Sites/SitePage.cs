@@ -42,7 +42,11 @@ internal sealed record SitePage(PageHead Head, ReadOnlyMemory<byte> Changes)
 
     /// <summary>The same page with a hash in place of its changes.</summary>
     public SitePage ToDigest() =>
-        this with { Head = Head with { Digest = XxHash3.HashToUInt64(Changes.Span) }, Changes = default };
+        this with
+        {
+            Head = Head with { Digest = XxHash3.HashToUInt64(Changes.Span) },
+            Changes = default,
+        };
 
     /// <param name="page">The bytes.</param>
     /// <param name="accepted">The newest format that this site accepts.</param>
@@ -55,11 +59,15 @@ internal sealed record SitePage(PageHead Head, ReadOnlyMemory<byte> Changes)
             throw new LinkException(
                 LinkReason.Version,
                 $"it sends changes in format {format}, and this site reads format {accepted}: upgrade all nodes of "
-                + $"this site");
+                    + $"this site"
+            );
         }
 
         var length = page.Length < Prefix ? -1 : BinaryPrimitives.ReadInt32LittleEndian(page.Span[1..]);
-        return length >= 0 && length <= page.Length - Prefix && JsonSerializer.Deserialize(page.Span.Slice(Prefix, length), SiteJson.Default.PageHead) is { } head
+        return
+            length >= 0
+            && length <= page.Length - Prefix
+            && JsonSerializer.Deserialize(page.Span.Slice(Prefix, length), SiteJson.Default.PageHead) is { } head
             ? new SitePage(head, page[(Prefix + length)..]) { Format = page.Span[0] }
             : throw new LinkException(LinkReason.Malformed, "its response is cut short");
     }
@@ -80,8 +88,17 @@ internal sealed record SitePage(PageHead Head, ReadOnlyMemory<byte> Changes)
 /// </param>
 /// <param name="After">The position after which a table copy continues; null at its end.</param>
 internal sealed record PageHead(
-    OwnSite Site, string Version, long Clock, long Time, long Revision, long Confirmed,
-    ImmutableArray<ToldTable> Tables, long Next = 0, bool Moved = false, byte[]? After = null)
+    OwnSite Site,
+    string Version,
+    long Clock,
+    long Time,
+    long Revision,
+    long Confirmed,
+    ImmutableArray<ToldTable> Tables,
+    long Next = 0,
+    bool Moved = false,
+    byte[]? After = null
+)
 {
     /// <summary>Its transaction before the first requested one; null if not reported.</summary>
     public HistoryMark? Before { get; init; }
@@ -164,6 +181,12 @@ internal sealed record ToldTable(string Name, string Definition, long Revision, 
     /// <summary>
     /// A definition in the form that is sent to other sites. Every page needs all of them, so each is cached.
     /// </summary>
-    public static string TextOf(TableDefinition definition) => _texts.GetValue(definition, static source =>
-        Encoding.UTF8.GetString(DefinitionWriter.Stored(source with { Sharing = source.Sharing with { IsHeld = false } })));
+    public static string TextOf(TableDefinition definition) =>
+        _texts.GetValue(
+            definition,
+            static source =>
+                Encoding.UTF8.GetString(
+                    DefinitionWriter.Stored(source with { Sharing = source.Sharing with { IsHeld = false } })
+                )
+        );
 }

@@ -49,35 +49,55 @@ internal sealed class SitePageBuilder
     /// <param name="site">The requesting site.</param>
     /// <param name="requesterId">Its current id.</param>
     /// <param name="clock">The cluster's clock.</param>
-    public SitePageBuilder(IRowReader rows, Definitions definitions, OwnSite self, SiteRow site, ulong requesterId, TimeProvider clock)
+    public SitePageBuilder(
+        IRowReader rows,
+        Definitions definitions,
+        OwnSite self,
+        SiteRow site,
+        ulong requesterId,
+        TimeProvider clock
+    )
     {
         _rows = rows;
-_requesterId = requesterId;
+        _requesterId = requesterId;
         var shared = SharedTables(rows, definitions).ToLookup(table => table.Definition.Sites.Contains(site.Name));
         _tables = shared[true].ToDictionary(static table => table.Name, StringComparer.Ordinal);
         // A position in the site's history from before a restore confirms nothing about the restored history.
         site = site.Id == requesterId ? site : site with { Position = 0, Copied = [], Mark = null };
         var copies = site.Copied.ToDictionary(static copy => (copy.Table, copy.Here), static copy => copy.There);
         var lineageOf = TableLineage.TextsOf(rows, _tables.Count);
-        _head = new PageHead(self, Product.Version, Now(clock), rows.Position.Time, rows.Position.Revision, site.Position,
-        [
-            .. _tables.Values.Select(table => new ToldTable(
-                table.Name,
-                ToldTable.TextOf(table.Definition),
-                table.Revision,
-                copies.GetValueOrDefault((table.Name, table.Definition.Sharing.Base)))
-            {
-                Lineage = lineageOf(table.Name),
-            }),
-        ])
+        _head = new PageHead(
+            self,
+            Product.Version,
+            Now(clock),
+            rows.Position.Time,
+            rows.Position.Revision,
+            site.Position,
+            [
+                .. _tables.Values.Select(table => new ToldTable(
+                    table.Name,
+                    ToldTable.TextOf(table.Definition),
+                    table.Revision,
+                    copies.GetValueOrDefault((table.Name, table.Definition.Sharing.Base))
+                )
+                {
+                    Lineage = lineageOf(table.Name),
+                }),
+            ]
+        )
         {
             Mark = site.Mark?.Revision == site.Position ? site.Mark : null,
             IsIdRetired = site.HasRetired(requesterId),
             Round = site.Round,
             Compared = site.Compared,
             Without =
-                [.. shared[false].Select(
-                    static table => new OtherSharing(table.Definition.Sharing.Base, table.Definition.Sharing.Edition))],
+            [
+                .. shared[false]
+                    .Select(static table => new OtherSharing(
+                        table.Definition.Sharing.Base,
+                        table.Definition.Sharing.Edition
+                    )),
+            ],
             Left = Departures.FindLeft(site, [.. _tables.Keys, .. shared[false].Select(static table => table.Name)]),
         };
     }
@@ -108,10 +128,10 @@ _requesterId = requesterId;
     public static long Now(TimeProvider clock) => UnixTime.ToMicroseconds(clock.GetUtcNow());
 
     /// <summary>All shared tables.</summary>
-    public static IEnumerable<Table> SharedTables(IRowReader rows, Definitions definitions) => rows
-        .Range(SystemTables.Tables, KeyRange.All, rows.Position.Revision)
-        .Select(row => definitions.Of(Encoding.UTF8.GetString(row.Key.Span), row))
-        .Where(static table => !table.Definition.Sites.IsEmpty);
+    public static IEnumerable<Table> SharedTables(IRowReader rows, Definitions definitions) =>
+        rows.Range(SystemTables.Tables, KeyRange.All, rows.Position.Revision)
+            .Select(row => definitions.Of(Encoding.UTF8.GetString(row.Key.Span), row))
+            .Where(static table => !table.Definition.Sites.IsEmpty);
 
     /// <summary>Whether a position in a copy is past all rows and tombstones.</summary>
     public static bool IsAmongLost(byte[] after) => after is [(byte)Stage.Lost, ..];
@@ -123,20 +143,32 @@ _requesterId = requesterId;
         if (from < _rows.OldestRevision || from > _head.Revision)
         {
             return new SitePage(
-                _head with { Next = from > _head.Revision ? from : 0, Before = first, Last = first }, default);
+                _head with
+                {
+                    Next = from > _head.Revision ? from : 0,
+                    Before = first,
+                    Last = first,
+                },
+                default
+            );
         }
 
         var next = from;
-var last = first;
+        var last = first;
         using var iterator = _rows.Changes(new ChangePlace(from));
         iterator.ShowsRanges = true;
-        while (_count < MaxChanges && next - from < MaxScanned && _changes.WrittenCount < MaxBytes
-            && _read < MaxReadBytes && iterator.NextTransaction())
+        while (
+            _count < MaxChanges
+            && next - from < MaxScanned
+            && _changes.WrittenCount < MaxBytes
+            && _read < MaxReadBytes
+            && iterator.NextTransaction()
+        )
         {
             Invariant.Holds(iterator.Revision >= next, "a page has its transactions once, and in the order of the log");
             _resumeAt = AddTransaction(iterator, default);
             next = iterator.Revision + 1;
-last = new HistoryMark(iterator.Revision, iterator.Time);
+            last = new HistoryMark(iterator.Revision, iterator.Time);
         }
 
         return PageOf(_head with { Next = next, Moved = _moved, Before = first, Last = last });
@@ -149,7 +181,7 @@ last = new HistoryMark(iterator.Revision, iterator.Time);
     /// <exception cref="IOException">The history of that transaction was dropped meanwhile.</exception>
     public IEnumerable<ReadOnlyMemory<byte>> ReadRest(IStateMachine store)
     {
-        for (var resumeAt = _resumeAt; resumeAt is { } from;)
+        for (var resumeAt = _resumeAt; resumeAt is { } from; )
         {
             _changes.ResetWrittenCount();
             using (_rows = store.Read())
@@ -188,7 +220,7 @@ last = new HistoryMark(iterator.Revision, iterator.Time);
         }
 
         var head = _head with { Next = revision + 1, Last = HistoryMark.Of(_rows, revision) };
-var scanned = 0;
+        var scanned = 0;
         if (after.Length == 0 && SharedRows.Forgotten(_rows, name, revision) is { Origins.IsEmpty: false } forgotten)
         {
             head = head with { Forgotten = new SharedRecord(default, RowVersions.Of(forgotten, [])).ToArray() };
@@ -201,10 +233,24 @@ var scanned = 0;
             if (after.Length > 1)
             {
                 // The position does not contain the table's name, so it can't lead into another table.
-                keys = keys with { Start = (byte[])[.. stage == Stage.Rows ? [] : SharedRows.KeyOf(name, []), .. after.AsSpan(1), 0] };
+                keys = keys with
+                {
+                    Start = (byte[])[.. stage == Stage.Rows ? [] : SharedRows.KeyOf(name, []), .. after.AsSpan(1), 0],
+                };
             }
 
-            foreach (var row in _rows.Range(stage switch { Stage.Rows => name, Stage.Removed => SystemTables.Versions, _ => SystemTables.Conflicts }, keys, revision))
+            foreach (
+                var row in _rows.Range(
+                    stage switch
+                    {
+                        Stage.Rows => name,
+                        Stage.Removed => SystemTables.Versions,
+                        _ => SystemTables.Conflicts,
+                    },
+                    keys,
+                    revision
+                )
+            )
             {
                 Copy(table, stage, row, revision);
                 _read += stage == Stage.Removed ? row.Value.Length : 0;
@@ -214,7 +260,8 @@ var scanned = 0;
                         head with
                         {
                             After = [(byte)stage, .. row.Key.Span[(stage == Stage.Rows ? 0 : name.Length + 1)..]],
-                        });
+                        }
+                    );
                 }
             }
         }
@@ -280,22 +327,30 @@ var scanned = 0;
             AddChange(iterator);
         }
 
-        return at with { Position = iterator.Position };
+        return at with
+        {
+            Position = iterator.Position,
+        };
     }
 
     private void AddChange(IChangeIterator iterator)
     {
         var isRecord = iterator.Table.SequenceEqual("$versions"u8);
-        if (!(isRecord || iterator.Table.SequenceEqual("$conflicts"u8)) || iterator.Kind is ChangeOperation.Delete or ChangeOperation.Clear)
+        if (
+            !(isRecord || iterator.Table.SequenceEqual("$conflicts"u8))
+            || iterator.Kind is ChangeOperation.Delete or ChangeOperation.Clear
+        )
         {
             return;
         }
 
         var end = iterator.Key.IndexOf((byte)0);
-        if (end == iterator.Key.Length - 1
+        if (
+            end == iterator.Key.Length - 1
             || !_tables.TryGetValue(Encoding.UTF8.GetString(iterator.Key[..end]), out var table)
             || iterator.Revision <= table.Definition.Sharing.Since
-            || iterator.ReadAfter() is not { } written)
+            || iterator.ReadAfter() is not { } written
+        )
         {
             return;
         }
@@ -321,14 +376,21 @@ var scanned = 0;
     }
 
     private static bool DropsLost(IChangeIterator iterator) =>
-        iterator.Kind == ChangeOperation.Delete && iterator.Table.SequenceEqual("$conflicts"u8) && SharedRows.IsLost(iterator.Key);
+        iterator.Kind == ChangeOperation.Delete
+        && iterator.Table.SequenceEqual("$conflicts"u8)
+        && SharedRows.IsLost(iterator.Key);
 
     private void AddIfReplaced(IChangeIterator iterator)
     {
-        if (DropsLost(iterator)
-            && _tables.TryGetValue(Encoding.UTF8.GetString(iterator.Key[..iterator.Key.IndexOf((byte)0)]), out var table)
+        if (
+            DropsLost(iterator)
+            && _tables.TryGetValue(
+                Encoding.UTF8.GetString(iterator.Key[..iterator.Key.IndexOf((byte)0)]),
+                out var table
+            )
             && iterator.ReadBefore() is { } dropped
-            && ConflictRecord.Read(dropped.Value) is var lost)
+            && ConflictRecord.Read(dropped.Value) is var lost
+        )
         {
             AddReplaced(table, lost.Key, lost.Versions.Newest!.Stamp);
         }
@@ -346,22 +408,30 @@ var scanned = 0;
     /// </summary>
     private SharedRecord WithLease(SharedRecord record, Row? row, long revision)
     {
-        if (row is not { Lease: > 0 } || _head.Site.Format < PageFormats.Second
+        if (
+            row is not { Lease: > 0 }
+            || _head.Site.Format < PageFormats.Second
             || !record.Expiries.OfRow(record.Versions).IsNever
-            || _rows.Get(SystemTables.Leases, LeaseRecord.KeyOf(row.Lease), revision) is not { } lease)
+            || _rows.Get(SystemTables.Leases, LeaseRecord.KeyOf(row.Lease), revision) is not { } lease
+        )
         {
             return record;
         }
 
         var found = LeaseRecord.Read(lease.Value.Span);
         var expiries = record.Expiries.With(
-            record.Versions.Newest!.Stamp, ExpiryLeases.ExpiryOf(row.Lease, found, _head.Clock));
+            record.Versions.Newest!.Stamp,
+            ExpiryLeases.ExpiryOf(row.Lease, found, _head.Clock)
+        );
         if (_head.Site.Format >= PageFormats.Third)
         {
             expiries = expiries.WithRow(record.Versions, ExpiryLeases.OfClientLease(_head.Site.Name, row.Lease, found));
         }
 
-        return record with { Expiries = expiries };
+        return record with
+        {
+            Expiries = expiries,
+        };
     }
 
     private SitePage PageOf(PageHead head) => new(head, _changes.WrittenMemory) { Format = NeedsFormat };

@@ -24,7 +24,8 @@ internal sealed record SiteRow(
     ulong Id = 0,
     ulong Lineage = 0,
     long Confirmed = 0,
-    byte Format = PageFormats.First)
+    byte Format = PageFormats.First
+)
 {
     private const int MaximumFormerIds = 16;
 
@@ -79,10 +80,15 @@ internal sealed record SiteRow(
 
     /// <summary>Reads all sites.</summary>
     /// <returns>This cluster's identity, null while it has none; and the other sites.</returns>
-    public static (OwnSite? Own, ImmutableArray<SiteRow> Others) ReadAll(IRowReader rows) => (
-        OwnSite.Read(rows),
-        [.. rows.Range(SystemTables.Sites, KeyRange.All, rows.Position.Revision).Where(
-            static row => row.Key.Span[0] != '$').Select(row => Of(rows, row))]);
+    public static (OwnSite? Own, ImmutableArray<SiteRow> Others) ReadAll(IRowReader rows) =>
+        (
+            OwnSite.Read(rows),
+            [
+                .. rows.Range(SystemTables.Sites, KeyRange.All, rows.Position.Revision)
+                    .Where(static row => row.Key.Span[0] != '$')
+                    .Select(row => Of(rows, row)),
+            ]
+        );
 
     /// <summary>Reads one; null when there is none.</summary>
     public static SiteRow? Read(IRowReader rows, string name) =>
@@ -94,16 +100,29 @@ internal sealed record SiteRow(
     public bool HasRetired(ulong id) => id != Id && FormerIds?.Contains(id) == true;
 
     /// <summary>Returns a copy with the site's current id, and remembers the former one.</summary>
-    public SiteRow WithId(ulong id) => Id == 0 || Id == id
-        ? this with { Id = id }
-        : this with { Id = id, FormerIds = [.. (FormerIds ?? []).Append(Id).TakeLast(MaximumFormerIds)] };
+    public SiteRow WithId(ulong id) =>
+        Id == 0 || Id == id
+            ? this with
+            {
+                Id = id,
+            }
+            : this with
+            {
+                Id = id,
+                FormerIds = [.. (FormerIds ?? []).Append(Id).TakeLast(MaximumFormerIds)],
+            };
 
     /// <summary>Writes its row. A separately stored list stays as it is.</summary>
-    public Operation ToPut() => new Operation.Put(
-        SystemTables.Sites,
-        Encoding.UTF8.GetBytes(Name),
-        JsonSerializer.SerializeToUtf8Bytes(IsCopiedApart ? this with { Copied = [] } : this, SiteJson.Default.SiteRow),
-        SystemTables.ContentType);
+    public Operation ToPut() =>
+        new Operation.Put(
+            SystemTables.Sites,
+            Encoding.UTF8.GetBytes(Name),
+            JsonSerializer.SerializeToUtf8Bytes(
+                IsCopiedApart ? this with { Copied = [] } : this,
+                SiteJson.Default.SiteRow
+            ),
+            SystemTables.ContentType
+        );
 
     /// <summary>Writes its row, and the separate list if that has changed.</summary>
     /// <returns>The site as it is stored then, and the writes.</returns>
@@ -115,15 +134,27 @@ internal sealed record SiteRow(
         }
 
         var site = this with { IsCopiedApart = true, Stored = Copied };
-var list = JsonSerializer.SerializeToUtf8Bytes(Copied, SiteJson.Default.CopiedTables);
-        return (site,
-            [site.ToPut(), new Operation.Put(SystemTables.Sites, KeyOfLeaderlessRow(Name), list, SystemTables.ContentType)]);
+        var list = JsonSerializer.SerializeToUtf8Bytes(Copied, SiteJson.Default.CopiedTables);
+        return (
+            site,
+            [
+                site.ToPut(),
+                new Operation.Put(SystemTables.Sites, KeyOfLeaderlessRow(Name), list, SystemTables.ContentType),
+            ]
+        );
     }
 
     /// <summary>
     /// The condition that neither another leader nor an operator has written the row since it was read.
     /// </summary>
-    public Condition Unchanged() => Condition.OnNumber(SystemTables.Sites, Encoding.UTF8.GetBytes(Name), ConditionSubject.Revision, Comparison.Equal, Revision);
+    public Condition Unchanged() =>
+        Condition.OnNumber(
+            SystemTables.Sites,
+            Encoding.UTF8.GetBytes(Name),
+            ConditionSubject.Revision,
+            Comparison.Equal,
+            Revision
+        );
 
     private static SiteRow Of(IRowReader rows, Row row)
     {
@@ -132,8 +163,10 @@ var list = JsonSerializer.SerializeToUtf8Bytes(Copied, SiteJson.Default.CopiedTa
             Name = Encoding.UTF8.GetString(row.Key.Span),
             Revision = row.Revision,
         };
-        if (!site.IsCopiedApart
-            || rows.Get(SystemTables.Sites, KeyOfLeaderlessRow(site.Name), rows.Position.Revision) is not { } list)
+        if (
+            !site.IsCopiedApart
+            || rows.Get(SystemTables.Sites, KeyOfLeaderlessRow(site.Name), rows.Position.Revision) is not { } list
+        )
         {
             return site;
         }
@@ -156,8 +189,11 @@ var list = JsonSerializer.SerializeToUtf8Bytes(Copied, SiteJson.Default.CopiedTa
 /// The value of <paramref name="Here"/> when the site stopped advertising the table without a reason; otherwise 0.
 /// </param>
 internal sealed record CopiedTable(
-    string Table, ulong Here, ulong There,
-    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] ulong Silent = 0);
+    string Table,
+    ulong Here,
+    ulong There,
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)] ulong Silent = 0
+);
 
 /// <summary>This cluster's identity as a site, stored in the row <c>$own</c> of <c>$sites</c>.</summary>
 /// <param name="Name">Its name.</param>
@@ -175,7 +211,8 @@ internal sealed record OwnSite(
     ulong Id,
     ulong Lineage = 0,
     ulong Cluster = 0,
-    byte Format = PageFormats.First)
+    byte Format = PageFormats.First
+)
 {
     /// <summary>The version of the rules by which its entries are applied; null for the first.</summary>
     /// <remarks>From 2 on expiry belongs to versions, and from 3 on a client's lease does too.</remarks>
@@ -194,7 +231,9 @@ internal sealed record OwnSite(
 
     /// <summary>Reads it; null while this cluster has no name.</summary>
     public static OwnSite? Read(IRowReader rows) =>
-        rows.Get(SystemTables.Sites, Key, rows.Position.Revision) is { } row ? JsonSerializer.Deserialize(row.Value.Span, SiteJson.Default.OwnSite) : null;
+        rows.Get(SystemTables.Sites, Key, rows.Position.Revision) is { } row
+            ? JsonSerializer.Deserialize(row.Value.Span, SiteJson.Default.OwnSite)
+            : null;
 
     /// <summary>
     /// The identity that a cluster should have under a name: the current one, unless it is new, renamed or restored.
@@ -218,11 +257,21 @@ internal sealed record OwnSite(
     {
         var revision = rows.Get(SystemTables.Sites, Key, rows.Position.Revision)?.Revision ?? 0;
         var unchanged = Condition.OnNumber(
-            SystemTables.Sites, Key.ToArray(), ConditionSubject.Revision, Comparison.Equal, revision);
+            SystemTables.Sites,
+            Key.ToArray(),
+            ConditionSubject.Revision,
+            Comparison.Equal,
+            revision
+        );
         return new Transaction([], [unchanged], [ToPut()], []);
     }
 
     /// <summary>Writes its row.</summary>
     public Operation ToPut() =>
-        new Operation.Put(SystemTables.Sites, Key.ToArray(), JsonSerializer.SerializeToUtf8Bytes(this, SiteJson.Default.OwnSite), SystemTables.ContentType);
+        new Operation.Put(
+            SystemTables.Sites,
+            Key.ToArray(),
+            JsonSerializer.SerializeToUtf8Bytes(this, SiteJson.Default.OwnSite),
+            SystemTables.ContentType
+        );
 }

@@ -15,7 +15,12 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <param name="Tables">The tables that are shared with it.</param>
 /// <param name="Rejected">Those of them that it does not share.</param>
 internal sealed record SiteStatus(
-    SiteRow Row, LinkState Link, SiteBacklog Backlog, IReadOnlyList<string> Tables, IReadOnlyList<string> Rejected);
+    SiteRow Row,
+    LinkState Link,
+    SiteBacklog Backlog,
+    IReadOnlyList<string> Tables,
+    IReadOnlyList<string> Rejected
+);
 
 /// <summary>
 /// The service behind shared tables. On the leader it maintains this site's identity, runs a <see cref="SiteLink"/> to
@@ -32,7 +37,9 @@ internal sealed class SiteService : IAsyncDisposable
     private readonly CancellationTokenSource _stop = new();
     private readonly SemaphoreSlim _wake = new(0);
     private readonly TaskCompletionSource _named = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly ConcurrentDictionary<string, (SiteLink Link, CancellationTokenSource Stop, Task Run)> _links = new(StringComparer.Ordinal);
+    private readonly ConcurrentDictionary<string, (SiteLink Link, CancellationTokenSource Stop, Task Run)> _links = new(
+        StringComparer.Ordinal
+    );
     private readonly ConcurrentDictionary<string, long> _requestedRounds = new(StringComparer.Ordinal);
     private readonly HomeManager _homes;
     private readonly SpareOrigin _origin;
@@ -88,7 +95,8 @@ internal sealed class SiteService : IAsyncDisposable
         if (!IsNamed)
         {
             Wake();
-            await Task.WhenAll(_named.Task, _origin.Decided).WaitAsync(cancellation)
+            await Task.WhenAll(_named.Task, _origin.Decided)
+                .WaitAsync(cancellation)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
@@ -124,19 +132,27 @@ internal sealed class SiteService : IAsyncDisposable
     public List<SiteStatus> GetStatuses(IRowReader rows)
     {
         var sites = SiteRow.ReadAll(rows).Others;
-var found = new List<SiteStatus>();
+        var found = new List<SiteStatus>();
         var tables = sites.IsEmpty ? [] : SitePageBuilder.SharedTables(rows, _local.Definitions).ToList();
         foreach (var site in sites)
         {
             var state = _links.TryGetValue(site.Name, out var link)
                 ? link.Link.State
-                : new LinkState(new LinkException(LinkReason.Starting, "it was not contacted yet"), _local.Time.GetTimestamp());
+                : new LinkState(
+                    new LinkException(LinkReason.Starting, "it was not contacted yet"),
+                    _local.Time.GetTimestamp()
+                );
             var shared = tables.FindAll(table => table.Definition.Sites.Contains(site.Name));
             var withRound = site with { Round = Math.Max(site.Round, _requestedRounds.GetValueOrDefault(site.Name)) };
             found.Add(
                 new SiteStatus(
-                    withRound, state, SiteBacklog.Of(rows, shared, state.Confirmed ?? site.Confirmed, _local.Now),
-                    shared.ConvertAll(static table => table.Name), state.FindRejected(shared)));
+                    withRound,
+                    state,
+                    SiteBacklog.Of(rows, shared, state.Confirmed ?? site.Confirmed, _local.Now),
+                    shared.ConvertAll(static table => table.Name),
+                    state.FindRejected(shared)
+                )
+            );
         }
 
         return found;
@@ -154,20 +170,37 @@ var found = new List<SiteStatus>();
 
     private async Task LeadAsync(long term, CancellationToken leadershipEnded)
     {
-        var lost = new LostVersionRetention(_local.Consensus, _local.Store, _local.Time) { IsDiskLow = _local.IsDiskLow };
+        var lost = new LostVersionRetention(_local.Consensus, _local.Store, _local.Time)
+        {
+            IsDiskLow = _local.IsDiskLow,
+        };
         var tombstones = new SharedTombstones(_local, CaughtUpHeadOf);
         var orphans = new OrphanedRows(_local, _log);
         Volatile.Write(ref _leaderSince, _local.Store.Applied.Revision);
         // That is hourly with the default of a week.
         var sweep = TimeSpan.FromSeconds(Math.Clamp(_options.SiteBacklog.TotalSeconds / (7 * 24), 1, 3600));
         await Task.WhenAll(
-            RepeatAsync(() => WaitForWakeAsync(leadershipEnded), () => ReconcileAsync(leadershipEnded), leadershipEnded),
-            RepeatAsync(() => Task.Delay(_pollInterval, _local.Time, leadershipEnded), () => lost.RunAsync(leadershipEnded).AsTask(), leadershipEnded),
-            RepeatAsync(() => Task.Delay(_pollInterval, _local.Time, leadershipEnded), () => orphans.SweepAsync(leadershipEnded), leadershipEnded),
+            RepeatAsync(
+                () => WaitForWakeAsync(leadershipEnded),
+                () => ReconcileAsync(leadershipEnded),
+                leadershipEnded
+            ),
+            RepeatAsync(
+                () => Task.Delay(_pollInterval, _local.Time, leadershipEnded),
+                () => lost.RunAsync(leadershipEnded).AsTask(),
+                leadershipEnded
+            ),
+            RepeatAsync(
+                () => Task.Delay(_pollInterval, _local.Time, leadershipEnded),
+                () => orphans.SweepAsync(leadershipEnded),
+                leadershipEnded
+            ),
             RepeatAsync(
                 () => Task.Delay(sweep, _local.Time, leadershipEnded),
                 () => _links.IsEmpty ? Task.CompletedTask : tombstones.SweepAsync(leadershipEnded),
-                leadershipEnded));
+                leadershipEnded
+            )
+        );
         await StopLinksAsync(_links.Keys);
     }
 
@@ -179,7 +212,12 @@ var found = new List<SiteStatus>();
     }
 
     private Task RepeatAsync(Func<Task> pause, Func<Task> act, CancellationToken leadershipEnded) =>
-        BackgroundTasks.RunAsync("site upkeep", OnFailure.Restart, _ => LoopAsync(pause, act, leadershipEnded), leadershipEnded);
+        BackgroundTasks.RunAsync(
+            "site upkeep",
+            OnFailure.Restart,
+            _ => LoopAsync(pause, act, leadershipEnded),
+            leadershipEnded
+        );
 
     private async Task LoopAsync(Func<Task> pause, Func<Task> act, CancellationToken leadershipEnded)
     {
@@ -227,12 +265,17 @@ var found = new List<SiteStatus>();
             {
                 // That is every six hours with the default of a week.
                 ComparisonPeriod = TimeSpan.FromSeconds(
-                    Math.Clamp(_options.SiteBacklog.TotalSeconds / (7 * 4), 10, 6 * 3600)),
+                    Math.Clamp(_options.SiteBacklog.TotalSeconds / (7 * 4), 10, 6 * 3600)
+                ),
                 RequestedRound = () => _requestedRounds.GetValueOrDefault(site),
             };
             var stop = CancellationTokenSource.CreateLinkedTokenSource(leadershipEnded);
             var running = BackgroundTasks.RunAsync(
-                "site link", OnFailure.Restart, token => Task.Run(() => link.RunAsync(token), token), stop.Token);
+                "site link",
+                OnFailure.Restart,
+                token => Task.Run(() => link.RunAsync(token), token),
+                stop.Token
+            );
             _links[site] = (link, stop, running);
         }
 
@@ -244,7 +287,9 @@ var found = new List<SiteStatus>();
     private PageHead? CaughtUpHeadOf(string site) => LinkOf(site)?.CaughtUpHead;
 
     private ImmutableArray<ToldTable>? AdvertisedBy(string site) =>
-        _links.TryGetValue(site, out var link) && link.Link.State is { LastResponseAt: not null } state ? state.AdvertisedTables : null;
+        _links.TryGetValue(site, out var link) && link.Link.State is { LastResponseAt: not null } state
+            ? state.AdvertisedTables
+            : null;
 
     private async Task NameAsync(CancellationToken leadershipEnded)
     {
@@ -276,8 +321,9 @@ var found = new List<SiteStatus>();
 
         // A restored cluster may be a copy for a test, which must not touch the live sites.
         var naming = WithFormat(OwnSite.For(name, _options.ClusterId, self)).ToReplace(rows);
-        var suspensions = SiteRow.ReadAll(rows).Others
-            .Where(_ => self is not null)
+        var suspensions = SiteRow
+            .ReadAll(rows)
+            .Others.Where(_ => self is not null)
             .Select(static site => (site with { IsSuspended = true }).ToPut());
         return naming with { Then = [.. naming.Then, .. suspensions] };
     }

@@ -17,7 +17,8 @@ internal sealed class SiteTokens(string? file)
     {
         try
         {
-            var line = TokenLines.Of(file is null ? "" : TextFile.Read(file))
+            var line = TokenLines
+                .Of(file is null ? "" : TextFile.Read(file))
                 .Select(static line => line.Text.Split(_separators, 2))
                 .LastOrDefault(parts => parts[0] == site);
             var token = line?.ElementAtOrDefault(1)?.TrimStart(_separators).Trim().Trim('"', '\'');

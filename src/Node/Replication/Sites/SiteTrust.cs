@@ -18,13 +18,18 @@ internal sealed class SiteTrust(string? siteAuthorities, string? clusterAuthorit
     /// <summary>Validates a certificate. The files are read for each connection, so they may change.</summary>
     /// <exception cref="LinkException">It is not accepted. Returning false would hide the cause.</exception>
     public bool Accept(object connection, X509Certificate? certificate, X509Chain? sent, SslPolicyErrors errors) =>
-        FindProblem(((SslStream)connection).TargetHostName, certificate as X509Certificate2, sent, errors) is { } problem ? throw new LinkException(LinkReason.Tls, problem) : certificate is not null;
+        FindProblem(((SslStream)connection).TargetHostName, certificate as X509Certificate2, sent, errors)
+            is { } problem
+            ? throw new LinkException(LinkReason.Tls, problem)
+            : certificate is not null;
 
     private string? FindProblem(string host, X509Certificate2? certificate, X509Chain? sent, SslPolicyErrors errors)
     {
         if (certificate is null || errors.HasFlag(SslPolicyErrors.RemoteCertificateNameMismatch))
         {
-            return certificate is null ? "it shows no certificate" : $"its certificate names {string.Join(", ", NodeCertificates.NamesOf(certificate))}, and not {host}";
+            return certificate is null
+                ? "it shows no certificate"
+                : $"its certificate names {string.Join(", ", NodeCertificates.NamesOf(certificate))}, and not {host}";
         }
 
         if (siteAuthorities is null && errors == SslPolicyErrors.None)
@@ -34,8 +39,17 @@ internal sealed class SiteTrust(string? siteAuthorities, string? clusterAuthorit
 
         try
         {
-            var authorities = (siteAuthorities ?? clusterAuthorities) is { } file ? CertificateSet.Certificates(file, PemFile.Read(TextFile.ReadBytes(file))) : [];
-            return CertificateSet.StatusOf(certificate, authorities, [.. sent?.ChainPolicy.ExtraStore ?? []], _serverAuthentication) is [var first, ..]
+            var authorities = (siteAuthorities ?? clusterAuthorities) is { } file
+                ? CertificateSet.Certificates(file, PemFile.Read(TextFile.ReadBytes(file)))
+                : [];
+            return
+                CertificateSet.StatusOf(
+                    certificate,
+                    authorities,
+                    [.. sent?.ChainPolicy.ExtraStore ?? []],
+                    _serverAuthentication
+                )
+                    is [var first, ..]
                 ? $"its certificate, issued by {certificate.Issuer}, is not trusted ({first.StatusInformation.Trim()}): --site-ca names the file with the CAs of other sites"
                 : null;
         }

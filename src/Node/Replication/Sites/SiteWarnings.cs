@@ -19,7 +19,11 @@ internal sealed record SiteWarning(string Kind, string Site, string Text);
 /// <param name="period">How long it warns of a past event that is not dismissed.</param>
 /// <param name="log">Where a new risk is logged.</param>
 internal sealed partial class SiteWarnings(
-    LocalSite local, Func<string, LinkState?> linkOf, TimeSpan period, ILogger log)
+    LocalSite local,
+    Func<string, LinkState?> linkOf,
+    TimeSpan period,
+    ILogger log
+)
 {
     private const string OldVersion = "old-version";
     private const string HistoryAhead = "history-ahead";
@@ -89,7 +93,8 @@ internal sealed partial class SiteWarnings(
                 OldVersion,
                 site,
                 $"the site {site} is below state version 6, so deleted rows can return and writes can be lost if it is "
-                + "rolled back, restored or shares a table again. Upgrade it, and run 'raftctl upgrade finish' there");
+                    + "rolled back, restored or shares a table again. Upgrade it, and run 'raftctl upgrade finish' there"
+            );
         }
 
         if (historyAhead > IncomingChanges.MaxClockLead)
@@ -98,29 +103,35 @@ internal sealed partial class SiteWarnings(
                 HistoryAhead,
                 site,
                 $"the history of the site {site} is {(long)historyAhead.TotalSeconds} s ahead of its clock, so for as "
-                + "long its writes win all conflicts. 'raftctl conflict list' shows the versions that lost");
+                    + "long its writes win all conflicts. 'raftctl conflict list' shows the versions that lost"
+            );
         }
     }
 
-    private static SiteWarning OfRollback(string self, string time) => new(
-        RolledBack,
-        self,
-        $"the site {self} was rolled back, and noticed that at {time}. Its writes that had reached no other site are lost. "
-        + "If its processes were rolled back too, or it is below state version 6, its new writes may have replaced lost "
-        + "ones without a conflict: the other sites' history has the earlier values. To dismiss this, run "
-        + $"'raftctl site name {self}'");
+    private static SiteWarning OfRollback(string self, string time) =>
+        new(
+            RolledBack,
+            self,
+            $"the site {self} was rolled back, and noticed that at {time}. Its writes that had reached no other site are lost. "
+                + "If its processes were rolled back too, or it is below state version 6, its new writes may have replaced lost "
+                + "ones without a conflict: the other sites' history has the earlier values. To dismiss this, run "
+                + $"'raftctl site name {self}'"
+        );
 
-    private static SiteWarning OfGap(string self, string site, string time) => new(
-        Gap,
-        site,
-        $"the site {site} had dropped changes that were missing here at {time}. If a row with a ttl was changed and "
-        + "expired there while this site kept it alive, that change is lost, and the row may be gone. To dismiss "
-        + $"this, run 'raftctl site name {self}'");
+    private static SiteWarning OfGap(string self, string site, string time) =>
+        new(
+            Gap,
+            site,
+            $"the site {site} had dropped changes that were missing here at {time}. If a row with a ttl was changed and "
+                + "expired there while this site kept it alive, that change is lost, and the row may be gone. To dismiss "
+                + $"this, run 'raftctl site name {self}'"
+        );
 
     /// <summary>The time of an event as text; null for none, or when it is long past.</summary>
-    private string? FormatIfRecent(long? time) => time is { } at && TimeSpan.FromMicroseconds(local.Now - at) < period
-        ? UnixTime.FromMicroseconds(at).ToString("u", CultureInfo.InvariantCulture)
-        : null;
+    private string? FormatIfRecent(long? time) =>
+        time is { } at && TimeSpan.FromMicroseconds(local.Now - at) < period
+            ? UnixTime.FromMicroseconds(at).ToString("u", CultureInfo.InvariantCulture)
+            : null;
 
     [LoggerMessage(2324, LogLevel.Warning, "{Warning}")]
     private static partial void LogWarning(ILogger log, string warning);

@@ -64,15 +64,19 @@ internal sealed class SpareOrigin(LocalSite local)
     }
 
     /// <summary>Returns to the usual origin once no other site has a write that this one has lost.</summary>
-    /// <param name="caughtUpHead">The last head from a site up to which all its changes have arrived; null for none.</param>
+    /// <param name="caughtUpHead">
+    /// The last head from a site up to which all its changes have arrived; null for none.
+    /// </param>
     /// <param name="stop">Cancels the wait.</param>
     public async Task ReleaseAsync(Func<string, PageHead?> caughtUpHead, CancellationToken stop)
     {
         Transaction release;
         using (var rows = local.Store.Read())
         {
-            if (OwnSite.Read(rows) is not { Origin: not null } self
-                || SiteRow.ReadAll(rows).Others.Any(site => caughtUpHead(site.Name) is null))
+            if (
+                OwnSite.Read(rows) is not { Origin: not null } self
+                || SiteRow.ReadAll(rows).Others.Any(site => caughtUpHead(site.Name) is null)
+            )
             {
                 return;
             }
@@ -96,13 +100,12 @@ internal sealed class SpareOrigin(LocalSite local)
         do
         {
             spare = self.Id ^ (uint)RandomNumbers.Next(1, MaximumSpares + 1);
-        }
-        while (spare == self.Origin);
+        } while (spare == self.Origin);
         Invariant.Holds(spare != self.Id && spare >> 32 == self.Id >> 32, "a spare origin is another one of this site");
         return (self with { Origin = spare }).ToReplace(rows);
     }
 
     /// <summary>Whether another leader has written since this node started, and so has already decided.</summary>
-    private bool HasClusterContinued(IRowReader rows) => rows.Position.Revision > _startRevision
-        && HistoryMark.Of(rows, rows.Position.Revision)?.Time > _startTime;
+    private bool HasClusterContinued(IRowReader rows) =>
+        rows.Position.Revision > _startRevision && HistoryMark.Of(rows, rows.Position.Revision)?.Time > _startTime;
 }

@@ -23,7 +23,8 @@ internal readonly record struct StagedParts(int Count, long Weight)
         new Operation.DeleteRange(SystemTables.Staged, PrefixOf(site), KeyRange.Prefix(PrefixOf(site)).End);
 
     /// <summary>Whether a link has staged chunks.</summary>
-    public static bool AreIn(IRowReader rows, string site) => rows.SizeOf(SystemTables.Staged).Rows > 0
+    public static bool AreIn(IRowReader rows, string site) =>
+        rows.SizeOf(SystemTables.Staged).Rows > 0
         && rows.Range(SystemTables.Staged, KeyRange.Prefix(PrefixOf(site)), rows.Position.Revision).Any();
 
     /// <summary>

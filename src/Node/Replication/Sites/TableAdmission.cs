@@ -111,5 +111,10 @@ internal sealed class TableAdmission(LocalSite local)
 /// <param name="Here">The lineage here.</param>
 /// <param name="There">The lineage there.</param>
 internal sealed record TableMeeting(
-    string RemoteSite, ToldTable Advertised, TableDefinition? Mine, TableDefinition Theirs,
-    TableLineage Here, TableLineage There);
+    string RemoteSite,
+    ToldTable Advertised,
+    TableDefinition? Mine,
+    TableDefinition Theirs,
+    TableLineage Here,
+    TableLineage There
+);

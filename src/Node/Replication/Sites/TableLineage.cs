@@ -23,7 +23,11 @@ namespace RaftCluster.Node.Replication.Sites;
 /// The base origins that were merged into this site's earlier sharings of that name, each with the last edition.
 /// </param>
 internal sealed record TableLineage(
-    ulong Base, long Edition, ImmutableArray<ulong> Merged, ImmutableArray<OtherSharing> Left)
+    ulong Base,
+    long Edition,
+    ImmutableArray<ulong> Merged,
+    ImmutableArray<OtherSharing> Left
+)
 {
     /// <summary>Keeps the row short, whatever another site sends. One base origin in common is enough.</summary>
     private const int MaxOrigins = 1000;
@@ -53,8 +57,11 @@ internal sealed record TableLineage(
             return table => Read(rows, table).Text;
         }
 
-        var texts = rows.Range(SystemTables.Lineages, KeyRange.All, rows.Position.Revision).ToDictionary(
-            static row => Encoding.UTF8.GetString(row.Key.Span), static row => Encoding.UTF8.GetString(row.Value.Span));
+        var texts = rows.Range(SystemTables.Lineages, KeyRange.All, rows.Position.Revision)
+            .ToDictionary(
+                static row => Encoding.UTF8.GetString(row.Key.Span),
+                static row => Encoding.UTF8.GetString(row.Value.Span)
+            );
         return table => texts.GetValueOrDefault(table);
     }
 
@@ -78,8 +85,7 @@ internal sealed record TableLineage(
     public bool IsSameTable(TableLineage other) => Members().Intersect(other.Members()).Any();
 
     /// <summary>Whether an earlier sharing of this site had merged with the other's table.</summary>
-    public bool WasPartOf(TableLineage other) =>
-        Left.Select(static left => left.Base).Intersect(other.Members()).Any();
+    public bool WasPartOf(TableLineage other) => Left.Select(static left => left.Base).Intersect(other.Members()).Any();
 
     /// <summary>Whether this site has left the other's table, and was not added again.</summary>
     /// <param name="other">The table at the other site.</param>
@@ -87,9 +93,10 @@ internal sealed record TableLineage(
     public bool HasLeft(TableLineage other, ulong follows)
     {
         var members = other.Members().ToHashSet();
-var followsEarlierSharing = follows != 0 && follows != Base;
-        return Left.Any(
-            left => members.Contains(left.Base) && (followsEarlierSharing || other.Edition < left.Edition + EditionsToReturn));
+        var followsEarlierSharing = follows != 0 && follows != Base;
+        return Left.Any(left =>
+            members.Contains(left.Base) && (followsEarlierSharing || other.Edition < left.Edition + EditionsToReturn)
+        );
     }
 
     /// <summary>Whether the other has a new sharing of a site whose earlier one has merged here.</summary>
@@ -98,7 +105,11 @@ var followsEarlierSharing = follows != 0 && follows != Base;
 
     /// <summary>The lineage after merging with the other's table.</summary>
     public TableLineage With(TableLineage other) =>
-        this with { Merged = [.. Members().Union(other.Members()).Take(MaxOrigins)], MayJoin = false };
+        this with
+        {
+            Merged = [.. Members().Union(other.Members()).Take(MaxOrigins)],
+            MayJoin = false,
+        };
 
     /// <summary>The text of its row.</summary>
     public string ToText() => JsonSerializer.Serialize(this, SiteJson.Default.TableLineage);
@@ -111,7 +122,8 @@ var followsEarlierSharing = follows != 0 && follows != Base;
             [table],
             [Condition.OnNumber(SystemTables.Lineages, key, ConditionSubject.Revision, Comparison.Equal, revision)],
             [new Operation.Put(SystemTables.Lineages, key, Encoding.UTF8.GetBytes(ToText()), SystemTables.ContentType)],
-            []);
+            []
+        );
     }
 
     private IEnumerable<ulong> Members() => Merged.Append(Base);

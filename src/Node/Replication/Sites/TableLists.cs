@@ -22,24 +22,37 @@ internal sealed class TableLists
     public PageHead Shorten(string site, ulong known, PageHead head)
     {
         var last = Of(site);
-var without = head.Without ?? [];
+        var without = head.Without ?? [];
         var hasSameWithout = last is not null && last.Without.SequenceEqual(without);
-        var list = hasSameWithout && last!.Tables.SequenceEqual(head.Tables)
-            ? last
-            : _last[site] = new TableList(SiteIds.New(site), head.Tables, without);
+        var list =
+            hasSameWithout && last!.Tables.SequenceEqual(head.Tables)
+                ? last
+                : _last[site] = new TableList(SiteIds.New(site), head.Tables, without);
         if (last?.Id != known)
         {
             return head with { List = list.Id };
         }
 
-        return list.Id == known ? head with { List = list.Id, Tables = [], Gone = [], Without = null } : head with
-        {
-            List = list.Id,
-            Tables = [.. head.Tables.Except(last.Tables)],
-            Gone = [.. last.Tables.Select(static table => table.Name).Except(
-                head.Tables.Select(static table => table.Name))],
-            Without = hasSameWithout ? null : without,
-        };
+        return list.Id == known
+            ? head with
+            {
+                List = list.Id,
+                Tables = [],
+                Gone = [],
+                Without = null,
+            }
+            : head with
+            {
+                List = list.Id,
+                Tables = [.. head.Tables.Except(last.Tables)],
+                Gone =
+                [
+                    .. last
+                        .Tables.Select(static table => table.Name)
+                        .Except(head.Tables.Select(static table => table.Name)),
+                ],
+                Without = hasSameWithout ? null : without,
+            };
     }
 
     /// <summary>On the receiver: restores what a head leaves out.</summary>
@@ -51,16 +64,21 @@ var without = head.Without ?? [];
     {
         if (head.Gone is { } gone)
         {
-            var before = known
-                ?? throw new LinkException(LinkReason.Malformed, "it sends changes of a list of tables that it never sent");
-            var replaced = gone.Concat(head.Tables.Select(static table => table.Name)).ToHashSet(
-                StringComparer.Ordinal);
+            var before =
+                known
+                ?? throw new LinkException(
+                    LinkReason.Malformed,
+                    "it sends changes of a list of tables that it never sent"
+                );
+            var replaced = gone.Concat(head.Tables.Select(static table => table.Name))
+                .ToHashSet(StringComparer.Ordinal);
             var tables = before.Tables.Where(table => !replaced.Contains(table.Name)).Concat(head.Tables);
             head = head with
             {
-                Tables = replaced.Count == 0
-                    ? before.Tables
-                    : [.. tables.OrderBy(static table => table.Name, StringComparer.Ordinal)],
+                Tables =
+                    replaced.Count == 0
+                        ? before.Tables
+                        : [.. tables.OrderBy(static table => table.Name, StringComparer.Ordinal)],
                 Without = head.Without ?? before.Without,
                 Gone = null,
             };

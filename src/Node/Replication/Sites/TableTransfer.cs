@@ -17,15 +17,19 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <param name="copies">The tables.</param>
 /// <param name="links">How many links may copy them at once.</param>
 internal sealed class TableTransfer(
-    LocalSite local, ulong source, long revision, IReadOnlyList<CopiedTable> copies, int links)
+    LocalSite local,
+    ulong source,
+    long revision,
+    IReadOnlyList<CopiedTable> copies,
+    int links
+)
 {
     /// <summary>
     /// Differences beyond this size are applied in chunks, because one large revision delays all writes of the cluster.
     /// </summary>
     private const int MaxBufferedBytes = 32 << 20;
 
-    private readonly ChangeChunks _buffered =
-        new(Math.Min(MaxBufferedBytes, local.Transfers.Maximum / links));
+    private readonly ChangeChunks _buffered = new(Math.Min(MaxBufferedBytes, local.Transfers.Maximum / links));
 
     private readonly List<SiteChange> _forgotten = [];
     private HistoryMark? _mark;
@@ -43,12 +47,15 @@ internal sealed class TableTransfer(
     public bool IsRevisionGone { get; private set; }
 
     /// <summary>The query string for the page of a table after a position.</summary>
-    public static string QueryOf(string table, long revision, byte[] after) => string.Create(
-        CultureInfo.InvariantCulture,
-        $"copy={table}&at={revision}&after={Uri.EscapeDataString(Convert.ToBase64String(after))}");
+    public static string QueryOf(string table, long revision, byte[] after) =>
+        string.Create(
+            CultureInfo.InvariantCulture,
+            $"copy={table}&at={revision}&after={Uri.EscapeDataString(Convert.ToBase64String(after))}"
+        );
 
     /// <summary>Whether it copies these tables from this site.</summary>
-    public bool IsOf(SiteRow site, IEnumerable<LinkedTable> tables) => site.Id == source && tables.Select(static table => table.Copy).SequenceEqual(copies);
+    public bool IsOf(SiteRow site, IEnumerable<LinkedTable> tables) =>
+        site.Id == source && tables.Select(static table => table.Copy).SequenceEqual(copies);
 
     /// <summary>
     /// Copies the remaining pages, and records the tables as copied in the site's row. It ends early if the other site
@@ -58,7 +65,12 @@ internal sealed class TableTransfer(
     /// <param name="tables">The tables as they are defined now.</param>
     /// <param name="fetch">Requests a page from the site.</param>
     /// <param name="stop">Cancels the copy.</param>
-    public async Task RunAsync(SiteRow site, IReadOnlyList<LinkedTable> tables, Func<string, Task<SitePage>> fetch, CancellationToken stop)
+    public async Task RunAsync(
+        SiteRow site,
+        IReadOnlyList<LinkedTable> tables,
+        Func<string, Task<SitePage>> fetch,
+        CancellationToken stop
+    )
     {
         var here = tables.Select(static table => table.Local).ToList();
         using (var rows = local.Store.Read())

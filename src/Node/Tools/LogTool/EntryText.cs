@@ -37,9 +37,7 @@ internal static class EntryText
     public static void Write(Utf8JsonWriter json, ReadOnlySpan<byte> entry)
     {
         var check = EntryCodec.ReadTransactions(entry);
-        while (check.Next(out _))
-        {
-        }
+        while (check.Next(out _)) { }
 
         var reader = EntryCodec.ReadTransactions(entry);
         json.WriteString("requestId", reader.Header.RequestId.ToString());
@@ -63,8 +61,11 @@ internal static class EntryText
         if (transaction.Clearing is { } clearing)
         {
             var start = BytesText.Format(clearing.Range.Start.Span);
-var end = BytesText.Format(clearing.Range.End.Span);
-            text.Append(CultureInfo.InvariantCulture, $"clear {BytesText.Format(clearing.Table)} [{start}, {end}) with ");
+            var end = BytesText.Format(clearing.Range.End.Span);
+            text.Append(
+                CultureInfo.InvariantCulture,
+                $"clear {BytesText.Format(clearing.Table)} [{start}, {end}) with "
+            );
             TransactionText.Append(text, clearing.First);
             return;
         }
@@ -79,10 +80,15 @@ var end = BytesText.Format(clearing.Range.End.Span);
         switch (transaction.Kind)
         {
             case CommandKind.DeleteRange:
-                text.Append('[').Append(BytesText.Format(transaction.Start)).Append(", ").Append(BytesText.Format(transaction.End)).Append(')');
+                text.Append('[')
+                    .Append(BytesText.Format(transaction.Start))
+                    .Append(", ")
+                    .Append(BytesText.Format(transaction.End))
+                    .Append(')');
                 break;
             case CommandKind.Put:
-                text.Append(BytesText.Format(transaction.Key)).Append(CultureInfo.InvariantCulture, $" ({transaction.Value.Length} bytes)");
+                text.Append(BytesText.Format(transaction.Key))
+                    .Append(CultureInfo.InvariantCulture, $" ({transaction.Value.Length} bytes)");
                 break;
             default:
                 text.Append(BytesText.Format(transaction.Key));
@@ -92,7 +98,9 @@ var end = BytesText.Format(clearing.Range.End.Span);
         var when = transaction.When.ToPrecondition();
         if (when.Kind != PreconditionKind.None)
         {
-            text.Append(" if ").Append(Name(when.Kind)).Append(when.Revisions.IsEmpty ? "" : $" {string.Join(' ', when.Revisions)}");
+            text.Append(" if ")
+                .Append(Name(when.Kind))
+                .Append(when.Revisions.IsEmpty ? "" : $" {string.Join(' ', when.Revisions)}");
         }
     }
 
@@ -199,19 +207,21 @@ var end = BytesText.Format(clearing.Range.End.Span);
         json.WriteEndArray();
     }
 
-    private static string Name(CommandKind kind) => kind switch
-    {
-        CommandKind.Put => "put",
-        CommandKind.Delete => "delete",
-        _ => "delete-range",
-    };
+    private static string Name(CommandKind kind) =>
+        kind switch
+        {
+            CommandKind.Put => "put",
+            CommandKind.Delete => "delete",
+            _ => "delete-range",
+        };
 
-    private static string Name(PreconditionKind kind) => kind switch
-    {
-        PreconditionKind.Exists => "exists",
-        PreconditionKind.Absent => "absent",
-        PreconditionKind.RevisionIn => "revision-in",
-        PreconditionKind.RevisionNotIn => "revision-not-in",
-        _ => "any",
-    };
+    private static string Name(PreconditionKind kind) =>
+        kind switch
+        {
+            PreconditionKind.Exists => "exists",
+            PreconditionKind.Absent => "absent",
+            PreconditionKind.RevisionIn => "revision-in",
+            PreconditionKind.RevisionNotIn => "revision-not-in",
+            _ => "any",
+        };
 }

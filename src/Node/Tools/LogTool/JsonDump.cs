@@ -15,25 +15,31 @@ internal sealed class JsonDump : IDump, IDisposable
     private readonly Stream _output;
     private readonly Utf8JsonWriter _json;
 
-    public JsonDump(Stream output) 
-{
-_output = output;
-_json = new Utf8JsonWriter(output, new JsonWriterOptions { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping });
-}
+    public JsonDump(Stream output)
+    {
+        _output = output;
+        _json = new Utf8JsonWriter(
+            output,
+            new JsonWriterOptions { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping }
+        );
+    }
 
     /// <inheritdoc/>
     public void Print(LogStep step, string? malformed)
     {
         _json.WriteStartObject();
-        _json.WriteString("record", step.Finding switch
-        {
-            LogFinding.Void => "void",
-            LogFinding.SegmentBegins => "segment",
-            LogFinding.Written => "entry",
-            LogFinding.Marked => "mark",
-            LogFinding.Torn => "torn",
-            _ => "damage",
-        });
+        _json.WriteString(
+            "record",
+            step.Finding switch
+            {
+                LogFinding.Void => "void",
+                LogFinding.SegmentBegins => "segment",
+                LogFinding.Written => "entry",
+                LogFinding.Marked => "mark",
+                LogFinding.Torn => "torn",
+                _ => "damage",
+            }
+        );
         _json.WriteString("file", step.Finding.File);
         _json.WriteNumber("offset", step.Finding.Offset);
         if (step.Index is { } index)
@@ -79,7 +85,10 @@ _json = new Utf8JsonWriter(output, new JsonWriterOptions { Encoder = JavaScriptE
         _json.WriteString("kind", Kinds.Name(entry.Kind));
         _json.WriteNumber("length", entry.Payload.Length);
         _json.WriteNumber("synced", written.Synced);
-        _json.WriteString("payloadHash", XxHash128.HashToUInt128(entry.Payload.Span).ToString("x32", CultureInfo.InvariantCulture));
+        _json.WriteString(
+            "payloadHash",
+            XxHash128.HashToUInt128(entry.Payload.Span).ToString("x32", CultureInfo.InvariantCulture)
+        );
         if (malformed is not null)
         {
             _json.WriteString("malformed", malformed);

@@ -5,11 +5,12 @@ namespace RaftCluster.Node.Tools.LogTool;
 /// <summary>The display names of the kinds of log entries.</summary>
 internal static class Kinds
 {
-    public static string Name(LogEntryKind kind) => kind switch
-    {
-        LogEntryKind.Command => "command",
-        LogEntryKind.Empty => "empty",
-        LogEntryKind.Configuration => "configuration",
-        _ => $"kind {(byte)kind}",
-    };
+    public static string Name(LogEntryKind kind) =>
+        kind switch
+        {
+            LogEntryKind.Command => "command",
+            LogEntryKind.Empty => "empty",
+            LogEntryKind.Configuration => "configuration",
+            _ => $"kind {(byte)kind}",
+        };
 }

@@ -14,7 +14,9 @@ internal readonly record struct Replaced(long First, long Last, long FirstTerm, 
 
 /// <summary>A finding, with the context that the earlier records give it.</summary>
 /// <param name="Finding">What was found.</param>
-/// <param name="Index">A record's index, or the first one that damage makes doubtful; null for what concerns no entry.</param>
+/// <param name="Index">
+/// A record's index, or the first one that damage makes doubtful; null for what concerns no entry.
+/// </param>
 /// <param name="Replaces">The entries that the record replaced.</param>
 internal sealed record LogStep(LogFinding Finding, long? Index, Replaced? Replaces = null);
 
@@ -58,7 +60,10 @@ internal sealed class LogChecker
                 case LogFinding.Written written:
                     if (FindOrderError(written) is { } wrong)
                     {
-                        yield return new LogStep(new LogFinding.Damaged(written.File, written.Offset, wrong), written.Entry.Index);
+                        yield return new LogStep(
+                            new LogFinding.Damaged(written.File, written.Offset, wrong),
+                            written.Entry.Index
+                        );
                         Restart(written.Entry.Index - 1, written.PreviousTerm);
                     }
 
@@ -76,10 +81,13 @@ internal sealed class LogChecker
     }
 
     private string? FindSegmentGap(LogFinding.SegmentBegins begins) =>
-        _terms is null || _isInterrupted || begins.IsReset || (begins.BaseIndex == LastIndex && begins.BaseTerm == LastTerm)
+        _terms is null
+        || _isInterrupted
+        || begins.IsReset
+        || (begins.BaseIndex == LastIndex && begins.BaseTerm == LastTerm)
             ? null
             : $"it continues after index {begins.BaseIndex} of term {begins.BaseTerm}, "
-              + $"and the log before it ends at {LastIndex} of term {LastTerm}";
+                + $"and the log before it ends at {LastIndex} of term {LastTerm}";
 
     private void Begin(LogFinding.SegmentBegins begins)
     {
@@ -94,7 +102,7 @@ internal sealed class LogChecker
     private string? FindOrderError(LogFinding.Written written)
     {
         var entry = written.Entry;
-var terms = _terms!;
+        var terms = _terms!;
         if (entry.Kind > LogEntryKind.Configuration)
         {
             return $"a record of kind {(byte)entry.Kind}, which this program does not know";
@@ -113,9 +121,10 @@ var terms = _terms!;
     private Replaced? Append(LogFinding.Written written)
     {
         var index = written.Entry.Index;
-var terms = _terms!;
+        var terms = _terms!;
         var first = Math.Max(index, terms.Floor + 1);
-        Replaced? replaced = first <= terms.Last ? new Replaced(first, terms.Last, terms.TermAt(first)!.Value, terms.LastTerm) : null;
+        Replaced? replaced =
+            first <= terms.Last ? new Replaced(first, terms.Last, terms.TermAt(first)!.Value, terms.LastTerm) : null;
         if (index <= terms.Floor)
         {
             Restart(index - 1, written.PreviousTerm);

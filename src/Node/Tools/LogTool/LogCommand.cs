@@ -3,7 +3,9 @@ using RaftCluster.Node.Consensus.Log.Disk;
 
 namespace RaftCluster.Node.Tools.LogTool;
 
-/// <summary><c>raftcluster-node log</c>: reads a log as it is on disk, without starting a node, and changes nothing.</summary>
+/// <summary>
+/// <c>raftcluster-node log</c>: reads a log as it is on disk, without starting a node, and changes nothing.
+/// </summary>
 internal static class LogCommand
 {
     private const int BufferBytes = 1 << 16;
@@ -42,12 +44,15 @@ internal static class LogCommand
         if (location.User is { } user)
         {
             error.WriteLine(
-                $"raftcluster-node: {user} uses this folder: what it writes meanwhile may be missing, and its last batch look torn");
+                $"raftcluster-node: {user} uses this folder: what it writes meanwhile may be missing, and its last batch look torn"
+            );
         }
 
         try
         {
-            return request.Verb == LogVerb.Dump ? Dump(request, location, buffered, isClosed) : Verify(request, location, buffered);
+            return request.Verb == LogVerb.Dump
+                ? Dump(request, location, buffered, isClosed)
+                : Verify(request, location, buffered);
         }
         catch (DiskException failed)
         {
@@ -62,7 +67,7 @@ internal static class LogCommand
         using var json = new JsonDump(output);
         IDump dump = request.Json ? json : new TextDump(text);
         var isSound = true;
-var printed = 0;
+        var printed = 0;
         foreach (var step in new LogChecker().Check(location.Read()))
         {
             var malformed = step.Finding is LogFinding.Written written ? Malformed.FindError(written.Entry) : null;
@@ -102,12 +107,13 @@ var printed = 0;
         return verification.IsSound ? ExitCode.Ok : ExitCode.Corrupt;
     }
 
-    private static bool IsSelected(LogRequest request, LogStep step) => step.Finding switch
-    {
-        LogFinding.Damaged => true,
-        LogFinding.Written written => written.Entry.Index >= request.From && written.Entry.Index <= request.To,
-        _ => !request.IsPartial,
-    };
+    private static bool IsSelected(LogRequest request, LogStep step) =>
+        step.Finding switch
+        {
+            LogFinding.Damaged => true,
+            LogFinding.Written written => written.Entry.Index >= request.From && written.Entry.Index <= request.To,
+            _ => !request.IsPartial,
+        };
 
     private static StreamWriter Text(Stream output) => new(output, leaveOpen: true);
 }

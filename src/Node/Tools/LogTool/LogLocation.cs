@@ -33,14 +33,22 @@ internal sealed record LogLocation(string Folder, string? User)
 
             if (IsLog(path))
             {
-                return new LogLocation(path, Path.GetDirectoryName(path) is { } data ? DataFolder.FindLockHolder(data) : null);
+                return new LogLocation(
+                    path,
+                    Path.GetDirectoryName(path) is { } data ? DataFolder.FindLockHolder(data) : null
+                );
             }
 
-            var inner = Directory.EnumerateDirectories(path).Order()
+            var inner = Directory
+                .EnumerateDirectories(path)
+                .Order()
                 .FirstOrDefault(each => Directory.Exists(Path.Combine(each, LogFolder.Name)));
-            error = $"{path} is neither a node's data folder nor its log folder" + (inner is null ? "" : $"; did you mean {inner}?");
+            error =
+                $"{path} is neither a node's data folder nor its log folder"
+                + (inner is null ? "" : $"; did you mean {inner}?");
         }
-        catch (Exception unread) when (unread is IOException or UnauthorizedAccessException or ArgumentException or NotSupportedException)
+        catch (Exception unread)
+            when (unread is IOException or UnauthorizedAccessException or ArgumentException or NotSupportedException)
         {
             error = $"{path} can't be read: {OneLine.Of(unread)}";
         }
@@ -56,7 +64,9 @@ internal sealed record LogLocation(string Folder, string? User)
     {
         foreach (var finding in LogInspector.Read(Folder))
         {
-            yield return finding is LogFinding.Damaged damaged && User is not null && !LogInspector.Read(Folder).Contains(damaged)
+            yield return finding is LogFinding.Damaged damaged
+            && User is not null
+            && !LogInspector.Read(Folder).Contains(damaged)
                 ? new LogFinding.Torn(damaged.File, damaged.Offset)
                 : finding;
         }

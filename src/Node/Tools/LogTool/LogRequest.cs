@@ -48,8 +48,8 @@ internal sealed record LogRequest(LogVerb Verb, string Folder, bool Json, long F
         LogVerb? verb = null;
         string? folder = null;
         var json = false;
-var from = 1L;
-var to = long.MaxValue;
+        var from = 1L;
+        var to = long.MaxValue;
         for (var at = 0; at < words.Length; at++)
         {
             switch (words[at])
@@ -60,8 +60,10 @@ var to = long.MaxValue;
                     json = true;
                     break;
                 case "--from" or "--to" when verb != LogVerb.Verify:
-                    if (at + 1 == words.Length
-                        || !long.TryParse(words[at + 1], NumberStyles.None, CultureInfo.InvariantCulture, out var index))
+                    if (
+                        at + 1 == words.Length
+                        || !long.TryParse(words[at + 1], NumberStyles.None, CultureInfo.InvariantCulture, out var index)
+                    )
                     {
                         error = $"{words[at]} needs an index";
                         return null;
@@ -80,7 +82,9 @@ var to = long.MaxValue;
                     folder = path;
                     break;
                 case var other:
-                    error = verb is null ? $"'{other}' is neither dump nor verify" : $"'{other}' means nothing to log {Word(verb.Value)}";
+                    error = verb is null
+                        ? $"'{other}' is neither dump nor verify"
+                        : $"'{other}' means nothing to log {Word(verb.Value)}";
                     return null;
             }
         }

@@ -18,9 +18,7 @@ internal static class Malformed
         {
             using var tolerance = Invariant.Tolerate();
             var reader = EntryCodec.ReadTransactions(entry.Payload.Span);
-            while (reader.Next(out _))
-            {
-            }
+            while (reader.Next(out _)) { }
 
             return null;
         }

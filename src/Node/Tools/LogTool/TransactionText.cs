@@ -61,7 +61,12 @@ internal static class TransactionText
         text.Append('}');
     }
 
-    private static void Append<T>(StringBuilder text, ImmutableArray<T> items, string separator, Action<StringBuilder, T> append)
+    private static void Append<T>(
+        StringBuilder text,
+        ImmutableArray<T> items,
+        string separator,
+        Action<StringBuilder, T> append
+    )
     {
         for (var i = 0; i < Math.Min(items.Length, MaxItemsDisplayed); i++)
         {
@@ -77,7 +82,10 @@ internal static class TransactionText
 
     private static void Append(StringBuilder text, Condition condition)
     {
-        text.Append(BytesText.Format(condition.Table)).Append(' ').Append(BytesText.Format(condition.Key.Span)).Append(' ');
+        text.Append(BytesText.Format(condition.Table))
+            .Append(' ')
+            .Append(BytesText.Format(condition.Key.Span))
+            .Append(' ');
         if (condition.End is { } end)
         {
             text.Append("to ").Append(BytesText.Format(end.Span)).Append(' ');
@@ -88,7 +96,10 @@ internal static class TransactionText
         text.Append(' ').Append(Name(condition.Comparison)).Append(' ');
         switch (condition.Subject)
         {
-            case ConditionSubject.Value or ConditionSubject.Amount or ConditionSubject.Column or ConditionSubject.ColumnOr:
+            case ConditionSubject.Value
+            or ConditionSubject.Amount
+            or ConditionSubject.Column
+            or ConditionSubject.ColumnOr:
                 text.Append(CultureInfo.InvariantCulture, $"({condition.Operand.Length} bytes)");
                 break;
             case ConditionSubject.RevisionIn:
@@ -119,7 +130,10 @@ internal static class TransactionText
         json.WriteString("comparison", Name(condition.Comparison));
         switch (condition.Subject)
         {
-            case ConditionSubject.Value or ConditionSubject.Amount or ConditionSubject.Column or ConditionSubject.ColumnOr:
+            case ConditionSubject.Value
+            or ConditionSubject.Amount
+            or ConditionSubject.Column
+            or ConditionSubject.ColumnOr:
                 json.WriteNumber("operandLength", condition.Operand.Length);
                 break;
             case ConditionSubject.RevisionIn:
@@ -150,29 +164,35 @@ internal static class TransactionText
         json.WriteEndArray();
     }
 
-    private static IEnumerable<long> Revisions(Condition condition) => Enumerable.Range(0, condition.Operand.Length / 8)
-        .Select(i => System.Buffers.Binary.BinaryPrimitives.ReadInt64LittleEndian(condition.Operand.Span[(8 * i)..]));
+    private static IEnumerable<long> Revisions(Condition condition) =>
+        Enumerable
+            .Range(0, condition.Operand.Length / 8)
+            .Select(i =>
+                System.Buffers.Binary.BinaryPrimitives.ReadInt64LittleEndian(condition.Operand.Span[(8 * i)..])
+            );
 
-    private static string Name(ConditionSubject subject) => subject switch
-    {
-        ConditionSubject.Revision => "revision",
-        ConditionSubject.Version => "version",
-        ConditionSubject.Created => "created",
-        ConditionSubject.Value => "value",
-        ConditionSubject.Exists => "exists",
-        ConditionSubject.Amount => "amount",
-        ConditionSubject.Column or ConditionSubject.ColumnOr => "column",
-        ConditionSubject.Lease => "lease",
-        _ => "revision-in",
-    };
+    private static string Name(ConditionSubject subject) =>
+        subject switch
+        {
+            ConditionSubject.Revision => "revision",
+            ConditionSubject.Version => "version",
+            ConditionSubject.Created => "created",
+            ConditionSubject.Value => "value",
+            ConditionSubject.Exists => "exists",
+            ConditionSubject.Amount => "amount",
+            ConditionSubject.Column or ConditionSubject.ColumnOr => "column",
+            ConditionSubject.Lease => "lease",
+            _ => "revision-in",
+        };
 
-    private static string Name(Comparison comparison) => comparison switch
-    {
-        Comparison.Equal => "eq",
-        Comparison.NotEqual => "ne",
-        Comparison.Less => "lt",
-        Comparison.LessOrEqual => "le",
-        Comparison.Greater => "gt",
-        _ => "ge",
-    };
+    private static string Name(Comparison comparison) =>
+        comparison switch
+        {
+            Comparison.Equal => "eq",
+            Comparison.NotEqual => "ne",
+            Comparison.Less => "lt",
+            Comparison.LessOrEqual => "le",
+            Comparison.Greater => "gt",
+            _ => "ge",
+        };
 }

@@ -19,11 +19,11 @@ internal sealed class Verification
     private long? _voteTerm;
     private bool _voteNeedsRepair;
 
-    private Verification(string folder, LogChecker checker) 
-{
-_folder = folder;
-_checker = checker;
-}
+    private Verification(string folder, LogChecker checker)
+    {
+        _folder = folder;
+        _checker = checker;
+    }
 
     /// <summary>Whether nothing is damaged.</summary>
     public bool IsSound => _damage.Count == 0;
@@ -35,9 +35,10 @@ _checker = checker;
     public long? VoteTerm => _voteTerm;
 
     /// <summary>A description of the first damage and its location; null if there is none.</summary>
-    public string? FirstDamage => _damage.Count == 0
-        ? null
-        : $"{_damage[0].Finding.File} at offset {_damage[0].Finding.Offset}: {((LogFinding.Damaged)_damage[0].Finding).What}";
+    public string? FirstDamage =>
+        _damage.Count == 0
+            ? null
+            : $"{_damage[0].Finding.File} at offset {_damage[0].Finding.Offset}: {((LogFinding.Damaged)_damage[0].Finding).What}";
 
     /// <summary>Reads and checks a whole log.</summary>
     /// <exception cref="IOException">A file can't be read.</exception>
@@ -61,27 +62,36 @@ _checker = checker;
         writer.WriteLine($"segments  {_totals.Segments}");
         if (_totals.Void > 0)
         {
-            writer.WriteLine($"void      {_totals.Void}, of before the log was reset behind a snapshot: the next start removes them");
+            writer.WriteLine(
+                $"void      {_totals.Void}, of before the log was reset behind a snapshot: the next start removes them"
+            );
         }
 
         writer.WriteLine($"records   {_totals.Records}, by which {_totals.Replaced} entries were replaced");
-        writer.WriteLine(_checker.FirstIndex == 0
-            ? $"entries   none{(_checker.LastIndex == 0 ? "" : $" after entry {_checker.LastIndex} of term {_checker.LastTerm}")}"
-            : $"entries   {_checker.FirstIndex} of term {_checker.FirstTerm?.ToString(System.Globalization.CultureInfo.InvariantCulture) ?? "?"} "
-              + $"to {_checker.LastIndex} of term {_checker.LastTerm}");
-        writer.WriteLine(_voteTerm is { } term
-            ? $"vote      term {term}{(_voteNeedsRepair ? "; one copy is older or unreadable: the next start mends it" : "")}"
-            : "vote      none");
+        writer.WriteLine(
+            _checker.FirstIndex == 0
+                ? $"entries   none{(_checker.LastIndex == 0 ? "" : $" after entry {_checker.LastIndex} of term {_checker.LastTerm}")}"
+                : $"entries   {_checker.FirstIndex} of term {_checker.FirstTerm?.ToString(System.Globalization.CultureInfo.InvariantCulture) ?? "?"} "
+                    + $"to {_checker.LastIndex} of term {_checker.LastTerm}"
+        );
+        writer.WriteLine(
+            _voteTerm is { } term
+                ? $"vote      term {term}{(_voteNeedsRepair ? "; one copy is older or unreadable: the next start mends it" : "")}"
+                : "vote      none"
+        );
         if (_torn is { } torn)
         {
             writer.WriteLine(
-                $"tail      torn in {torn.File} at offset {torn.Offset}: what a crash left of a batch that was never reported as synced");
+                $"tail      torn in {torn.File} at offset {torn.Offset}: what a crash left of a batch that was never reported as synced"
+            );
         }
 
         foreach (var (finding, index, _) in _damage)
         {
             var doubt = index is { } at ? $"; the log can't be trusted from index {at} on" : "";
-            writer.WriteLine($"DAMAGED   {finding.File} at offset {finding.Offset}: {((LogFinding.Damaged)finding).What}{doubt}");
+            writer.WriteLine(
+                $"DAMAGED   {finding.File} at offset {finding.Offset}: {((LogFinding.Damaged)finding).What}{doubt}"
+            );
         }
 
         writer.WriteLine(IsSound ? "sound" : $"damaged in {_damage.Count} {(_damage.Count == 1 ? "place" : "places")}");
@@ -90,7 +100,12 @@ _checker = checker;
     /// <summary>Prints the result as one JSON object on one line.</summary>
     public void WriteJson(Stream output)
     {
-        using (var json = new Utf8JsonWriter(output, new JsonWriterOptions { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping }))
+        using (
+            var json = new Utf8JsonWriter(
+                output,
+                new JsonWriterOptions { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping }
+            )
+        )
         {
             json.WriteStartObject();
             json.WriteBoolean("sound", IsSound);
@@ -195,14 +210,24 @@ _checker = checker;
 
         var vote = VoteFile.Newest(file, first, second);
         _voteTerm = vote.Term;
-_voteNeedsRepair = first?.Sequence != second?.Sequence;
+        _voteNeedsRepair = first?.Sequence != second?.Sequence;
         if (_totals.Segments == 0 && IsSound && vote.Sequence > 0)
         {
-            AddDamage(LogFolder.SegmentName(1), 0, $"all segments are missing, and the vote file beside them is in term {vote.Term}", 1);
+            AddDamage(
+                LogFolder.SegmentName(1),
+                0,
+                $"all segments are missing, and the vote file beside them is in term {vote.Term}",
+                1
+            );
         }
         else if (vote.Term < _checker.LastTerm)
         {
-            AddDamage(LogFolder.Vote, 0, $"it is in term {vote.Term}, and the log holds an entry of term {_checker.LastTerm}", null);
+            AddDamage(
+                LogFolder.Vote,
+                0,
+                $"it is in term {vote.Term}, and the log holds an entry of term {_checker.LastTerm}",
+                null
+            );
         }
     }
 

@@ -50,12 +50,15 @@ internal static class BackupCommand
         var verb = words.Length == 0 ? "" : words[0];
         if (words is ["rows", var file])
         {
-            return ReportErrorsAsync(error, () =>
-            {
-                using var rows = Console.OpenStandardOutput();
-                BackupRows.Print(file, rows);
-                return Task.FromResult(ExitCode.Ok);
-            });
+            return ReportErrorsAsync(
+                error,
+                () =>
+                {
+                    using var rows = Console.OpenStandardOutput();
+                    BackupRows.Print(file, rows);
+                    return Task.FromResult(ExitCode.Ok);
+                }
+            );
         }
 
         var isVerify = verb == "verify";
@@ -63,7 +66,8 @@ internal static class BackupCommand
             verb is "verify" or "restore" ? words[1..] : words,
             isVerify ? _verify : _restore,
             isVerify ? ["--json", "--quick"] : ["--json", "--rows-later", RevisionRaise.Raise, RevisionRaise.Keep],
-            out var problem);
+            out var problem
+        );
         if (arguments.Help)
         {
             output.WriteLine(Help);
@@ -87,16 +91,28 @@ internal static class BackupCommand
             return Task.FromResult(ExitCode.Usage);
         }
 
-        return ReportErrorsAsync(error, () => isVerify
-            ? Task.FromResult(VerifiedBackup.Run(arguments.Positional, arguments.Has("--quick"), arguments["--scratch"], arguments.Has("--json"), output))
-            : RestoreAsync(restore!, arguments, output, error));
+        return ReportErrorsAsync(
+            error,
+            () =>
+                isVerify
+                    ? Task.FromResult(
+                        VerifiedBackup.Run(
+                            arguments.Positional,
+                            arguments.Has("--quick"),
+                            arguments["--scratch"],
+                            arguments.Has("--json"),
+                            output
+                        )
+                    )
+                    : RestoreAsync(restore!, arguments, output, error)
+        );
     }
 
     /// <summary>Runs a command, and turns its failure into an error line and an exit code.</summary>
     public static async Task<int> ReportErrorsAsync(TextWriter error, Func<Task<int>> run)
     {
         var code = 0;
-var message = "";
+        var message = "";
         try
         {
             return await run().ConfigureAwait(false);
@@ -104,44 +120,49 @@ var message = "";
         catch (BackupException damaged)
         {
             code = damaged.ExitCode;
-message = damaged.Message;
+            message = damaged.Message;
         }
         catch (LogDamageException damaged)
         {
             code = ExitCode.Corrupt;
-message = damaged.Message;
+            message = damaged.Message;
         }
         catch (LogFailedException failed)
         {
             code = failed.ExitCode;
-message = failed.Message;
+            message = failed.Message;
         }
         catch (StorageException failed)
         {
             code = StorageFaults.ExitCodeOf(failed.Fault);
-message = failed.Message;
+            message = failed.Message;
         }
         catch (DiskException failed)
         {
             code = LogFaults.CodeOf(failed);
-message = failed.Message;
+            message = failed.Message;
         }
         catch (FileNotFoundException missing)
         {
             code = ExitCode.DataFolder;
-message = $"{missing.FileName} is not there";
+            message = $"{missing.FileName} is not there";
         }
         catch (Exception failed) when (failed is IOException or UnauthorizedAccessException)
         {
             code = ExitCode.Disk;
-message = failed.Message;
+            message = failed.Message;
         }
 
         error.WriteLine($"raftcluster-node: {OneLine.Of(message)}");
         return code;
     }
 
-    private static async Task<int> RestoreAsync(BackupRestore restore, OfflineArguments arguments, TextWriter output, TextWriter error)
+    private static async Task<int> RestoreAsync(
+        BackupRestore restore,
+        OfflineArguments arguments,
+        TextWriter output,
+        TextWriter error
+    )
     {
         var chain = BackupChain.Read(arguments.Positional);
         var (problem, restored) = await restore.RunAsync(chain).ConfigureAwait(false);
@@ -156,45 +177,53 @@ message = failed.Message;
         foreach (var table in restored.Leaderless.Where(table => table.File is null))
         {
             error.WriteLine(
-                $"raftcluster-node: {table.Name} has no leader and is empty: none of these backups has rows of it");
+                $"raftcluster-node: {table.Name} has no leader and is empty: none of these backups has rows of it"
+            );
         }
 
         foreach (var table in restored.Leaderless.Where(table => table.MayLackColumns))
         {
             error.WriteLine(
                 $"raftcluster-node: {table.Name} has no leader, so its rows are from after that revision: if a column "
-                + "was dropped in between, later rows show null in it. Leave out the later files to avoid that");
+                    + "was dropped in between, later rows show null in it. Leave out the later files to avoid that"
+            );
         }
 
         foreach (var table in restored.Later)
         {
             error.WriteLine(
                 $"raftcluster-node: {table} rejects requests until its rows are loaded: let the other nodes join, run "
-                + $"'raftctl table placement {table} --wait', and then 'raftctl backup load {chain.Files[^1]}'");
+                    + $"'raftctl table placement {table} --wait', and then 'raftctl backup load {chain.Files[^1]}'"
+            );
         }
 
         if (arguments.Has("--json"))
         {
-            output.WriteLine(OfflineJson.Write(json =>
-            {
-                json.WriteString("data", data);
-                json.WriteString("node", identity.Node);
-                json.WriteString("cluster", identity.Cluster);
-                json.WriteString("clusterId", identity.ClusterId);
-                json.WriteNumber("epoch", identity.Epoch);
-                OfflineJson.Write(json, position);
-                VerifiedBackup.Write(json, restored.Leaderless);
-                if (raisedTo is { } revision)
+            output.WriteLine(
+                OfflineJson.Write(json =>
                 {
-                    json.WriteNumber("raisedTo", revision);
-                }
-            }));
+                    json.WriteString("data", data);
+                    json.WriteString("node", identity.Node);
+                    json.WriteString("cluster", identity.Cluster);
+                    json.WriteString("clusterId", identity.ClusterId);
+                    json.WriteNumber("epoch", identity.Epoch);
+                    OfflineJson.Write(json, position);
+                    VerifiedBackup.Write(json, restored.Leaderless);
+                    if (raisedTo is { } revision)
+                    {
+                        json.WriteNumber("raisedTo", revision);
+                    }
+                })
+            );
             return ExitCode.Ok;
         }
 
-        output.WriteLine(string.Create(
-            CultureInfo.InvariantCulture,
-            $"restored {data} to revision {position.Revision}, state hash {position.StateHash}"));
+        output.WriteLine(
+            string.Create(
+                CultureInfo.InvariantCulture,
+                $"restored {data} to revision {position.Revision}, state hash {position.StateHash}"
+            )
+        );
         VerifiedBackup.Print(output, restored.Leaderless);
         if (raisedTo is { } raised)
         {
@@ -210,10 +239,16 @@ message = failed.Message;
             output.WriteLine(RevisionRaise.NoEtcdClients);
         }
 
-        output.WriteLine($"it is node {identity.Node} of a new cluster {identity.ClusterId}, epoch {identity.Epoch}: session tokens and feed");
+        output.WriteLine(
+            $"it is node {identity.Node} of a new cluster {identity.ClusterId}, epoch {identity.Epoch}: session tokens and feed"
+        );
         output.WriteLine("cursors of the cluster that was backed up are rejected there");
-        output.WriteLine($"start it   {Product.Command} --node {identity.Node} --data {data} --http {identity.Http} --peer {identity.Peer}");
-        output.WriteLine($"and more   {Product.Command} --node ID --data NEW-FOLDER --http URL --peer HOST:PORT --join {identity.Http}");
+        output.WriteLine(
+            $"start it   {Product.Command} --node {identity.Node} --data {data} --http {identity.Http} --peer {identity.Peer}"
+        );
+        output.WriteLine(
+            $"and more   {Product.Command} --node ID --data NEW-FOLDER --http URL --peer HOST:PORT --join {identity.Http}"
+        );
         return ExitCode.Ok;
     }
 
@@ -221,7 +256,7 @@ message = failed.Message;
     {
         restore = null;
         var http = arguments["--http"] ?? "http://127.0.0.1:8001";
-var peer = arguments["--peer"] ?? "127.0.0.1:7001";
+        var peer = arguments["--peer"] ?? "127.0.0.1:7001";
         long? upTo = null;
         if (arguments["--to-revision"] is { } text)
         {
@@ -274,8 +309,17 @@ var peer = arguments["--peer"] ?? "127.0.0.1:7001";
         }
 
         restore = new BackupRestore(
-            data, node, Addresses.Format(url), endPoint.ToString(), arguments["--cluster"], upTo)
-        { Raises = raises, RowsLater = arguments.Has("--rows-later") };
+            data,
+            node,
+            Addresses.Format(url),
+            endPoint.ToString(),
+            arguments["--cluster"],
+            upTo
+        )
+        {
+            Raises = raises,
+            RowsLater = arguments.Has("--rows-later"),
+        };
         return null;
     }
 }

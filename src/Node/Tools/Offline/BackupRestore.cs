@@ -52,7 +52,13 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
         var existed = Directory.Exists(data);
         if (existed && Directory.EnumerateFileSystemEntries(data).Any())
         {
-            return (new StartFault(ExitCode.DataFolder, $"{data} is not empty: a restore overwrites nothing; name a new folder"), null);
+            return (
+                new StartFault(
+                    ExitCode.DataFolder,
+                    $"{data} is not empty: a restore overwrites nothing; name a new folder"
+                ),
+                null
+            );
         }
 
         if (DataFolder.Open(data, out var folder) is { } fault)
@@ -68,7 +74,9 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
                 var restored = await BuildFolderAsync(chain, folder!).ConfigureAwait(false);
                 new CopyLineage(Recovery.IdOf(restored.Identity), []).Save(folder!.Path);
                 using var audit = AuditLog.Of(data, Node);
-                await audit.RecordAsync(AuditAction.OfUser("restore", json => Write(json, restored))).ConfigureAwait(false);
+                await audit
+                    .RecordAsync(AuditAction.OfUser("restore", json => Write(json, restored)))
+                    .ConfigureAwait(false);
                 fault = folder!.Claim(restored.Identity, StatedOptions.All);
                 isDone = fault is null;
                 return (fault, restored);
@@ -100,7 +108,9 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
         if (later.Length > 0)
         {
             DurableFile.Replace(
-                Path.Combine(folder.Path, LocalReplicaManager.RowsLaterName), BitConverter.GetBytes(last.CreatedAt.UtcTicks));
+                Path.Combine(folder.Path, LocalReplicaManager.RowsLaterName),
+                BitConverter.GetBytes(last.CreatedAt.UtcTicks)
+            );
         }
 
         var tables = RestoredReplicas.Gather(chain, Path.Combine(folder.Path, StorePointer.First.Folder), UpTo);
@@ -113,17 +123,29 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
         }
 
         var raises = Raises ?? last.EtcdClients;
-        var start = RevisionRaise.KeepsIdsApart(raises, last.StateVersion) || last.EtcdClients
-            ? RevisionRaise.Run(
-                Path.Combine(folder.Path, StorePointer.First.Folder), last.EtcdClients, raises,
-                TimeProvider.System.GetUtcNow(), last.StateVersion)
-            : position;
+        var start =
+            RevisionRaise.KeepsIdsApart(raises, last.StateVersion) || last.EtcdClients
+                ? RevisionRaise.Run(
+                    Path.Combine(folder.Path, StorePointer.First.Folder),
+                    last.EtcdClients,
+                    raises,
+                    TimeProvider.System.GetUtcNow(),
+                    last.StateVersion
+                )
+                : position;
         using (var vote = VoteStore.Open(log, IgnoreFatalError))
         {
             vote.Save(Math.Max(start.Term, last.CurrentTerm), []);
         }
 
-        await using (var newLog = SegmentedLog.Open(log, new SegmentedLogOptions { SegmentBytes = 1 << 20 }, IgnoreFatalError, mayBeGone: true))
+        await using (
+            var newLog = SegmentedLog.Open(
+                log,
+                new SegmentedLogOptions { SegmentBytes = 1 << 20 },
+                IgnoreFatalError,
+                mayBeGone: true
+            )
+        )
         {
             if (start.Index > 0)
             {
@@ -132,7 +154,9 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
         }
 
         new StorePointer(StorePointer.First.Folder, start.Index, start.Term, RebuildPhase.None, "").Write(
-            disk, folder.Path);
+            disk,
+            folder.Path
+        );
         if (last.StateVersion > 0)
         {
             // An older version must neither open these rows nor join them.
@@ -155,7 +179,8 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
                 Peer = Peer,
                 Members = [$"{Node}={Http}/{Peer}"],
             },
-            raises ? start.Revision : null)
+            raises ? start.Revision : null
+        )
         {
             Leaderless = tables.FindAll(table => !later.Contains(table.Name)),
             Later = later,
@@ -185,9 +210,7 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
     /// The log's callback for fatal errors. It does nothing, because there is no node to stop, and the failure is
     /// thrown to the caller.
     /// </summary>
-    private static void IgnoreFatalError(int code, string message)
-    {
-    }
+    private static void IgnoreFatalError(int code, string message) { }
 
     private static void Clear(string data, bool existed)
     {

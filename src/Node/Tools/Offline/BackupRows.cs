@@ -20,16 +20,22 @@ internal static class BackupRows
         {
             var first = new ArrayBufferWriter<byte>();
             ReplicaDump.Write(
-                first, new KeptRow(StorageKeys.Of(0, []), BitConverter.GetBytes(reader.Header.CreatedAt.UtcTicks)));
+                first,
+                new KeptRow(StorageKeys.Of(0, []), BitConverter.GetBytes(reader.Header.CreatedAt.UtcTicks))
+            );
             output.Write(first.WrittenSpan);
         }
 
         var tables = new HashSet<long>();
-        var header = WriteRows(file, output, table =>
-        {
-            tables.Add(table);
-            return true;
-        });
+        var header = WriteRows(
+            file,
+            output,
+            table =>
+            {
+                tables.Add(table);
+                return true;
+            }
+        );
         var ends = new ArrayBufferWriter<byte>();
         foreach (var table in header.Leaderless.IsDefault ? tables.AsEnumerable() : header.Leaderless)
         {

@@ -10,9 +10,7 @@ internal sealed class OfflineArguments
     private readonly Dictionary<string, string> _options = [];
     private readonly HashSet<string> _switches = [];
 
-    private OfflineArguments()
-    {
-    }
+    private OfflineArguments() { }
 
     /// <summary>The positional arguments, in order.</summary>
     public List<string> Positional { get; } = [];
@@ -31,7 +29,12 @@ internal sealed class OfflineArguments
     /// <param name="options">The options that take a value.</param>
     /// <param name="switches">Those that take none.</param>
     /// <param name="error">The usage error; null if there is none.</param>
-    public static OfflineArguments Read(ReadOnlySpan<string> words, string[] options, string[] switches, out string? error)
+    public static OfflineArguments Read(
+        ReadOnlySpan<string> words,
+        string[] options,
+        string[] switches,
+        out string? error
+    )
     {
         error = null;
         var parsed = new OfflineArguments();
@@ -69,7 +72,9 @@ internal sealed class OfflineArguments
 
     private static (string Word, string? Assigned) Split(string word)
     {
-        var assigned = word.StartsWith("--", StringComparison.Ordinal) ? word.IndexOf('=', StringComparison.Ordinal) : -1;
+        var assigned = word.StartsWith("--", StringComparison.Ordinal)
+            ? word.IndexOf('=', StringComparison.Ordinal)
+            : -1;
         return assigned < 0 ? (word, null) : (word[..assigned], word[(assigned + 1)..]);
     }
 }

@@ -9,7 +9,10 @@ namespace RaftCluster.Node.Tools.Offline;
 /// <summary>The JSON output of the offline commands: one object on one line.</summary>
 internal static class OfflineJson
 {
-    private static readonly JsonWriterOptions _options = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
+    private static readonly JsonWriterOptions _options = new()
+    {
+        Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping,
+    };
 
     /// <summary>Builds an object whose members the callback writes.</summary>
     public static string Write(Action<Utf8JsonWriter> write)

@@ -34,14 +34,20 @@ internal static class RecoverCommand
     public static Task<int> RunAsync(string[] words, TextWriter output, TextWriter error)
     {
         var arguments = OfflineArguments.Read(
-            words, ["--data"], [Accept, "--json", RevisionRaise.Raise, RevisionRaise.Keep], out var problem);
+            words,
+            ["--data"],
+            [Accept, "--json", RevisionRaise.Raise, RevisionRaise.Keep],
+            out var problem
+        );
         if (arguments.Help)
         {
             output.WriteLine(Help);
             return Task.FromResult(ExitCode.Ok);
         }
 
-        string[] folders = arguments["--data"]?.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries) ?? [];
+        string[] folders =
+            arguments["--data"]?.Split(',', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries)
+            ?? [];
         if (arguments.Positional.Count > 0)
         {
             problem ??= $"'{arguments.Positional[0]}' belongs to no option";
@@ -63,14 +69,23 @@ internal static class RecoverCommand
             return Task.FromResult(ExitCode.Usage);
         }
 
-        return BackupCommand.ReportErrorsAsync(error, () => Task.FromResult(Run(folders, raises, arguments, output, error)));
+        return BackupCommand.ReportErrorsAsync(
+            error,
+            () => Task.FromResult(Run(folders, raises, arguments, output, error))
+        );
     }
 
-    private static int Run(string[] folders, bool? raises, OfflineArguments arguments, TextWriter output, TextWriter error)
+    private static int Run(
+        string[] folders,
+        bool? raises,
+        OfflineArguments arguments,
+        TextWriter output,
+        TextWriter error
+    )
     {
         var recovery = new Recovery([.. folders.Select(SurvivingFolder.Read)]) { Raises = raises };
         var accepts = arguments.Has(Accept);
-var asJson = arguments.Has("--json");
+        var asJson = arguments.Has("--json");
         if (!asJson)
         {
             RecoveryReport.Write(output, recovery);
@@ -86,7 +101,8 @@ var asJson = arguments.Has("--json");
         if (recovery.NewerUnusable is { } lost)
         {
             error.WriteLine(
-                $"raftcluster-node: WARNING: {lost.Path} may hold more, up to entry {lost.Last.Index} of term {lost.Last.Term}, but can't be used");
+                $"raftcluster-node: WARNING: {lost.Path} may hold more, up to entry {lost.Last.Index} of term {lost.Last.Term}, but can't be used"
+            );
         }
 
         if (!accepts)
@@ -109,7 +125,9 @@ var asJson = arguments.Has("--json");
         WriteJson(output, asJson, recovery, done: true);
         if (!asJson)
         {
-            output.WriteLine($"DONE. {recovery.Newest!.Path} is now node {identity!.Node}, the only member of the new cluster {identity.ClusterId}, epoch {identity.Epoch}.");
+            output.WriteLine(
+                $"DONE. {recovery.Newest!.Path} is now node {identity!.Node}, the only member of the new cluster {identity.ClusterId}, epoch {identity.Epoch}."
+            );
             if (recovery.RaisedTo is { } raised)
             {
                 output.WriteLine($"Now {RevisionRaise.Describe(raised)}.");
@@ -119,19 +137,26 @@ var asJson = arguments.Has("--json");
                 output.WriteLine($"Note that {RevisionRaise.IdReuseWarning}.");
             }
 
-            output.WriteLine($"The old files are kept in {Path.Combine(recovery.Newest.Path, $"before-epoch-{identity.Epoch}")}.");
-            output.WriteLine("NEVER START A NODE ON THE OTHER OLD FOLDERS AGAIN: they belong to a history that has ended.");
+            output.WriteLine(
+                $"The old files are kept in {Path.Combine(recovery.Newest.Path, $"before-epoch-{identity.Epoch}")}."
+            );
+            output.WriteLine(
+                "NEVER START A NODE ON THE OTHER OLD FOLDERS AGAIN: they belong to a history that has ended."
+            );
             if (Directory.Exists(Path.Combine(recovery.Newest.Path, LocalReplica.FolderName)))
             {
                 output.WriteLine(
                     "IF TABLES ARE PLACED, KEEP THEIR FOLDERS 'leaderless': those have rows that this node lacks.\n"
-                    + "Move each into the new folder of a node of the same name before it joins, and then run\n"
-                    + "'raftctl placement resume'.");
+                        + "Move each into the new folder of a node of the same name before it joins, and then run\n"
+                        + "'raftctl placement resume'."
+                );
                 output.WriteLine("In tables without a leader, a row is back if only the lost disks had its delete.");
             }
 
             output.WriteLine($"start it   {Product.Command} --node {identity.Node} --data {recovery.Newest.Path}");
-            output.WriteLine($"and more   {Product.Command} --node ID --data NEW-FOLDER --http URL --peer HOST:PORT --join {identity.Http}");
+            output.WriteLine(
+                $"and more   {Product.Command} --node ID --data NEW-FOLDER --http URL --peer HOST:PORT --join {identity.Http}"
+            );
         }
 
         return ExitCode.Ok;
@@ -140,25 +165,33 @@ var asJson = arguments.Has("--json");
     private static void Warn(TextWriter output, SurvivingFolder newest)
     {
         output.WriteLine("NOTHING WAS CHANGED.");
-        output.WriteLine("While a majority of the nodes can come back, or their disks can, do not continue: start them instead.");
-        output.WriteLine($"With {Accept}, {newest.Path} becomes a cluster of one member. WRITES THAT WERE ACKNOWLEDGED MAY BE LOST:");
-        output.WriteLine("those that only the lost nodes had on their disks. Writes that were never acknowledged may appear.");
+        output.WriteLine(
+            "While a majority of the nodes can come back, or their disks can, do not continue: start them instead."
+        );
+        output.WriteLine(
+            $"With {Accept}, {newest.Path} becomes a cluster of one member. WRITES THAT WERE ACKNOWLEDGED MAY BE LOST:"
+        );
+        output.WriteLine(
+            "those that only the lost nodes had on their disks. Writes that were never acknowledged may appear."
+        );
     }
 
     private static void WriteJson(TextWriter output, bool asJson, Recovery recovery, bool done)
     {
         if (asJson)
         {
-            output.WriteLine(OfflineJson.Write(json =>
-            {
-                json.WriteBoolean("done", done);
-                if (recovery.RaisedTo is { } raised)
+            output.WriteLine(
+                OfflineJson.Write(json =>
                 {
-                    json.WriteNumber("raisedTo", raised);
-                }
+                    json.WriteBoolean("done", done);
+                    if (recovery.RaisedTo is { } raised)
+                    {
+                        json.WriteNumber("raisedTo", raised);
+                    }
 
-                RecoveryReport.Write(json, recovery);
-            }));
+                    RecoveryReport.Write(json, recovery);
+                })
+            );
         }
     }
 }

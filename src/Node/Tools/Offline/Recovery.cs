@@ -20,7 +20,13 @@ namespace RaftCluster.Node.Tools.Offline;
 /// </summary>
 internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
 {
-    private static readonly string[] _changedFiles = [SurvivingFolder.IdentityName, ConfigurationStore.FileName, StorePointer.FileName, DrainMark.FileName];
+    private static readonly string[] _changedFiles =
+    [
+        SurvivingFolder.IdentityName,
+        ConfigurationStore.FileName,
+        StorePointer.FileName,
+        DrainMark.FileName,
+    ];
 
     /// <summary>Whether to raise the revision; null to do it when etcd's clients have used the cluster.</summary>
     public bool? Raises { get; init; }
@@ -35,14 +41,16 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
     public SurvivingFolder? Newest => folders.Where(folder => folder.IsUsable).MaxBy(Rank);
 
     /// <summary>An unusable folder that may hold more than <see cref="Newest"/>.</summary>
-    public SurvivingFolder? NewerUnusable => folders
-        .Where(folder => !folder.IsUsable && folder.Last.Index > 0)
-        .FirstOrDefault(folder => Newest is not { } newest || Rank(folder).CompareTo(Rank(newest)) > 0);
+    public SurvivingFolder? NewerUnusable =>
+        folders
+            .Where(folder => !folder.IsUsable && folder.Last.Index > 0)
+            .FirstOrDefault(folder => Newest is not { } newest || Rank(folder).CompareTo(Rank(newest)) > 0);
 
     /// <summary>The folders whose history differs from that of <see cref="Newest"/>.</summary>
-    public List<SurvivingFolder> Diverged => field ??= Newest is { } newest
-        ? [.. folders.Where(folder => folder.IsUsable && folder != newest && newest.DivergesFrom(folder))]
-        : [];
+    public List<SurvivingFolder> Diverged =>
+        field ??= Newest is { } newest
+            ? [.. folders.Where(folder => folder.IsUsable && folder != newest && newest.DivergesFrom(folder))]
+            : [];
 
     /// <summary>Why these folders can't be recovered; null if they can.</summary>
     public string? FindRejection()
@@ -57,7 +65,8 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
             return "none of these folders can be used: restore a backup instead";
         }
 
-        var clusters = folders.Where(folder => folder.Identity is not null)
+        var clusters = folders
+            .Where(folder => folder.Identity is not null)
             .Select(folder => $"{folder.Identity!.ClusterId}, epoch {folder.Identity.Epoch}")
             .Distinct()
             .ToList();
@@ -90,16 +99,28 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
         using (var audit = AuditLog.Of(chosen.Path, chosen.Identity!.Node))
         {
             // As on a running node, the action happens only if it can be written to the audit log.
-            var entry = audit.BeginAsync(AuditAction.OfUser("recover", json => json.WriteString("data", chosen.Path))).AsTask().GetAwaiter().GetResult();
+            var entry = audit
+                .BeginAsync(AuditAction.OfUser("recover", json => json.WriteString("data", chosen.Path)))
+                .AsTask()
+                .GetAwaiter()
+                .GetResult();
             var raises = Raises ?? chosen.HasEtcdClients();
             var newIdentity = RewriteIdentity(chosen, now);
             // This must come last: once the log has the new entry, the node must never contact the old cluster again.
             RaisedTo = ForkAsync(chosen, newIdentity, raises, now).GetAwaiter().GetResult();
-            audit.EndAsync(entry, AuditLog.Applied, json =>
-            {
-                json.WriteString("clusterId", newIdentity.ClusterId);
-                json.WriteNumber("epoch", newIdentity.Epoch);
-            }).AsTask().GetAwaiter().GetResult();
+            audit
+                .EndAsync(
+                    entry,
+                    AuditLog.Applied,
+                    json =>
+                    {
+                        json.WriteString("clusterId", newIdentity.ClusterId);
+                        json.WriteNumber("epoch", newIdentity.Epoch);
+                    }
+                )
+                .AsTask()
+                .GetAwaiter()
+                .GetResult();
             identity = newIdentity;
             return null;
         }
@@ -113,7 +134,7 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
     private NodeIdentity RewriteIdentity(SurvivingFolder chosen, DateTimeOffset now)
     {
         var disk = LocalDisk.Instance;
-var before = chosen.Identity!;
+        var before = chosen.Identity!;
         var self = chosen.Members?.Find(before.Node)?.Member ?? MemberAt(before.Node, before.Http, before.Peer);
         var identity = before with
         {
@@ -129,7 +150,8 @@ var before = chosen.Identity!;
         // Save the lineage before the identity. A node that does not know its ancestor would treat its own replicas as
         // foreign.
         var parent = IdOf(before) ^ (chosen.Members?.Origin ?? 0);
-        CopyLineage.Of(IdOf(identity), parent, chosen.Last.Index, before.Epoch, CopyLineage.Load(chosen.Path))
+        CopyLineage
+            .Of(IdOf(identity), parent, chosen.Last.Index, before.Epoch, CopyLineage.Load(chosen.Path))
             .Save(chosen.Path);
 
         // Write the identity before the rest. With the new cluster id the node can't talk to the old cluster, even if a
@@ -139,7 +161,11 @@ var before = chosen.Identity!;
             disk,
             chosen.Path,
             new ConfigurationAt(
-                chosen.Last.Index, chosen.Last.Term, ClusterConfiguration.Initial([self]).WithStateVersion(chosen.Members?.StateVersion ?? 0)));
+                chosen.Last.Index,
+                chosen.Last.Term,
+                ClusterConfiguration.Initial([self]).WithStateVersion(chosen.Members?.StateVersion ?? 0)
+            )
+        );
         if (chosen.Pointer is { Phase: not RebuildPhase.None } pointer)
         {
             SyncMarker.Remove(disk, chosen.Path); // It may be of a log that was lost.
@@ -161,7 +187,11 @@ var before = chosen.Identity!;
 
     /// <summary>Records the last revision of the old history, and raises the revision or shifts the ids.</summary>
     private static async Task<long?> ForkAsync(
-        SurvivingFolder chosen, NodeIdentity identity, bool raises, DateTimeOffset now)
+        SurvivingFolder chosen,
+        NodeIdentity identity,
+        bool raises,
+        DateTimeOffset now
+    )
     {
         var lineage = CopyLineage.Load(chosen.Path)!;
         if (!raises && !MayHaveLeaderlessTables(chosen))
@@ -171,8 +201,8 @@ var before = chosen.Identity!;
         }
 
         // There is no node to stop here, so a failure is only thrown to the caller.
-        await using var storage = await NodeStorage.OpenAsync(
-            chosen.Path, [MemberAt(identity.Node, identity.Http, identity.Peer)], stop: static (_, _) => { })
+        await using var storage = await NodeStorage
+            .OpenAsync(chosen.Path, [MemberAt(identity.Node, identity.Http, identity.Peer)], stop: static (_, _) => { })
             .ConfigureAwait(false);
         RevisionRaise.ApplyRest(storage.Rows, storage.Log);
         lineage.ForkedAt(storage.Rows.Applied.Revision).Save(chosen.Path);
@@ -196,12 +226,18 @@ var before = chosen.Identity!;
     private static string SaveOriginals(SurvivingFolder chosen, int epoch)
     {
         var disk = LocalDisk.Instance;
-        var originalsFolder = Path.Combine(chosen.Path, string.Create(CultureInfo.InvariantCulture, $"before-epoch-{epoch}"));
+        var originalsFolder = Path.Combine(
+            chosen.Path,
+            string.Create(CultureInfo.InvariantCulture, $"before-epoch-{epoch}")
+        );
         disk.CreateFolder(originalsFolder);
         foreach (var name in _changedFiles)
         {
             // Keep a copy from an earlier, interrupted run, because that one is the original.
-            if (SmallFile.Read(disk, Path.Combine(chosen.Path, name)) is { } content && SmallFile.Read(disk, Path.Combine(originalsFolder, name)) is null)
+            if (
+                SmallFile.Read(disk, Path.Combine(chosen.Path, name)) is { } content
+                && SmallFile.Read(disk, Path.Combine(originalsFolder, name)) is null
+            )
             {
                 SmallFile.Replace(disk, Path.Combine(originalsFolder, name), content);
             }
@@ -210,18 +246,21 @@ var before = chosen.Identity!;
         return originalsFolder;
     }
 
-    private byte[] Record(SurvivingFolder chosen, NodeIdentity identity, DateTimeOffset now) => System.Text.Encoding.UTF8.GetBytes(
-        OfflineJson.Write(json =>
-        {
-            json.WriteString("recoveredAt", now);
-            json.WriteString("product", Product.Version);
-            json.WriteString("clusterId", identity.ClusterId);
-            json.WriteNumber("epoch", identity.Epoch);
-            json.WriteString("chosen", chosen.Path);
-            RecoveryReport.Write(json, this);
-        }) + "\n");
+    private byte[] Record(SurvivingFolder chosen, NodeIdentity identity, DateTimeOffset now) =>
+        System.Text.Encoding.UTF8.GetBytes(
+            OfflineJson.Write(json =>
+            {
+                json.WriteString("recoveredAt", now);
+                json.WriteString("product", Product.Version);
+                json.WriteString("clusterId", identity.ClusterId);
+                json.WriteNumber("epoch", identity.Epoch);
+                json.WriteString("chosen", chosen.Path);
+                RecoveryReport.Write(json, this);
+            }) + "\n"
+        );
 
-    private static string DescribeHistory(SurvivingFolder folder) => folder.Lineage is { HasWrites: true } lineage
-        ? $"{folder.Path} has a write of {UnixTime.FromMicroseconds(lineage.Earliest):u}"
-        : $"{folder.Path} knows no write";
+    private static string DescribeHistory(SurvivingFolder folder) =>
+        folder.Lineage is { HasWrites: true } lineage
+            ? $"{folder.Path} has a write of {UnixTime.FromMicroseconds(lineage.Earliest):u}"
+            : $"{folder.Path} knows no write";
 }

@@ -15,7 +15,9 @@ internal static class RecoveryReport
             output.WriteLine($"folder     {folder.Path}{(isChosen ? "   <- the newest that can be used" : "")}");
             if (folder.Identity is { } identity)
             {
-                output.WriteLine($"node       {identity.Node} of cluster {identity.Cluster}, {identity.ClusterId}, epoch {identity.Epoch}");
+                output.WriteLine(
+                    $"node       {identity.Node} of cluster {identity.Cluster}, {identity.ClusterId}, epoch {identity.Epoch}"
+                );
             }
 
             if (folder.Members is { } members)
@@ -25,22 +27,31 @@ internal static class RecoveryReport
 
             if (folder.Last.Index > 0 || folder.Term > 0)
             {
-                output.WriteLine($"log        ends at entry {folder.Last.Index} of term {folder.Last.Term}; the node was in term {folder.Term}");
+                output.WriteLine(
+                    $"log        ends at entry {folder.Last.Index} of term {folder.Last.Term}; the node was in term {folder.Term}"
+                );
             }
 
             if (folder.Rows is { Position: var position } rows)
             {
-                output.WriteLine(string.Create(
-                    CultureInfo.InvariantCulture,
-                    $"rows       up to entry {position.Index}, revision {position.Revision}, state hash {position.StateHash}"));
+                output.WriteLine(
+                    string.Create(
+                        CultureInfo.InvariantCulture,
+                        $"rows       up to entry {position.Index}, revision {position.Revision}, state hash {position.StateHash}"
+                    )
+                );
                 if (rows.Tables.Length > 0)
                 {
-                    output.WriteLine($"           {string.Join(", ", rows.Tables.Select(table => $"{table.Name} {table.Rows}"))}");
+                    output.WriteLine(
+                        $"           {string.Join(", ", rows.Tables.Select(table => $"{table.Name} {table.Rows}"))}"
+                    );
                 }
 
                 if (folder.Last.Index > position.Index)
                 {
-                    output.WriteLine($"           {folder.Last.Index - position.Index} more entries are in the log, and are applied at the next start");
+                    output.WriteLine(
+                        $"           {folder.Last.Index - position.Index} more entries are in the log, and are applied at the next start"
+                    );
                 }
             }
 

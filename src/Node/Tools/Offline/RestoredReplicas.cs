@@ -31,7 +31,7 @@ internal static class RestoredReplicas
     public static List<RestoredTable> Gather(BackupChain chain, string folder, long? upTo)
     {
         var path = Path.Combine(folder, CopiesFile.Name);
-var earlier = Path.Combine(folder, CopiesFile.Earlier);
+        var earlier = Path.Combine(folder, CopiesFile.Earlier);
         var last = chain.LastFileIndexFor(upTo);
         var header = chain.Headers[last];
         var reachesEnd = !(header.Revision > upTo);
@@ -41,15 +41,17 @@ var earlier = Path.Combine(folder, CopiesFile.Earlier);
         }
 
         var tables = TablesOf(folder);
-var counts = Count(path, header);
+        var counts = Count(path, header);
         // Format 2 does not list its tables, and has no record of an empty one.
-        bool Has(Table table) => header.Leaderless.IsDefault
-            ? counts.ContainsKey(table.Created) || (reachesEnd && header.HasReplicas)
-            : header.Leaderless.Contains(table.Created);
+        bool Has(Table table) =>
+            header.Leaderless.IsDefault
+                ? counts.ContainsKey(table.Created) || (reachesEnd && header.HasReplicas)
+                : header.Leaderless.Contains(table.Created);
 
-        var older = tables.Where(
-            table => !Has(table) && File.Exists(earlier) && table.Created <= chain.Headers[last - 1].Revision)
-            .Select(table => table.Created).ToHashSet();
+        var older = tables
+            .Where(table => !Has(table) && File.Exists(earlier) && table.Created <= chain.Headers[last - 1].Revision)
+            .Select(table => table.Created)
+            .ToHashSet();
         var olderCounts = older.Count > 0 ? Count(earlier, chain.Headers[last - 1]) : [];
         if (tables.Length > 0)
         {
@@ -57,22 +59,34 @@ var counts = Count(path, header);
         }
 
         File.Delete(earlier);
-        return [.. tables.Select(table => older.Contains(table.Created)
-            ? new RestoredTable(table.Name, olderCounts.GetValueOrDefault(table.Created), chain.Files[last - 1])
-            : new RestoredTable(
-                table.Name, counts.GetValueOrDefault(table.Created), Has(table) ? chain.Files[last] : null)
-            {
-                MayLackColumns = !reachesEnd && Has(table) && !table.Definition.IsFree
-                    && table.Definition.Columns.Any(static column => !column.Nullable),
-            })];
+        return
+        [
+            .. tables.Select(table =>
+                older.Contains(table.Created)
+                    ? new RestoredTable(table.Name, olderCounts.GetValueOrDefault(table.Created), chain.Files[last - 1])
+                    : new RestoredTable(
+                        table.Name,
+                        counts.GetValueOrDefault(table.Created),
+                        Has(table) ? chain.Files[last] : null
+                    )
+                    {
+                        MayLackColumns =
+                            !reachesEnd
+                            && Has(table)
+                            && !table.Definition.IsFree
+                            && table.Definition.Columns.Any(static column => !column.Nullable),
+                    }
+            ),
+        ];
     }
 
     /// <summary>Extracts the rows of the tables that are not placed, after a chain was assembled without any.</summary>
     /// <returns>The names of the placed tables, whose rows are left out.</returns>
     public static string[] LeavePlacedOut(BackupChain chain, string folder)
     {
-        var placed = TablesOf(folder).Where(Partitions.ArePlaced).ToDictionary(
-            table => table.Created, table => table.Name);
+        var placed = TablesOf(folder)
+            .Where(Partitions.ArePlaced)
+            .ToDictionary(table => table.Created, table => table.Name);
         using var file = new FileStream(Path.Combine(folder, CopiesFile.Name), FileMode.Create, FileAccess.Write);
         BackupRows.WriteRows(chain.Files[^1], file, table => !placed.ContainsKey(table));
         return [.. placed.Values];
@@ -88,10 +102,11 @@ var counts = Count(path, header);
     private static Dictionary<long, long> Count(string path, BackupHeader header)
     {
         var counts = new Dictionary<long, long>();
-var backupTime = header.CreatedAt.ToUnixTimeMilliseconds() * 1000;
+        var backupTime = header.CreatedAt.ToUnixTimeMilliseconds() * 1000;
         foreach (var (storageKey, record) in File.Exists(path) ? ReplicaDump.Read(path) : [])
         {
-            var isLive = ReplicaRecord.TryRead(record)?.Versions.Any(version => Tombstones.IsLive(version, backupTime)) ?? true;
+            var isLive =
+                ReplicaRecord.TryRead(record)?.Versions.Any(version => Tombstones.IsLive(version, backupTime)) ?? true;
             var table = StorageKeys.TableOf(storageKey);
             counts[table] = counts.GetValueOrDefault(table) + (isLive ? 1 : 0);
         }
@@ -103,9 +118,11 @@ var backupTime = header.CreatedAt.ToUnixTimeMilliseconds() * 1000;
     {
         using var file = new FileStream(path, FileMode.Append, FileAccess.Write, FileShare.None, 128 << 10);
         var bytes = new ArrayBufferWriter<byte>();
-        foreach (var row in tables.Count > 0
-            ? ReplicaDump.Read(earlier).Where(row => tables.Contains(StorageKeys.TableOf(row.StorageKey)))
-            : [])
+        foreach (
+            var row in tables.Count > 0
+                ? ReplicaDump.Read(earlier).Where(row => tables.Contains(StorageKeys.TableOf(row.StorageKey)))
+                : []
+        )
         {
             ReplicaDump.Write(bytes, row);
             file.Write(bytes.WrittenSpan);

@@ -44,8 +44,10 @@ internal static class RevisionRaise
     }
 
     /// <summary>The message that reports a raised revision.</summary>
-    public static string Describe(long raisedTo) => FormattableString.Invariant(
-        $"the revision is raised to {raisedTo}, and older history is dropped: etcd's clients read everything again");
+    public static string Describe(long raisedTo) =>
+        FormattableString.Invariant(
+            $"the revision is raised to {raisedTo}, and older history is dropped: etcd's clients read everything again"
+        );
 
     /// <summary>
     /// The revision to continue at: the time in microseconds. No cluster creates revisions that fast, so a later
@@ -82,13 +84,18 @@ internal static class RevisionRaise
     /// <param name="now">The time.</param>
     /// <returns>The new revision; null when it is not raised.</returns>
     public static async Task<long?> RunAsync(
-        RowStore rows, IRaftLog log, bool raises, int stateVersion, DateTimeOffset now)
+        RowStore rows,
+        IRaftLog log,
+        bool raises,
+        int stateVersion,
+        DateTimeOffset now
+    )
     {
         ApplyRest(rows, log);
         if (ChangesOf(rows, raises, stateVersion, now) is [_, ..] changes)
         {
             var entry = EntryOf(rows, changes);
-var term = Math.Max(1, rows.Applied.Term);
+            var term = Math.Max(1, rows.Applied.Term);
             var index = log.Append(term, LogEntryKind.Command, entry);
             _ = await log.SyncAsync(index).ConfigureAwait(false);
             _ = rows.Apply(index, term, entry);
@@ -105,7 +112,12 @@ var term = Math.Max(1, rows.Applied.Term);
     /// <param name="stateVersion">The cluster's state version, from the backup's header.</param>
     /// <returns>The applied position afterwards.</returns>
     public static AppliedPosition Run(
-        string folder, bool hasEtcdClients, bool raises, DateTimeOffset now, int stateVersion = 0)
+        string folder,
+        bool hasEtcdClients,
+        bool raises,
+        DateTimeOffset now,
+        int stateVersion = 0
+    )
     {
         using var rows = RowStore.Open(folder);
         if (hasEtcdClients)
@@ -122,7 +134,8 @@ var term = Math.Max(1, rows.Applied.Term);
     }
 
     /// <summary>Whether the new cluster is certain not to reuse a fence or a lease id of the old one.</summary>
-    public static bool KeepsIdsApart(bool raises, int stateVersion) => raises || stateVersion >= Notes.FirstWithIdOffset;
+    public static bool KeepsIdsApart(bool raises, int stateVersion) =>
+        raises || stateVersion >= Notes.FirstWithIdOffset;
 
     private static byte[][] ChangesOf(RowStore rows, bool raises, int stateVersion, DateTimeOffset now)
     {
@@ -134,7 +147,9 @@ var term = Math.Max(1, rows.Applied.Term);
             return KeepsIdsApart(raises, stateVersion) ? [Notes.EncodeIdOffset(target - rows.Applied.Revision)] : [];
         }
 
-        var raise = KubernetesKeyTransactions(view).Concat(RaiseTransactions(view, target)).Select(one => EntryCodec.EncodeTransaction(one));
+        var raise = KubernetesKeyTransactions(view)
+            .Concat(RaiseTransactions(view, target))
+            .Select(one => EntryCodec.EncodeTransaction(one));
         return offset == 0 ? [.. raise] : [Notes.EncodeIdOffset(0), .. raise];
     }
 
@@ -145,11 +160,12 @@ var term = Math.Max(1, rows.Applied.Term);
     private static Transaction[] KubernetesKeyTransactions(IRowReader view)
     {
         var key = "compact_rev_key"u8.ToArray();
-var revision = view.Position.Revision;
-        return view.Get(TableNames.KeyValue, key, revision) is null
+        var revision = view.Position.Revision;
+        return
+            view.Get(TableNames.KeyValue, key, revision) is null
             && view.Range(TableNames.KeyValue, KeyRange.Prefix("/registry/"u8.ToArray()), revision).Any()
-                ? [Transaction.Of(new Operation.Put(TableNames.KeyValue, key, "0"u8.ToArray(), ContentType: null))]
-                : [];
+            ? [Transaction.Of(new Operation.Put(TableNames.KeyValue, key, "0"u8.ToArray(), ContentType: null))]
+            : [];
     }
 
     /// <summary>
@@ -163,10 +179,13 @@ var revision = view.Position.Revision;
             let found = SubscriptionRow.Find(view, name)!
             let progress = found.ReadProgress(view)
             where !found.HasBacklog(view, progress)
-            let moved = progress with { Reached = new EventPlace(target + 1, 0) }
+            let moved = progress with
+            {
+                Reached = new EventPlace(target + 1, 0),
+            }
             select Transaction.Of(
-                new Operation.SaveProgress(
-                    name, ProgressPart.Position, moved.ToArray(), Definition: found.Row.Revision));
+                new Operation.SaveProgress(name, ProgressPart.Position, moved.ToArray(), Definition: found.Row.Revision)
+            );
         return [.. moves, Compaction.Of(target, raises: true)];
     }
 
@@ -174,8 +193,6 @@ var revision = view.Position.Revision;
         rows.Apply(rows.Applied.Index + 1, Math.Max(1, rows.Applied.Term), EntryOf(rows, transactions));
 
     // Use the history's time, because this machine's clock may be ahead of the nodes' clocks.
-    private static byte[] EntryOf(RowStore rows, byte[][] transactions) => EntryCodec.ComposeEntry(
-        RequestId.From(Guid.NewGuid()),
-        rows.Applied.Time,
-        [.. transactions]);
+    private static byte[] EntryOf(RowStore rows, byte[][] transactions) =>
+        EntryCodec.ComposeEntry(RequestId.From(Guid.NewGuid()), rows.Applied.Time, [.. transactions]);
 }

@@ -70,7 +70,8 @@ internal sealed record SurvivingFolder(string Path)
         {
             return found.ReadIdentity().ReadLog().ReadRows().ReadMembers();
         }
-        catch (Exception unread) when (unread is IOException or UnauthorizedAccessException or StorageException or LogDamageException)
+        catch (Exception unread)
+            when (unread is IOException or UnauthorizedAccessException or StorageException or LogDamageException)
         {
             return found.WithProblem(OneLine.Of(unread));
         }
@@ -81,8 +82,11 @@ internal sealed record SurvivingFolder(string Path)
     public bool HasEtcdClients()
     {
         var note = EntryCodec.EncodeTransaction(Notes.RecordEtcdClients);
-        return Rows!.HasEtcdClients || LogTool.LogLocation.Find(Path, out _)!.Read()
-            .Any(finding => finding is LogFinding.Written written && written.Entry.Payload.Span.IndexOf(note) >= 0);
+        return Rows!.HasEtcdClients
+            || LogTool
+                .LogLocation.Find(Path, out _)!
+                .Read()
+                .Any(finding => finding is LogFinding.Written written && written.Entry.Payload.Span.IndexOf(note) >= 0);
     }
 
     /// <summary>Whether this folder, which has the newer log, belongs to a different history than the other.</summary>
@@ -95,9 +99,13 @@ internal sealed record SurvivingFolder(string Path)
         }
 
         // Within one history, the newer log has every committed write.
-        return !LogTool.LogLocation.Find(Path, out _)!.Read().Any(finding =>
-            finding is LogFinding.Written { Entry: { Kind: LogEntryKind.Command, Payload: var entry } }
-            && EntryCodec.ReadHeader(entry.Span).Time <= other.Lineage.Earliest);
+        return !LogTool
+            .LogLocation.Find(Path, out _)!
+            .Read()
+            .Any(finding =>
+                finding is LogFinding.Written { Entry: { Kind: LogEntryKind.Command, Payload: var entry } }
+                && EntryCodec.ReadHeader(entry.Span).Time <= other.Lineage.Earliest
+            );
     }
 
     private SurvivingFolder WithProblem(string problem) => this with { Problems = Problems.Add(problem) };
@@ -107,8 +115,15 @@ internal sealed record SurvivingFolder(string Path)
         var file = System.IO.Path.Combine(Path, IdentityName);
         var identity = File.Exists(file) ? NodeIdentity.Read(File.ReadAllBytes(file)) : null;
         return identity is { Format: NodeIdentity.CurrentFormat }
-            ? this with { Identity = identity }
-            : WithProblem(identity is null ? $"its {IdentityName} is missing or damaged" : $"its {IdentityName} is of format {identity.Format}");
+            ? this with
+            {
+                Identity = identity,
+            }
+            : WithProblem(
+                identity is null
+                    ? $"its {IdentityName} is missing or damaged"
+                    : $"its {IdentityName} is of format {identity.Format}"
+            );
     }
 
     private SurvivingFolder ReadLog()
@@ -144,11 +159,16 @@ internal sealed record SurvivingFolder(string Path)
         }
 
         // A snapshot installation was interrupted, so the rows are ahead of the log. The next start finishes it.
-        var last = pointer.Index > Last.Index && rows.Position.Index >= pointer.Index ? new LogPlace(pointer.Index, pointer.Term) : Last;
+        var last =
+            pointer.Index > Last.Index && rows.Position.Index >= pointer.Index
+                ? new LogPlace(pointer.Index, pointer.Term)
+                : Last;
         var lineage = new Lineage(FirstWrite.TimeIn(LocalDisk.Instance, Path), rows.Position.Time);
         found = found with { Rows = rows, Last = last, Lineage = lineage };
         return rows.Position.Index > last.Index
-            ? found.WithProblem($"its rows stand at entry {rows.Position.Index}, and its log ends at {last.Index}: the log lost its end")
+            ? found.WithProblem(
+                $"its rows stand at entry {rows.Position.Index}, and its log ends at {last.Index}: the log lost its end"
+            )
             : found;
     }
 
@@ -159,9 +179,17 @@ internal sealed record SurvivingFolder(string Path)
         {
             var problem = default(string);
             var initial = MemberList.Read(string.Join(',', identity.Members), wrong => problem = wrong);
-            return problem is null ? this with { Members = ClusterConfiguration.Initial(initial) } : WithProblem($"its members can't be read: {problem}");
+            return problem is null
+                ? this with
+                {
+                    Members = ClusterConfiguration.Initial(initial),
+                }
+                : WithProblem($"its members can't be read: {problem}");
         }
 
-        return this with { Members = known };
+        return this with
+        {
+            Members = known,
+        };
     }
 }

@@ -43,7 +43,8 @@ internal static class VerifiedBackup
             {
                 throw new BackupException(
                     $"{chain.Files[^1]} leads to revision {survey.Position.Revision} with state hash {survey.Position.StateHash}, and says "
-                        + $"revision {chain.Headers[^1].Revision} with {chain.Headers[^1].StateHash}");
+                        + $"revision {chain.Headers[^1].Revision} with {chain.Headers[^1].StateHash}"
+                );
             }
 
             var leaderless = RestoredReplicas.Gather(chain, folder, upTo: null);
@@ -108,7 +109,12 @@ internal static class VerifiedBackup
     }
 
     private static void Print(
-        bool asJson, TextWriter output, IReadOnlyList<string> files, IReadOnlyList<BackupHeader> headers, StoreSurvey? survey)
+        bool asJson,
+        TextWriter output,
+        IReadOnlyList<string> files,
+        IReadOnlyList<BackupHeader> headers,
+        StoreSurvey? survey
+    )
     {
         if (asJson)
         {
@@ -124,10 +130,16 @@ internal static class VerifiedBackup
         if (survey is not null)
         {
             var tables = string.Join(", ", survey.Tables.Select(table => $"{table.Name} {table.Rows}"));
-            output.WriteLine($"rows       {(tables.Length == 0 ? "none" : tables)}; {survey.Versions} versions in history");
+            output.WriteLine(
+                $"rows       {(tables.Length == 0 ? "none" : tables)}; {survey.Versions} versions in history"
+            );
         }
 
-        output.WriteLine(survey is null ? "sound, by its checksums" : "sound: every row was read, and the state hash is the one specified");
+        output.WriteLine(
+            survey is null
+                ? "sound, by its checksums"
+                : "sound: every row was read, and the state hash is the one specified"
+        );
     }
 
     private static void Print(TextWriter output, string file, BackupHeader header)
@@ -143,39 +155,47 @@ internal static class VerifiedBackup
         };
         output.WriteLine($"kind       {kind}{(header.HasReplicas ? "; all rows of the tables without a leader" : "")}");
         output.WriteLine($"of         cluster {header.Cluster}, {header.ClusterId}, epoch {header.Epoch}");
-        output.WriteLine(string.Create(
-            CultureInfo.InvariantCulture,
-            $"made       {header.CreatedAt:yyyy-MM-dd'T'HH:mm:ss'Z'} by {header.Node}, version {header.Product}"));
-        output.WriteLine($"stands at  revision {header.Revision}, entry {header.Index} of term {header.Term}, state hash {hash}");
-        output.WriteLine($"members    {string.Join(", ", header.Members.Select(member => $"{member.Id} ({member.Role}, {member.Url})"))}");
+        output.WriteLine(
+            string.Create(
+                CultureInfo.InvariantCulture,
+                $"made       {header.CreatedAt:yyyy-MM-dd'T'HH:mm:ss'Z'} by {header.Node}, version {header.Product}"
+            )
+        );
+        output.WriteLine(
+            $"stands at  revision {header.Revision}, entry {header.Index} of term {header.Term}, state hash {hash}"
+        );
+        output.WriteLine(
+            $"members    {string.Join(", ", header.Members.Select(member => $"{member.Id} ({member.Role}, {member.Url})"))}"
+        );
     }
 
-    private static string Json(IReadOnlyList<string> files, IReadOnlyList<BackupHeader> headers, StoreSurvey? survey) => OfflineJson.Write(json =>
-    {
-        json.WriteBoolean("sound", true);
-        json.WriteStartArray("backups");
-        for (var at = 0; at < files.Count; at++)
+    private static string Json(IReadOnlyList<string> files, IReadOnlyList<BackupHeader> headers, StoreSurvey? survey) =>
+        OfflineJson.Write(json =>
         {
-            json.WriteStartObject();
-            json.WriteString("file", files[at]);
-            json.WriteNumber("bytes", new FileInfo(files[at]).Length);
-            json.WritePropertyName("header");
-            json.WriteRawValue(headers[at].ToJson());
-            json.WriteEndObject();
-        }
-
-        json.WriteEndArray();
-        OfflineJson.Write(json, headers[^1].Position);
-        if (survey is not null)
-        {
-            json.WriteStartObject("tables");
-            foreach (var table in survey.Tables)
+            json.WriteBoolean("sound", true);
+            json.WriteStartArray("backups");
+            for (var at = 0; at < files.Count; at++)
             {
-                json.WriteNumber(table.Name, table.Rows);
+                json.WriteStartObject();
+                json.WriteString("file", files[at]);
+                json.WriteNumber("bytes", new FileInfo(files[at]).Length);
+                json.WritePropertyName("header");
+                json.WriteRawValue(headers[at].ToJson());
+                json.WriteEndObject();
             }
 
-            json.WriteEndObject();
-            json.WriteNumber("versions", survey.Versions);
-        }
-    });
+            json.WriteEndArray();
+            OfflineJson.Write(json, headers[^1].Position);
+            if (survey is not null)
+            {
+                json.WriteStartObject("tables");
+                foreach (var table in survey.Tables)
+                {
+                    json.WriteNumber(table.Name, table.Rows);
+                }
+
+                json.WriteEndObject();
+                json.WriteNumber("versions", survey.Versions);
+            }
+        });
 }

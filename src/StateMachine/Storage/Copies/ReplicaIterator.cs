@@ -21,7 +21,13 @@ internal sealed unsafe class ReplicaIterator : IDisposable
     private byte* _bounds;
 
     public ReplicaIterator(
-        string folder, nint database, nint family, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to, bool isLong = false)
+        string folder,
+        nint database,
+        nint family,
+        ReadOnlySpan<byte> from,
+        ReadOnlySpan<byte> to,
+        bool isLong = false
+    )
     {
         _folder = folder;
         _options = RocksApi.rocksdb_readoptions_create();

@@ -5,11 +5,13 @@ namespace RaftCluster.StateMachine.Storage.Copies;
 /// <content>Reading and removing the partitions of placed tables.</content>
 public sealed partial class ReplicaStore
 {
-    private static readonly Comparer<byte[]> _ascending =
-        Comparer<byte[]>.Create(static (one, other) => CompareKeys(one, other));
+    private static readonly Comparer<byte[]> _ascending = Comparer<byte[]>.Create(
+        static (one, other) => CompareKeys(one, other)
+    );
 
-    private static readonly Comparer<byte[]> _descending =
-        Comparer<byte[]>.Create(static (one, other) => CompareKeys(other, one));
+    private static readonly Comparer<byte[]> _descending = Comparer<byte[]>.Create(
+        static (one, other) => CompareKeys(other, one)
+    );
 
     /// <summary>Reads the records of several partitions in the order of their keys.</summary>
     /// <param name="ranges">For each partition, the inclusive start and the exclusive end, as storage keys.</param>
@@ -20,7 +22,12 @@ public sealed partial class ReplicaStore
     /// <param name="descending">Whether to begin at the end.</param>
     /// <param name="gaps">The known empty ranges, which save seeks. This read adds those that it finds.</param>
     public IReadOnlyList<KeptRow> ReadByKey(
-        (byte[] From, byte[] To)[] ranges, int max, long maxBytes, bool descending, IKeyGaps gaps)
+        (byte[] From, byte[] To)[] ranges,
+        int max,
+        long maxBytes,
+        bool descending,
+        IKeyGaps gaps
+    )
     {
         var read = new List<KeptRow>();
 
@@ -67,7 +74,10 @@ public sealed partial class ReplicaStore
 
             foreach (var ((at, _), storageKey) in heads.UnorderedItems.Where(one => !one.Element.IsBound))
             {
-                gaps.Add(descending ? [.. storageKey, 0] : remaining[at].From, descending ? remaining[at].To : storageKey);
+                gaps.Add(
+                    descending ? [.. storageKey, 0] : remaining[at].From,
+                    descending ? remaining[at].To : storageKey
+                );
             }
 
             bool Seek(int at)
@@ -108,7 +118,7 @@ public sealed partial class ReplicaStore
         }
 
         var first = StorageKeys.Partition(table, 0);
-var end = StorageKeys.Partition(table + 1, 0);
+        var end = StorageKeys.Partition(table + 1, 0);
         DeleteFiles(StorageKeys.Of(first, []), StorageKeys.Of(end, []));
         _batch.DeleteRange(_rocks.Families[Rows], StorageKeys.Of(first, []), StorageKeys.Of(end, []));
         _batch.DeleteRange(_rocks.Families[Meta], StorageKeys.MetadataKeyOf(first), StorageKeys.MetadataKeyOf(end));

@@ -13,7 +13,9 @@ public sealed unsafe partial class ReplicaStore
 
     /// <summary>The disk space that it needs beyond the reserve, for flushes and for rewriting files.</summary>
     public long WorkingSpace =>
-        WhileOpen(() => InMemory() is var memory ? Math.Min(_space.Files + memory, SpaceReclaim.MaxRewriteBytes) + memory : 0);
+        WhileOpen(() =>
+            InMemory() is var memory ? Math.Min(_space.Files + memory, SpaceReclaim.MaxRewriteBytes) + memory : 0
+        );
 
     /// <summary>
     /// About how long all keys and records are before compression, replaced and removed ones included.
@@ -21,11 +23,12 @@ public sealed unsafe partial class ReplicaStore
     public long RawBytes => WhileOpen(() => Files() is var files ? files.KeyBytes + files.ValueBytes + InMemory() : 0);
 
     /// <summary>Sets the disk space that background rewrites may use.</summary>
-    public void SetAvailableSpace(long freeSpace) => WhileOpen(() =>
-    {
-        _space.Set(freeSpace);
-        return true;
-    });
+    public void SetAvailableSpace(long freeSpace) =>
+        WhileOpen(() =>
+        {
+            _space.Set(freeSpace);
+            return true;
+        });
 
     /// <summary>
     /// Whether there is enough free space for <see cref="Flush"/>. A flush that hits a full disk is fatal to the store.
@@ -41,26 +44,27 @@ public sealed unsafe partial class ReplicaStore
     /// <param name="isLow">Whether the disk is low, so that even a small gain is worth the rewrite.</param>
     /// <param name="stop">Cancelled before the store is closed: it ends this rewrite, and all later ones.</param>
     /// <returns>False if there is too little free space for the rewrite.</returns>
-    public bool ReclaimSpace(Func<long> free, bool isLow, CancellationToken stop) => WhileOpen(() =>
-    {
-        var files = Files();
-        var raw = files.KeyBytes + files.ValueBytes;
-        var max = raw - (raw / (isLow ? 64 : 8));
-        var (live, rows) = MeasureLiveData(max, stop);
-        if (live >= max)
+    public bool ReclaimSpace(Func<long> free, bool isLow, CancellationToken stop) =>
+        WhileOpen(() =>
         {
+            var files = Files();
+            var raw = files.KeyBytes + files.ValueBytes;
+            var max = raw - (raw / (isLow ? 64 : 8));
+            var (live, rows) = MeasureLiveData(max, stop);
+            if (live >= max)
+            {
+                return true;
+            }
+
+            var need = live + (rows * SpaceReclaim.EntryBytes) + SpaceReclaim.RemovalBytes(files);
+            if (free() < Math.Min(need, Math.Min(files.Bytes, SpaceReclaim.MaxRewriteBytes)) + SpaceReclaim.Margin)
+            {
+                return false;
+            }
+
+            Rewrite(isLow, stop);
             return true;
-        }
-
-        var need = live + (rows * SpaceReclaim.EntryBytes) + SpaceReclaim.RemovalBytes(files);
-        if (free() < Math.Min(need, Math.Min(files.Bytes, SpaceReclaim.MaxRewriteBytes)) + SpaceReclaim.Margin)
-        {
-            return false;
-        }
-
-        Rewrite(isLow, stop);
-        return true;
-    });
+        });
 
     private long InMemory() => (long)_rocks.Number("rocksdb.cur-size-all-mem-tables", _rocks.Families[Rows]);
 
@@ -69,13 +73,13 @@ public sealed unsafe partial class ReplicaStore
     private (long Bytes, long Rows) MeasureLiveData(long max, CancellationToken stop)
     {
         var bytes = 0L;
-var rows = 0L;
+        var rows = 0L;
         using var iterator = new ReplicaIterator(_folder, _rocks.Handle, _rocks.Families[Rows], [], [], isLong: true);
         for (var isValid = iterator.Start(atEnd: false); isValid && bytes < max; isValid = iterator.Move(back: false))
         {
             stop.ThrowIfCancellationRequested();
             bytes = bytes + iterator.Key.Length + KeySuffix + iterator.Value.Length;
-rows = rows + 1;
+            rows = rows + 1;
         }
 
         return (bytes, rows);
@@ -98,10 +102,20 @@ rows = rows + 1;
     {
         nint error = 0;
         // RocksDB includes the end key. No row has that storage key, because row keys are never empty.
-        fixed (byte* first = from, last = to)
+        fixed (
+            byte* first = from,
+                last = to
+        )
         {
             RocksApi.rocksdb_delete_file_in_range_cf(
-                _rocks.Handle, _rocks.Families[Rows], first, (nuint)from.Length, last, (nuint)to.Length, &error);
+                _rocks.Handle,
+                _rocks.Families[Rows],
+                first,
+                (nuint)from.Length,
+                last,
+                (nuint)to.Length,
+                &error
+            );
         }
 
         ThrowOn(error);

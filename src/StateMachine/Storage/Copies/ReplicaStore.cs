@@ -36,8 +36,8 @@ public sealed unsafe partial class ReplicaStore : IDisposable
     private ReplicaStore(string folder, RocksFolder rocks, SpaceLimit space)
     {
         _folder = folder;
-_rocks = rocks;
-_space = space;
+        _rocks = rocks;
+        _space = space;
         space.OnOpened(rocks);
         _unlogged = RocksApi.rocksdb_writeoptions_create();
         RocksApi.rocksdb_writeoptions_disable_WAL(_unlogged, 1);
@@ -57,7 +57,9 @@ _space = space;
     /// <summary>Opens the store in a folder, or creates it.</summary>
     /// <param name="folder">The folder, which is created if it is missing.</param>
     /// <param name="options">The resources that it may use.</param>
-    /// <exception cref="StorageException">The folder can't be used, is damaged, or a newer version of this code wrote it.</exception>
+    /// <exception cref="StorageException">
+    /// The folder can't be used, is damaged, or a newer version of this code wrote it.
+    /// </exception>
     public static ReplicaStore Open(string folder, RowStoreOptions options)
     {
         RocksLibrary.Initialize();
@@ -138,16 +140,24 @@ _space = space;
     /// <summary>Estimates the bytes that <see cref="Read"/> would return, without allocating them.</summary>
     /// <inheritdoc cref="Read"/>
     public long LengthOf(
-        ReadOnlySpan<byte> from, ReadOnlySpan<byte> to, int max, long maxBytes, bool descending = false)
+        ReadOnlySpan<byte> from,
+        ReadOnlySpan<byte> to,
+        int max,
+        long maxBytes,
+        bool descending = false
+    )
     {
         var rows = 0;
-var bytes = 0L;
+        var bytes = 0L;
         Enter();
         try
         {
             using var iterator = new ReplicaIterator(_folder, _rocks.Handle, _rocks.Families[Rows], from, to);
-            for (var isValid = iterator.Start(descending); isValid; isValid = ++rows < max && bytes < maxBytes
-                && iterator.Move(descending))
+            for (
+                var isValid = iterator.Start(descending);
+                isValid;
+                isValid = ++rows < max && bytes < maxBytes && iterator.Move(descending)
+            )
             {
                 bytes += iterator.Key.Length + iterator.Value.Length;
             }
@@ -169,14 +179,24 @@ var bytes = 0L;
     /// <param name="max">The maximum number of records.</param>
     /// <param name="maxBytes">The approximate maximum of bytes. The first record is always returned.</param>
     /// <param name="descending">Whether to begin at the end.</param>
-    public IReadOnlyList<KeptRow> Read(ReadOnlySpan<byte> from, ReadOnlySpan<byte> to, int max, long maxBytes, bool descending = false)
+    public IReadOnlyList<KeptRow> Read(
+        ReadOnlySpan<byte> from,
+        ReadOnlySpan<byte> to,
+        int max,
+        long maxBytes,
+        bool descending = false
+    )
     {
         var read = new List<KeptRow>();
         Enter();
         try
         {
             using var iterator = new ReplicaIterator(_folder, _rocks.Handle, _rocks.Families[Rows], from, to);
-            for (var isValid = iterator.Start(descending); isValid && read.Count < max && (maxBytes > 0 || read.Count == 0); isValid = iterator.Move(descending))
+            for (
+                var isValid = iterator.Start(descending);
+                isValid && read.Count < max && (maxBytes > 0 || read.Count == 0);
+                isValid = iterator.Move(descending)
+            )
             {
                 var row = new KeptRow(iterator.Key.ToArray(), ToManagedArray(iterator.Value));
                 maxBytes -= row.StorageKey.Length + row.Record.Length;
@@ -253,7 +273,7 @@ var bytes = 0L;
     {
         using var tuning = new DatabaseTuning(options, OpenMode.OrMake);
         var space = new SpaceLimit(folder);
-var rows = tuning.For(Family.Rows);
+        var rows = tuning.For(Family.Rows);
         space.AttachTo(tuning.Store);
         // A scan must skip deleted keys, so have RocksDB rewrite a file that has many of them close together.
         RocksApi.rocksdb_options_add_compact_on_deletion_collector_factory(rows, 2 * DenseRemovals, DenseRemovals);
@@ -262,8 +282,15 @@ var rows = tuning.For(Family.Rows);
             nint[] families = [rows, tuning.For(Family.Meta), tuning.Default];
             return new ReplicaStore(
                 folder,
-                RocksFolder.Open(folder, tuning.Store, ["rows", "meta", RocksFolder.DefaultFamily], families,
-                    readOnly: false), space);
+                RocksFolder.Open(
+                    folder,
+                    tuning.Store,
+                    ["rows", "meta", RocksFolder.DefaultFamily],
+                    families,
+                    readOnly: false
+                ),
+                space
+            );
         }
         catch
         {
@@ -316,7 +343,13 @@ var rows = tuning.For(Family.Rows);
         fixed (byte* start = key)
         {
             slice = RocksApi.rocksdb_get_pinned_cf(
-                _rocks.Handle, options, _rocks.Families[family], start, (nuint)key.Length, &error);
+                _rocks.Handle,
+                options,
+                _rocks.Families[family],
+                start,
+                (nuint)key.Length,
+                &error
+            );
         }
 
         ThrowOn(error);

@@ -7,7 +7,14 @@ internal static unsafe partial class RocksApi
 {
     [LibraryImport(Library)]
     public static partial void rocksdb_delete_file_in_range_cf(
-        nint database, nint family, byte* from, nuint fromLength, byte* to, nuint toLength, nint* error);
+        nint database,
+        nint family,
+        byte* from,
+        nuint fromLength,
+        byte* to,
+        nuint toLength,
+        nint* error
+    );
 
     [LibraryImport(Library)]
     public static partial nint rocksdb_livefiles(nint database);
@@ -29,12 +36,21 @@ internal static unsafe partial class RocksApi
 
     [LibraryImport(Library)]
     public static partial void rocksdb_set_options_cf(
-        nint database, nint family, int count, nint* names, nint* values, nint* error);
+        nint database,
+        nint family,
+        int count,
+        nint* names,
+        nint* values,
+        nint* error
+    );
 
     [LibraryImport(Library)]
     public static partial void rocksdb_disable_manual_compaction(nint database);
 
     [LibraryImport(Library)]
     public static partial void rocksdb_options_add_compact_on_deletion_collector_factory(
-        nint options, nuint window, nuint deletions);
+        nint options,
+        nuint window,
+        nuint deletions
+    );
 }

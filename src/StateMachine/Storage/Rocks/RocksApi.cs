@@ -17,10 +17,27 @@ internal static unsafe partial class RocksApi
     // Opening and closing.
 
     [LibraryImport(Library, StringMarshalling = StringMarshalling.Utf8)]
-    public static partial nint rocksdb_open_column_families(nint options, string folder, int count, nint* names, nint* familyOptions, nint* families, nint* error);
+    public static partial nint rocksdb_open_column_families(
+        nint options,
+        string folder,
+        int count,
+        nint* names,
+        nint* familyOptions,
+        nint* families,
+        nint* error
+    );
 
     [LibraryImport(Library, StringMarshalling = StringMarshalling.Utf8)]
-    public static partial nint rocksdb_open_for_read_only_column_families(nint options, string folder, int count, nint* names, nint* familyOptions, nint* families, byte failOnLog, nint* error);
+    public static partial nint rocksdb_open_for_read_only_column_families(
+        nint options,
+        string folder,
+        int count,
+        nint* names,
+        nint* familyOptions,
+        nint* families,
+        byte failOnLog,
+        nint* error
+    );
 
     [LibraryImport(Library, StringMarshalling = StringMarshalling.Utf8)]
     public static partial nint* rocksdb_list_column_families(nint options, string folder, nuint* length, nint* error);
@@ -115,14 +132,25 @@ internal static unsafe partial class RocksApi
 
     [LibraryImport(Library)]
     public static partial void rocksdb_options_set_compression_options(
-        nint options, int windowBits, int level, int strategy, int dictionary);
+        nint options,
+        int windowBits,
+        int level,
+        int strategy,
+        int dictionary
+    );
 
     [LibraryImport(Library)]
     public static partial void rocksdb_options_set_bottommost_compression(nint options, int value);
 
     [LibraryImport(Library)]
     public static partial void rocksdb_options_set_bottommost_compression_options(
-        nint options, int windowBits, int level, int strategy, int dictionary, byte isEnabled);
+        nint options,
+        int windowBits,
+        int level,
+        int strategy,
+        int dictionary,
+        byte isEnabled
+    );
 
     [LibraryImport(Library)]
     public static partial void rocksdb_options_set_bottommost_file_compaction_delay(nint options, uint value);
@@ -225,13 +253,27 @@ internal static unsafe partial class RocksApi
     public static partial int rocksdb_writebatch_count(nint batch);
 
     [LibraryImport(Library)]
-    public static partial void rocksdb_writebatch_put_cf(nint batch, nint family, byte* key, nuint keyLength, byte* value, nuint valueLength);
+    public static partial void rocksdb_writebatch_put_cf(
+        nint batch,
+        nint family,
+        byte* key,
+        nuint keyLength,
+        byte* value,
+        nuint valueLength
+    );
 
     [LibraryImport(Library)]
     public static partial void rocksdb_writebatch_delete_cf(nint batch, nint family, byte* key, nuint keyLength);
 
     [LibraryImport(Library)]
-    public static partial void rocksdb_writebatch_delete_range_cf(nint batch, nint family, byte* from, nuint fromLength, byte* to, nuint toLength);
+    public static partial void rocksdb_writebatch_delete_range_cf(
+        nint batch,
+        nint family,
+        byte* from,
+        nuint fromLength,
+        byte* to,
+        nuint toLength
+    );
 
     [LibraryImport(Library)]
     public static partial void rocksdb_write(nint database, nint options, nint batch, nint* error);
@@ -262,11 +304,27 @@ internal static unsafe partial class RocksApi
 
     [LibraryImport(Library)]
     public static partial void rocksdb_approximate_sizes_cf(
-        nint database, nint family, int count, byte** from, nuint* fromLengths, byte** to, nuint* toLengths,
-        ulong* sizes, nint* error);
+        nint database,
+        nint family,
+        int count,
+        byte** from,
+        nuint* fromLengths,
+        byte** to,
+        nuint* toLengths,
+        ulong* sizes,
+        nint* error
+    );
 
     [LibraryImport(Library)]
-    public static partial void rocksdb_compact_range_cf_opt(nint database, nint family, nint options, byte* from, nuint fromLength, byte* to, nuint toLength);
+    public static partial void rocksdb_compact_range_cf_opt(
+        nint database,
+        nint family,
+        nint options,
+        byte* from,
+        nuint fromLength,
+        byte* to,
+        nuint toLength
+    );
 
     [LibraryImport(Library), SuppressGCTransition]
     public static partial ulong rocksdb_get_latest_sequence_number(nint database);
@@ -311,10 +369,26 @@ internal static unsafe partial class RocksApi
 
     [LibraryImport(Library)]
     public static partial void rocksdb_batched_multi_get_cf(
-        nint database, nint options, nint family, nuint count, byte** keys, nuint* keyLengths, nint* values, nint* errors, byte isSorted);
+        nint database,
+        nint options,
+        nint family,
+        nuint count,
+        byte** keys,
+        nuint* keyLengths,
+        nint* values,
+        nint* errors,
+        byte isSorted
+    );
 
     [LibraryImport(Library)]
-    public static partial nint rocksdb_get_pinned_cf(nint database, nint options, nint family, byte* key, nuint keyLength, nint* error);
+    public static partial nint rocksdb_get_pinned_cf(
+        nint database,
+        nint options,
+        nint family,
+        byte* key,
+        nuint keyLength,
+        nint* error
+    );
 
     [LibraryImport(Library), SuppressGCTransition]
     public static partial byte* rocksdb_pinnableslice_value(nint slice, nuint* valueLength);

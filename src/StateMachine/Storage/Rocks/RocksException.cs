@@ -6,9 +6,7 @@ namespace RaftCluster.StateMachine.Storage.Rocks;
 internal sealed class RocksException : Exception
 {
     private RocksException(string message)
-        : base(message)
-    {
-    }
+        : base(message) { }
 
     /// <summary>Throws the error that a native call returned, unless it is 0.</summary>
     public static void ThrowOn(nint error)

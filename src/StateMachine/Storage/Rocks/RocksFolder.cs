@@ -35,7 +35,13 @@ internal sealed unsafe class RocksFolder : IDisposable
     /// <param name="familyOptions">The options of each family, which the caller still owns.</param>
     /// <param name="readOnly">Whether nothing may be written.</param>
     /// <exception cref="RocksException">It can't be opened.</exception>
-    public static RocksFolder Open(string folder, nint options, IReadOnlyList<string> names, nint[] familyOptions, bool readOnly)
+    public static RocksFolder Open(
+        string folder,
+        nint options,
+        IReadOnlyList<string> names,
+        nint[] familyOptions,
+        bool readOnly
+    )
     {
         var families = new nint[names.Count];
         var texts = new nint[names.Count];
@@ -48,10 +54,23 @@ internal sealed unsafe class RocksFolder : IDisposable
                 texts[at] = Marshal.StringToCoTaskMemUTF8(names[at]);
             }
 
-            fixed (nint* name = texts, its = familyOptions, family = families)
+            fixed (
+                nint* name = texts,
+                    its = familyOptions,
+                    family = families
+            )
             {
                 handle = readOnly
-                    ? RocksApi.rocksdb_open_for_read_only_column_families(options, folder, texts.Length, name, its, family, failOnLog: 0, &error)
+                    ? RocksApi.rocksdb_open_for_read_only_column_families(
+                        options,
+                        folder,
+                        texts.Length,
+                        name,
+                        its,
+                        family,
+                        failOnLog: 0,
+                        &error
+                    )
                     : RocksApi.rocksdb_open_column_families(options, folder, texts.Length, name, its, family, &error);
             }
         }
@@ -93,9 +112,10 @@ internal sealed unsafe class RocksFolder : IDisposable
     /// <param name="family">The family's handle; 0 for all together.</param>
     public string Property(string property, nint family = 0)
     {
-        var text = family == 0
-            ? RocksApi.rocksdb_property_value(Handle, property)
-            : RocksApi.rocksdb_property_value_cf(Handle, family, property);
+        var text =
+            family == 0
+                ? RocksApi.rocksdb_property_value(Handle, property)
+                : RocksApi.rocksdb_property_value_cf(Handle, family, property);
         Invariant.Holds(text != 0, "RocksDB knows its properties");
         try
         {
@@ -111,9 +131,10 @@ internal sealed unsafe class RocksFolder : IDisposable
     public ulong Number(string property, nint family = 0)
     {
         ulong number;
-        var unknown = family == 0
-            ? RocksApi.rocksdb_property_int(Handle, property, &number)
-            : RocksApi.rocksdb_property_int_cf(Handle, family, property, &number);
+        var unknown =
+            family == 0
+                ? RocksApi.rocksdb_property_int(Handle, property, &number)
+                : RocksApi.rocksdb_property_int_cf(Handle, family, property, &number);
         Invariant.Holds(unknown == 0, "RocksDB knows its properties");
         return number;
     }
@@ -122,7 +143,7 @@ internal sealed unsafe class RocksFolder : IDisposable
     public void SetOption(string name, string value)
     {
         var nameText = Marshal.StringToCoTaskMemUTF8(name);
-var valueText = Marshal.StringToCoTaskMemUTF8(value);
+        var valueText = Marshal.StringToCoTaskMemUTF8(value);
         foreach (var family in _families)
         {
             // Ignore errors. On a full disk RocksDB can't write its options file, which is never read, but the option
@@ -143,7 +164,8 @@ var valueText = Marshal.StringToCoTaskMemUTF8(value);
         var sum = 0L;
         for (var at = RocksApi.rocksdb_livefiles_count(files) - 1; at >= 0; at--)
         {
-            nuint first, last;
+            nuint first,
+                last;
             _ = RocksApi.rocksdb_livefiles_smallestkey(files, at, &first);
             _ = RocksApi.rocksdb_livefiles_largestkey(files, at, &last);
             sum += (long)(first + last);
@@ -160,17 +182,33 @@ var valueText = Marshal.StringToCoTaskMemUTF8(value);
     /// <param name="last">The last one; empty for no bound.</param>
     /// <param name="skipLowestLevel">Whether to skip files of the lowest level that no newer file overlaps.</param>
     public void Rewrite(
-        nint family, bool isExclusive, ReadOnlySpan<byte> first = default, ReadOnlySpan<byte> last = default,
-        bool skipLowestLevel = false)
+        nint family,
+        bool isExclusive,
+        ReadOnlySpan<byte> first = default,
+        ReadOnlySpan<byte> last = default,
+        bool skipLowestLevel = false
+    )
     {
         var options = RocksApi.rocksdb_compactoptions_create();
         RocksApi.rocksdb_compactoptions_set_bottommost_level_compaction(
-            options, skipLowestLevel ? UpperLevels : AllLevels);
+            options,
+            skipLowestLevel ? UpperLevels : AllLevels
+        );
         RocksApi.rocksdb_compactoptions_set_exclusive_manual_compaction(options, isExclusive ? (byte)1 : (byte)0);
-        fixed (byte* from = first, to = last)
+        fixed (
+            byte* from = first,
+                to = last
+        )
         {
             RocksApi.rocksdb_compact_range_cf_opt(
-                Handle, family, options, from, (nuint)first.Length, to, (nuint)last.Length);
+                Handle,
+                family,
+                options,
+                from,
+                (nuint)first.Length,
+                to,
+                (nuint)last.Length
+            );
         }
 
         RocksApi.rocksdb_compactoptions_destroy(options);

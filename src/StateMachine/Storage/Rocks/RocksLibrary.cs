@@ -3,7 +3,9 @@ using System.Runtime.InteropServices;
 
 namespace RaftCluster.StateMachine.Storage.Rocks;
 
-/// <summary>Finds RocksDB's native library: the one for glibc, or the one for musl where that can't be loaded.</summary>
+/// <summary>
+/// Finds RocksDB's native library: the one for glibc, or the one for musl where that can't be loaded.
+/// </summary>
 internal static class RocksLibrary
 {
     private static readonly Lazy<bool> _initialized = new(() =>
@@ -24,7 +26,10 @@ internal static class RocksLibrary
     /// </returns>
     private static nint Resolve(string name, Assembly assembly, DllImportSearchPath? path) =>
         name == RocksApi.Library
-            && (NativeLibrary.TryLoad(name, assembly, path, out var library) || NativeLibrary.TryLoad(name + "-musl", assembly, path, out library))
-                ? library
-                : 0;
+        && (
+            NativeLibrary.TryLoad(name, assembly, path, out var library)
+            || NativeLibrary.TryLoad(name + "-musl", assembly, path, out library)
+        )
+            ? library
+            : 0;
 }

@@ -42,9 +42,19 @@ internal sealed unsafe class WriteBatch : IDisposable
     /// <summary>Inserts or replaces a key in a column family.</summary>
     public void Put(nint family, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
-        fixed (byte* keyStart = key, valueStart = value)
+        fixed (
+            byte* keyStart = key,
+                valueStart = value
+        )
         {
-            RocksApi.rocksdb_writebatch_put_cf(Handle, family, keyStart, (nuint)key.Length, valueStart, (nuint)value.Length);
+            RocksApi.rocksdb_writebatch_put_cf(
+                Handle,
+                family,
+                keyStart,
+                (nuint)key.Length,
+                valueStart,
+                (nuint)value.Length
+            );
         }
     }
 
@@ -60,9 +70,19 @@ internal sealed unsafe class WriteBatch : IDisposable
     /// <summary>Deletes a range of keys from a column family. The end is exclusive.</summary>
     public void DeleteRange(nint family, ReadOnlySpan<byte> from, ReadOnlySpan<byte> to)
     {
-        fixed (byte* fromStart = from, toStart = to)
+        fixed (
+            byte* fromStart = from,
+                toStart = to
+        )
         {
-            RocksApi.rocksdb_writebatch_delete_range_cf(Handle, family, fromStart, (nuint)from.Length, toStart, (nuint)to.Length);
+            RocksApi.rocksdb_writebatch_delete_range_cf(
+                Handle,
+                family,
+                fromStart,
+                (nuint)from.Length,
+                toStart,
+                (nuint)to.Length
+            );
         }
     }
 

@@ -1,5 +1,8 @@
 using System.Collections.Immutable;
-using Columns = System.Collections.Immutable.ImmutableSortedDictionary<string, RaftCluster.StateMachine.Versions.Merging.MergedColumn>;
+using Columns = System.Collections.Immutable.ImmutableSortedDictionary<
+    string,
+    RaftCluster.StateMachine.Versions.Merging.MergedColumn
+>;
 
 namespace RaftCluster.StateMachine.Versions.Merging;
 
@@ -27,8 +30,9 @@ internal sealed record Branch(Stamp Stamp, ReadOnlyMemory<byte> Head, VersionVec
             var all = branches.Select(branch => (branch.Seen, Column: branch.Columns.GetValueOrDefault(name))).ToList();
             MergedColumn? column = ChooseForm(all) switch
             {
-                MergedColumn.Sum =>
-                    all.Select(static one => one.Column).OfType<MergedColumn.Sum>().Aggregate(SumParts.Join),
+                MergedColumn.Sum => all.Select(static one => one.Column)
+                    .OfType<MergedColumn.Sum>()
+                    .Aggregate(SumParts.Join),
                 MergedColumn.Many collection => JoinItems(collection.IsMap, all),
                 _ => JoinLatest(all),
             };
@@ -52,9 +56,8 @@ internal sealed record Branch(Stamp Stamp, ReadOnlyMemory<byte> Head, VersionVec
         }
 
         var order = Head.Span.SequenceCompareTo(other.Head.Span);
-        order = order != 0
-            ? order
-            : MergedRowCodec.BytesOf(this).AsSpan().SequenceCompareTo(MergedRowCodec.BytesOf(other));
+        order =
+            order != 0 ? order : MergedRowCodec.BytesOf(this).AsSpan().SequenceCompareTo(MergedRowCodec.BytesOf(other));
         return order >= 0 ? this : other;
     }
 
@@ -65,25 +68,35 @@ internal sealed record Branch(Stamp Stamp, ReadOnlyMemory<byte> Head, VersionVec
     private static MergedColumn? ChooseForm(List<(VersionVector Seen, MergedColumn? Column)> all)
     {
         var present = all.FindAll(static one => one.Column is not null);
-        return present.MaxBy(one => (
-            present.Where(other => other.Column!.Rank != one.Column!.Rank)
-                .Select(other => one.Column!.LatestUnseen(one.Seen, other.Seen)).DefaultIfEmpty().Max(),
-            one.Column!.Rank)).Column;
+        return present
+            .MaxBy(one =>
+                (
+                    present
+                        .Where(other => other.Column!.Rank != one.Column!.Rank)
+                        .Select(other => one.Column!.LatestUnseen(one.Seen, other.Seen))
+                        .DefaultIfEmpty()
+                        .Max(),
+                    one.Column!.Rank
+                )
+            )
+            .Column;
     }
 
     /// <summary>The latest value that no branch has replaced or removed.</summary>
-    private static MergedColumn.Latest? JoinLatest(List<(VersionVector Seen, MergedColumn? Column)> all) => all
-        .Select(static one => one.Column)
-        .OfType<MergedColumn.Latest>()
-        .Where(value => all.TrueForAll(
-            other => !other.Seen.Has(value.Stamp) || (other.Column as MergedColumn.Latest)?.Stamp == value.Stamp))
-        .MaxBy(static value => value.Stamp);
+    private static MergedColumn.Latest? JoinLatest(List<(VersionVector Seen, MergedColumn? Column)> all) =>
+        all.Select(static one => one.Column)
+            .OfType<MergedColumn.Latest>()
+            .Where(value =>
+                all.TrueForAll(other =>
+                    !other.Seen.Has(value.Stamp) || (other.Column as MergedColumn.Latest)?.Stamp == value.Stamp
+                )
+            )
+            .MaxBy(static value => value.Stamp);
 
     /// <summary>The writes of the items that no branch has removed.</summary>
     private static MergedColumn.Many JoinItems(bool isMap, List<(VersionVector Seen, MergedColumn? Column)> all)
     {
-        var present = all
-            .Where(one => (one.Column as MergedColumn.Many)?.IsMap == isMap)
+        var present = all.Where(one => (one.Column as MergedColumn.Many)?.IsMap == isMap)
             .Select(static one => (one.Seen, Items: new ItemIndex((MergedColumn.Many)one.Column!)))
             .ToList();
         var joined = new ItemIndex(MergedColumn.Many.None(isMap));
@@ -91,8 +104,11 @@ internal sealed record Branch(Stamp Stamp, ReadOnlyMemory<byte> Head, VersionVec
         {
             foreach (var (stamp, value) in item.Writes)
             {
-                if (present.TrueForAll(
-                    other => !other.Seen.Has(stamp) || other.Items.Find(identity)?.Writes.ContainsKey(stamp) == true))
+                if (
+                    present.TrueForAll(other =>
+                        !other.Seen.Has(stamp) || other.Items.Find(identity)?.Writes.ContainsKey(stamp) == true
+                    )
+                )
                 {
                     joined.Add(identity, item.Text, stamp, value);
                 }

@@ -16,8 +16,12 @@ internal readonly record struct ColumnMerge(ReadOnlyMemory<byte> From, ReadOnlyM
     /// <summary>Whether two values of a column are equal. The elements of a set have no order.</summary>
     public static bool AreSame(ColumnRule rule, ReadOnlyMemory<byte> one, ReadOnlyMemory<byte> other) =>
         JsonMembers.AreSame(one, other)
-        || (rule == ColumnRule.Set && one.Span is [(byte)'[', ..] && other.Span is [(byte)'[', ..]
-            && ElementsOf(one).Keys.ToHashSet(StringComparer.Ordinal).SetEquals(ElementsOf(other).Keys));
+        || (
+            rule == ColumnRule.Set
+            && one.Span is [(byte)'[', ..]
+            && other.Span is [(byte)'[', ..]
+            && ElementsOf(one).Keys.ToHashSet(StringComparer.Ordinal).SetEquals(ElementsOf(other).Keys)
+        );
 
     /// <summary>Merges the change into the current value.</summary>
     /// <returns>False for a conflict, and for a sum that would have too many digits.</returns>
@@ -47,9 +51,9 @@ internal readonly record struct ColumnMerge(ReadOnlyMemory<byte> From, ReadOnlyM
     {
         var elements = new OrderedDictionary<string, string>(StringComparer.Ordinal);
         using var array = json.IsEmpty ? null : UserJson.TryParse(json);
-        foreach (var element in array?.RootElement.ValueKind == JsonValueKind.Array
-            ? array.RootElement.EnumerateArray()
-            : [])
+        foreach (
+            var element in array?.RootElement.ValueKind == JsonValueKind.Array ? array.RootElement.EnumerateArray() : []
+        )
         {
             elements.TryAdd(JsonIdentity.Of(element), element.GetRawText());
         }
@@ -73,8 +77,10 @@ internal readonly record struct ColumnMerge(ReadOnlyMemory<byte> From, ReadOnlyM
         }
 
         var negatedFrom = NumberOf(From.IsEmpty ? [] : MergedColumn.Sum.Negative(From.Span));
-        if (!NumberOf(To.Span).TryAdd(negatedFrom, out var change)
-            || !NumberOf(current.Span).TryAdd(NumberOf(change), out var sum))
+        if (
+            !NumberOf(To.Span).TryAdd(negatedFrom, out var change)
+            || !NumberOf(current.Span).TryAdd(NumberOf(change), out var sum)
+        )
         {
             return false;
         }
@@ -86,8 +92,8 @@ internal readonly record struct ColumnMerge(ReadOnlyMemory<byte> From, ReadOnlyM
     private byte[] MergeElements(ReadOnlyMemory<byte> current)
     {
         var from = ElementsOf(From);
-var to = ElementsOf(To);
-var existing = ElementsOf(current);
+        var to = ElementsOf(To);
+        var existing = ElementsOf(current);
         var kept = existing.Where(element => to.ContainsKey(element.Key) || !from.ContainsKey(element.Key));
         var added = to.Where(element => !from.ContainsKey(element.Key) && !existing.ContainsKey(element.Key));
         return Encoding.UTF8.GetBytes($"[{string.Join(',', kept.Concat(added).Select(static one => one.Value))}]");
@@ -97,7 +103,7 @@ var existing = ElementsOf(current);
     {
         merged = default;
         var from = JsonMembers.Read(From) ?? new();
-var to = JsonMembers.Read(To) ?? new();
+        var to = JsonMembers.Read(To) ?? new();
         var members = JsonMembers.Read(current) ?? new();
         foreach (var name in to.Names.Union(from.Names, StringComparer.Ordinal))
         {

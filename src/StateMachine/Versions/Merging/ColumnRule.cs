@@ -30,21 +30,26 @@ public static class ColumnRules
     public static string Name(this ColumnRule rule) => Names[(int)rule];
 
     /// <summary>The rule that applies to a value. One of another type is merged as a single value.</summary>
-    internal static ColumnRule For(this ColumnRule rule, JsonElement value) => (rule, value.ValueKind) switch
-    {
-        (ColumnRule.Sum, JsonValueKind.Number) or (ColumnRule.Set, JsonValueKind.Array)
+    internal static ColumnRule For(this ColumnRule rule, JsonElement value) =>
+        (rule, value.ValueKind) switch
+        {
+
+            (ColumnRule.Sum, JsonValueKind.Number)
+            or
+            (ColumnRule.Set, JsonValueKind.Array)
             or (ColumnRule.Map, JsonValueKind.Object) => rule,
-        _ => ColumnRule.Newest,
-    };
+            _ => ColumnRule.Newest,
+        };
 
     /// <summary>Whether a JSON value has the type that the rule needs.</summary>
-    internal static bool Accepts(this ColumnRule rule, ReadOnlySpan<byte> json) => rule switch
-    {
-        ColumnRule.Sum => json is [(byte)'-' or (>= (byte)'0' and <= (byte)'9'), ..],
-        ColumnRule.Set => json is [(byte)'[', ..],
-        ColumnRule.Map => json is [(byte)'{', ..],
-        _ => true,
-    };
+    internal static bool Accepts(this ColumnRule rule, ReadOnlySpan<byte> json) =>
+        rule switch
+        {
+            ColumnRule.Sum => json is [(byte)'-' or (>= (byte)'0' and <= (byte)'9'), ..],
+            ColumnRule.Set => json is [(byte)'[', ..],
+            ColumnRule.Map => json is [(byte)'{', ..],
+            _ => true,
+        };
 
     /// <summary>Reads a rule's name.</summary>
     public static bool TryParse(string? name, out ColumnRule rule)

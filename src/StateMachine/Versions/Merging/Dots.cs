@@ -12,7 +12,12 @@ internal static class Dots
     /// Merges the dots of two replicas. A dot that only one has stays if the other has not seen it; otherwise the other
     /// has removed it.
     /// </summary>
-    public static ImmutableArray<Stamp> Merge(ImmutableArray<Stamp> mine, VersionVector seen, ImmutableArray<Stamp> theirs, VersionVector seenThere)
+    public static ImmutableArray<Stamp> Merge(
+        ImmutableArray<Stamp> mine,
+        VersionVector seen,
+        ImmutableArray<Stamp> theirs,
+        VersionVector seenThere
+    )
     {
         if (mine.SequenceEqual(theirs))
         {

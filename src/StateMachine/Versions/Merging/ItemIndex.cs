@@ -11,8 +11,10 @@ internal sealed record Item(string Text, ImmutableSortedDictionary<Stamp, ReadOn
 /// <summary>A mutable view of the items of a set or a map column, keyed by their <see cref="JsonIdentity"/>.</summary>
 internal sealed class ItemIndex
 {
-    private static readonly ImmutableSortedDictionary<Stamp, ReadOnlyMemory<byte>> _none =
-        ImmutableSortedDictionary<Stamp, ReadOnlyMemory<byte>>.Empty;
+    private static readonly ImmutableSortedDictionary<Stamp, ReadOnlyMemory<byte>> _none = ImmutableSortedDictionary<
+        Stamp,
+        ReadOnlyMemory<byte>
+    >.Empty;
 
     private readonly Dictionary<string, Item> _items = new(StringComparer.Ordinal);
     private readonly bool _isMap;
@@ -25,7 +27,10 @@ internal sealed class ItemIndex
         {
             var identity = JsonIdentity.Of(text);
             _items[identity] = Find(identity) is { } known
-                ? known with { Writes = known.Writes.SetItems(writes) }
+                ? known with
+                {
+                    Writes = known.Writes.SetItems(writes),
+                }
                 : new Item(text, writes);
         }
     }
@@ -36,11 +41,15 @@ internal sealed class ItemIndex
     /// <summary>The elements of an array, or the members of an object.</summary>
     public static IEnumerable<(string Identity, string Text, ReadOnlyMemory<byte> Says)> ItemsOf(JsonElement value) =>
         value.ValueKind == JsonValueKind.Array
-            ? value.EnumerateArray().Select(
-                static one => (JsonIdentity.Of(one), one.GetRawText(), ReadOnlyMemory<byte>.Empty))
-            : value.EnumerateObject().Select(static one => (Name: JsonIdentity.Quote(one.Name), one.Value))
+            ? value
+                .EnumerateArray()
+                .Select(static one => (JsonIdentity.Of(one), one.GetRawText(), ReadOnlyMemory<byte>.Empty))
+            : value
+                .EnumerateObject()
+                .Select(static one => (Name: JsonIdentity.Quote(one.Name), one.Value))
                 .Select(static one =>
-                    (one.Name, one.Name, (ReadOnlyMemory<byte>)JsonIdentity.BytesOf(one.Value).ToArray()));
+                    (one.Name, one.Name, (ReadOnlyMemory<byte>)JsonIdentity.BytesOf(one.Value).ToArray())
+                );
 
     /// <summary>An item; null when it is not there.</summary>
     public Item? Find(string identity) => _items.GetValueOrDefault(identity);
@@ -50,7 +59,9 @@ internal sealed class ItemIndex
     {
         var known = Find(identity) ?? new Item(text, _none);
         _items[identity] = new Item(
-            string.CompareOrdinal(known.Text, text) < 0 ? known.Text : text, known.Writes.SetItem(stamp, memberValue));
+            string.CompareOrdinal(known.Text, text) < 0 ? known.Text : text,
+            known.Writes.SetItem(stamp, memberValue)
+        );
     }
 
     /// <summary>Replaces the item's writes by one.</summary>
@@ -60,16 +71,24 @@ internal sealed class ItemIndex
     /// <summary>Removes those writes of an item that <paramref name="seen"/> covers; all of them for null.</summary>
     public void Remove(string identity, VersionVector? seen = null)
     {
-        if (_items.Remove(identity, out var item) && seen is not null
-            && item.Writes.RemoveRange(item.Writes.Keys.Where(stamp => seen.Has(stamp))) is { IsEmpty: false } left)
+        if (
+            _items.Remove(identity, out var item)
+            && seen is not null
+            && item.Writes.RemoveRange(item.Writes.Keys.Where(stamp => seen.Has(stamp))) is { IsEmpty: false } left
+        )
         {
             _items[identity] = item with { Writes = left };
         }
     }
 
     /// <summary>The column with these items.</summary>
-    public MergedColumn.Many ToColumn() => new(
-        _isMap,
-        _items.Values.ToImmutableSortedDictionary(
-            static item => item.Text, static item => item.Writes, StringComparer.Ordinal));
+    public MergedColumn.Many ToColumn() =>
+        new(
+            _isMap,
+            _items.Values.ToImmutableSortedDictionary(
+                static item => item.Text,
+                static item => item.Writes,
+                StringComparer.Ordinal
+            )
+        );
 }

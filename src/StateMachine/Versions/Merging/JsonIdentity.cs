@@ -54,8 +54,9 @@ internal static class JsonIdentity
         {
             case JsonValueKind.Object:
                 text.Append('{');
-                foreach (var member in value.EnumerateObject().OrderBy(
-                    static member => member.Name, StringComparer.Ordinal))
+                foreach (
+                    var member in value.EnumerateObject().OrderBy(static member => member.Name, StringComparer.Ordinal)
+                )
                 {
                     Append(text.Append(Quote(member.Name)).Append(':'), member.Value).Append(',');
                 }

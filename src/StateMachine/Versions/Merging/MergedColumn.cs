@@ -10,9 +10,7 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 /// </summary>
 internal abstract record MergedColumn
 {
-    private MergedColumn()
-    {
-    }
+    private MergedColumn() { }
 
     /// <summary>The column's value; null when the row has none in it.</summary>
     public abstract ReadOnlyMemory<byte>? Value { get; }
@@ -25,7 +23,10 @@ internal abstract record MergedColumn
     /// rule; null for none.
     /// </summary>
     public static ReadOnlyMemory<byte>? VisibleValue(
-        IReadOnlyDictionary<string, MergedColumn> columns, IReadOnlyDictionary<string, ColumnForm> forms, string name)
+        IReadOnlyDictionary<string, MergedColumn> columns,
+        IReadOnlyDictionary<string, ColumnForm> forms,
+        string name
+    )
     {
         var value = columns.GetValueOrDefault(name)?.Value;
         if (!forms.TryGetValue(name, out var form) || (value is { } json && form.Rule.Accepts(json.Span)))
@@ -41,9 +42,15 @@ internal abstract record MergedColumn
     /// <param name="seen">The first replica's version vector.</param>
     /// <param name="other">The second state; null if that replica has not written the column.</param>
     /// <param name="seenThere">The second replica's version vector.</param>
-    public static MergedColumn Merge(MergedColumn? one, VersionVector seen, MergedColumn? other, VersionVector seenThere) =>
-        one is null || other?.Rank > one.Rank ? other!.Merge(null, seenThere, seen)
-        : one.Merge(other?.Rank == one.Rank ? other : null, seen, seenThere);
+    public static MergedColumn Merge(
+        MergedColumn? one,
+        VersionVector seen,
+        MergedColumn? other,
+        VersionVector seenThere
+    ) =>
+        one is null || other?.Rank > one.Rank
+            ? other!.Merge(null, seenThere, seen)
+            : one.Merge(other?.Rank == one.Rank ? other : null, seen, seenThere);
 
     private protected abstract MergedColumn Merge(MergedColumn? other, VersionVector mine, VersionVector theirs);
 
@@ -59,8 +66,10 @@ internal abstract record MergedColumn
         private protected override MergedColumn Merge(MergedColumn? other, VersionVector mine, VersionVector theirs) =>
             other is Latest theirState && theirState.CompareTo(this) > 0 ? theirState : this;
 
-        private int CompareTo(Latest other) => Stamp != other.Stamp ? Stamp.CompareTo(other.Stamp)
-            : (Json ?? default).Span.SequenceCompareTo((other.Json ?? default).Span);
+        private int CompareTo(Latest other) =>
+            Stamp != other.Stamp
+                ? Stamp.CompareTo(other.Stamp)
+                : (Json ?? default).Span.SequenceCompareTo((other.Json ?? default).Span);
     }
 
     /// <summary>A counter in which each origin has its own part of the sum.</summary>
@@ -82,7 +91,15 @@ internal abstract record MergedColumn
         public Sum Write(ReadOnlySpan<byte> value, in Stamp stamp)
         {
             var part = Parts.TryGetValue(stamp.Origin, out var known) ? known.Part : "0";
-            return new Sum(Parts.SetItem(stamp.Origin, (stamp.Number, Encoding.ASCII.GetString(Add(Add(Encoding.ASCII.GetBytes(part), value), Negative(Total()))))));
+            return new Sum(
+                Parts.SetItem(
+                    stamp.Origin,
+                    (
+                        stamp.Number,
+                        Encoding.ASCII.GetString(Add(Add(Encoding.ASCII.GetBytes(part), value), Negative(Total())))
+                    )
+                )
+            );
         }
 
         private protected override MergedColumn Merge(MergedColumn? other, VersionVector mine, VersionVector theirs)
@@ -95,22 +112,26 @@ internal abstract record MergedColumn
             var parts = Parts;
             foreach (var (origin, part) in theirState.Parts)
             {
-                parts = parts.TryGetValue(origin, out var known) && known.Number >= part.Number ? parts : parts.SetItem(origin, part);
+                parts =
+                    parts.TryGetValue(origin, out var known) && known.Number >= part.Number
+                        ? parts
+                        : parts.SetItem(origin, part);
             }
 
             return new Sum(parts);
         }
 
         /// <summary>All parts together, which may have more digits than a row shows.</summary>
-        public byte[] Total() => Parts.Values.Aggregate(
-            "0"u8.ToArray(), static (sum, part) => Add(sum, Encoding.ASCII.GetBytes(part.Part)));
+        public byte[] Total() =>
+            Parts.Values.Aggregate("0"u8.ToArray(), static (sum, part) => Add(sum, Encoding.ASCII.GetBytes(part.Part)));
 
         /// <summary>
         /// Adds two numbers. One with too many digits even for a part adds nothing, because applying an entry must
         /// never fail.
         /// </summary>
         public static byte[] Add(ReadOnlySpan<byte> one, ReadOnlySpan<byte> other) =>
-            DecimalText.TryParse(one, out var left) && DecimalText.TryParse(other, out var right)
+            DecimalText.TryParse(one, out var left)
+            && DecimalText.TryParse(other, out var right)
             && left.TryAdd(right, out var sum, MaxIntegerDigitsOfPart)
                 ? sum
                 : one.ToArray();
@@ -124,7 +145,10 @@ internal abstract record MergedColumn
     /// <param name="Items">
     /// Keyed by the element's JSON, or by the member's name as JSON: its writes, each with its value.
     /// </param>
-    public sealed record Many(bool IsMap, ImmutableSortedDictionary<string, ImmutableSortedDictionary<Stamp, ReadOnlyMemory<byte>>> Items) : MergedColumn
+    public sealed record Many(
+        bool IsMap,
+        ImmutableSortedDictionary<string, ImmutableSortedDictionary<Stamp, ReadOnlyMemory<byte>>> Items
+    ) : MergedColumn
     {
         public override ReadOnlyMemory<byte>? Value
         {
@@ -155,11 +179,17 @@ internal abstract record MergedColumn
             var written = Items.Clear();
             foreach (var (item, memberValue) in items)
             {
-                var isSame = rowExisted && Items.TryGetValue(item, out var writes) && writes.Last().Value.Span.SequenceEqual(memberValue.Span);
+                var isSame =
+                    rowExisted
+                    && Items.TryGetValue(item, out var writes)
+                    && writes.Last().Value.Span.SequenceEqual(memberValue.Span);
                 written = written.SetItem(item, isSame ? Items[item] : _none.SetItem(stamp, memberValue));
             }
 
-            return this with { Items = written };
+            return this with
+            {
+                Items = written,
+            };
         }
 
         private protected override MergedColumn Merge(MergedColumn? other, VersionVector mine, VersionVector theirs)
@@ -169,21 +199,37 @@ internal abstract record MergedColumn
             foreach (var item in Items.Keys.Union(theirState.Keys))
             {
                 var here = Items.GetValueOrDefault(item, _none);
-var there = theirState.GetValueOrDefault(item, _none);
+                var there = theirState.GetValueOrDefault(item, _none);
                 var kept = Dots.Merge([.. here.Keys], mine, [.. there.Keys], theirs);
                 if (!kept.IsEmpty)
                 {
-                    merged[item] = _none.AddRange(kept.Select(dot => KeyValuePair.Create(dot, here.TryGetValue(dot, out var memberValue) ? memberValue : there[dot])));
+                    merged[item] = _none.AddRange(
+                        kept.Select(dot =>
+                            KeyValuePair.Create(
+                                dot,
+                                here.TryGetValue(dot, out var memberValue) ? memberValue : there[dot]
+                            )
+                        )
+                    );
                 }
             }
 
-            return this with { Items = merged.ToImmutable() };
+            return this with
+            {
+                Items = merged.ToImmutable(),
+            };
         }
 
-        private static readonly ImmutableSortedDictionary<Stamp, ReadOnlyMemory<byte>> _none = ImmutableSortedDictionary<Stamp, ReadOnlyMemory<byte>>.Empty;
+        private static readonly ImmutableSortedDictionary<Stamp, ReadOnlyMemory<byte>> _none =
+            ImmutableSortedDictionary<Stamp, ReadOnlyMemory<byte>>.Empty;
 
         /// <summary>A column without items.</summary>
-        public static Many None(bool isMap) => new(
-            isMap, ImmutableSortedDictionary.Create<string, ImmutableSortedDictionary<Stamp, ReadOnlyMemory<byte>>>(StringComparer.Ordinal));
+        public static Many None(bool isMap) =>
+            new(
+                isMap,
+                ImmutableSortedDictionary.Create<string, ImmutableSortedDictionary<Stamp, ReadOnlyMemory<byte>>>(
+                    StringComparer.Ordinal
+                )
+            );
     }
 }

@@ -31,8 +31,8 @@ public sealed class MergedEdit
     public MergedEdit(MergedRow row, in Stamp stamp, IReadOnlyDictionary<string, ColumnForm> forms)
     {
         _row = row;
-_write = stamp;
-_forms = forms;
+        _write = stamp;
+        _forms = forms;
         _seen = row.Exists ? row.SeenByWrites : row.Seen;
         _stamp = Stamp.At(stamp.Time, WriterOf(stamp.Origin));
         _seen = _seen.With(_stamp);
@@ -65,9 +65,9 @@ _forms = forms;
         read = _row.Exists && read is { HasCells: true } ? read : null;
         var specified = new HashSet<string>(StringComparer.Ordinal);
         using var row = JsonIdentity.Parse(json);
-        foreach (var member in row.RootElement.ValueKind == JsonValueKind.Object
-            ? row.RootElement.EnumerateObject()
-            : [])
+        foreach (
+            var member in row.RootElement.ValueKind == JsonValueKind.Object ? row.RootElement.EnumerateObject() : []
+        )
         {
             specified.Add(member.Name);
             Set(member.Name, member.Value, read, isExplicit: false);
@@ -92,17 +92,20 @@ _forms = forms;
         foreach (var member in row.RootElement.EnumerateObject())
         {
             var name = member.Name;
-var value = member.Value;
+            var value = member.Value;
             var isFirst = _row.Seen.Origins.IsEmpty;
             switch (RuleOf(name).For(value))
             {
                 case ColumnRule.Sum:
-                    _columns[name] = SumOf(name).WithDefaultBase(JsonIdentity.BytesOf(value))
+                    _columns[name] = SumOf(name)
+                        .WithDefaultBase(JsonIdentity.BytesOf(value))
                         .WithScaleOf(JsonIdentity.BytesOf(value), _stamp);
                     break;
                 case ColumnRule.Newest when isFirst:
                     _columns[name] = new MergedColumn.Latest(
-                        Stamp.At(BeforeWrites, _stamp.Origin), JsonIdentity.BytesOf(value).ToArray());
+                        Stamp.At(BeforeWrites, _stamp.Origin),
+                        JsonIdentity.BytesOf(value).ToArray()
+                    );
                     break;
                 default:
                     Set(name, value, read: null, isExplicit: true);
@@ -119,7 +122,7 @@ var value = member.Value;
         foreach (var member in patch.RootElement.EnumerateObject())
         {
             var name = member.Name;
-var value = member.Value;
+            var value = member.Value;
             if (value.ValueKind == JsonValueKind.Null && _forms.Count == 0)
             {
                 _columns.Remove(name);
@@ -278,8 +281,11 @@ var value = member.Value;
     private ReadOnlyMemory<byte> EarlierOf(string name) =>
         _row.Exists ? _forms.GetValueOrDefault(name).Earlier : default;
 
-    private MergedColumn.Sum SumOf(string name) => _columns.GetValueOrDefault(name) as MergedColumn.Sum
-        ?? (EarlierOf(name) is { IsEmpty: false } earlier ? SumParts.None.WithDefaultBase(earlier.Span) : SumParts.None);
+    private MergedColumn.Sum SumOf(string name) =>
+        _columns.GetValueOrDefault(name) as MergedColumn.Sum
+        ?? (
+            EarlierOf(name) is { IsEmpty: false } earlier ? SumParts.None.WithDefaultBase(earlier.Span) : SumParts.None
+        );
 
     private ItemIndex Open(string name)
     {
@@ -289,7 +295,10 @@ var value = member.Value;
         }
 
         var isMap = RuleOf(name) == ColumnRule.Map;
-        var kept = _columns.GetValueOrDefault(name) is MergedColumn.Many collection && collection.IsMap == isMap ? collection : null;
+        var kept =
+            _columns.GetValueOrDefault(name) is MergedColumn.Many collection && collection.IsMap == isMap
+                ? collection
+                : null;
         _opened[name] = items = new ItemIndex(kept ?? MergedColumn.Many.None(isMap));
         if (kept is null && EarlierOf(name) is { Length: > 2 } earlier)
         {
@@ -319,7 +328,8 @@ var value = member.Value;
                 break;
             default:
                 var json = JsonIdentity.BytesOf(value).ToArray();
-                var isSame = read?.Has(name, "", JsonIdentity.Of(value))
+                var isSame =
+                    read?.Has(name, "", JsonIdentity.Of(value))
                     ?? (_row.Exists && VisibleValue(name) is { } visible && JsonIdentity.AreSame(visible, json));
                 if (isExplicit || !isSame)
                 {
@@ -346,11 +356,12 @@ var value = member.Value;
     private void SetItems(string name, JsonElement value, ReadContext? read)
     {
         var items = Open(name);
-var specified = new HashSet<string>(StringComparer.Ordinal);
+        var specified = new HashSet<string>(StringComparer.Ordinal);
         foreach (var (identity, text, memberValue) in ItemIndex.ItemsOf(value))
         {
             specified.Add(identity);
-            var isSame = read?.Has(name, identity, memberValue.IsEmpty ? "" : JsonIdentity.Of(memberValue))
+            var isSame =
+                read?.Has(name, identity, memberValue.IsEmpty ? "" : JsonIdentity.Of(memberValue))
                 ?? (items.Find(identity) is { } known && JsonIdentity.AreSame(known.Writes.Last().Value, memberValue));
             if (!isSame)
             {

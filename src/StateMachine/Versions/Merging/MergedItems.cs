@@ -11,13 +11,15 @@ public static class MergedItems
     public static long Count(IReadOnlyDictionary<string, ColumnForm> forms, JsonElement row) =>
         row.ValueKind != JsonValueKind.Object
             ? 0
-            : row.EnumerateObject().Sum(
-                member => (forms.GetValueOrDefault(member.Name).Rule, member.Value.ValueKind) switch
-                {
-                    (ColumnRule.Set, JsonValueKind.Array) => member.Value.GetArrayLength(),
-                    (ColumnRule.Map, JsonValueKind.Object) => member.Value.GetPropertyCount(),
-                    _ => 1L,
-                });
+            : row.EnumerateObject()
+                .Sum(member =>
+                    (forms.GetValueOrDefault(member.Name).Rule, member.Value.ValueKind) switch
+                    {
+                        (ColumnRule.Set, JsonValueKind.Array) => member.Value.GetArrayLength(),
+                        (ColumnRule.Map, JsonValueKind.Object) => member.Value.GetPropertyCount(),
+                        _ => 1L,
+                    }
+                );
 
     /// <inheritdoc cref="Count(IReadOnlyDictionary{string, ColumnForm}, JsonElement)"/>
     public static long Count(IReadOnlyDictionary<string, ColumnForm> forms, ReadOnlyMemory<byte> json)

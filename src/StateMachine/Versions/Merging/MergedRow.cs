@@ -18,24 +18,38 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 /// </remarks>
 public sealed class MergedRow
 {
-    private static readonly IReadOnlyDictionary<string, ColumnRule> _newest = ImmutableDictionary<string, ColumnRule>.Empty;
+    private static readonly IReadOnlyDictionary<string, ColumnRule> _newest = ImmutableDictionary<
+        string,
+        ColumnRule
+    >.Empty;
 
     private ImmutableArray<Branch> _branches;
     private ImmutableSortedDictionary<string, MergedColumn>? _sums;
 
     internal MergedRow(
-        VersionVector seen, ImmutableArray<Stamp> writes, Stamp last, ReadOnlyMemory<byte> head, ImmutableSortedDictionary<string, MergedColumn> columns) 
-{
-Seen = seen;
-Writes = writes;
-Last = last;
-Head = head;
-Columns = columns;
-}
+        VersionVector seen,
+        ImmutableArray<Stamp> writes,
+        Stamp last,
+        ReadOnlyMemory<byte> head,
+        ImmutableSortedDictionary<string, MergedColumn> columns
+    )
+    {
+        Seen = seen;
+        Writes = writes;
+        Last = last;
+        Head = head;
+        Columns = columns;
+    }
 
     /// <summary>A row without any write.</summary>
     public static MergedRow None { get; } =
-        new(VersionVector.Empty, [], default, default, ImmutableSortedDictionary.Create<string, MergedColumn>(StringComparer.Ordinal));
+        new(
+            VersionVector.Empty,
+            [],
+            default,
+            default,
+            ImmutableSortedDictionary.Create<string, MergedColumn>(StringComparer.Ordinal)
+        );
 
     /// <summary>The version vector of the row's writes.</summary>
     public VersionVector Seen { get; }
@@ -66,17 +80,25 @@ Columns = columns;
         IsBranched ? _branches : [.. Writes.Select(write => new Branch(write, Head, Seen, Columns))];
 
     /// <summary>The version vector that the row's live writes were built on.</summary>
-    internal VersionVector SeenByWrites => Branches.Aggregate(VersionVector.Empty, static (seen, branch) => seen.With(branch.Seen));
+    internal VersionVector SeenByWrites =>
+        Branches.Aggregate(VersionVector.Empty, static (seen, branch) => seen.With(branch.Seen));
 
     /// <summary>All parts of sums that were ever seen, which a recreated row must cancel.</summary>
     internal ImmutableSortedDictionary<string, MergedColumn> Sums => _sums ?? JoinSums(None.Columns, Columns);
 
     /// <summary>The row as a single version, the form that the other conflict rules use.</summary>
-    internal RowVersion Version => Exists ? new RowVersion(Last, IsDelete: false, (byte[])[.. Head.Span, .. Json()]) : new RowVersion(Last, IsDelete: true, default);
+    internal RowVersion Version =>
+        Exists
+            ? new RowVersion(Last, IsDelete: false, (byte[])[.. Head.Span, .. Json()])
+            : new RowVersion(Last, IsDelete: true, default);
 
     /// <summary>Makes one with branches.</summary>
     internal static MergedRow Of(
-        VersionVector seen, Stamp last, IEnumerable<Branch> branches, ImmutableSortedDictionary<string, MergedColumn> sums)
+        VersionVector seen,
+        Stamp last,
+        IEnumerable<Branch> branches,
+        ImmutableSortedDictionary<string, MergedColumn> sums
+    )
     {
         ImmutableArray<Branch> sorted = [.. branches.OrderBy(static branch => branch.Stamp)];
         var head = sorted.IsEmpty ? default : sorted[^1].Head;
@@ -109,12 +131,15 @@ Columns = columns;
 
     /// <summary>Returns a copy with other heads, in the form with branches.</summary>
     /// <param name="headOf">Maps a write and its head to the new head; null removes that write.</param>
-    public MergedRow WithHeads(Func<Stamp, ReadOnlyMemory<byte>, ReadOnlyMemory<byte>?> headOf) => Of(
-        Seen,
-        Last,
-        Branches.Select(branch => headOf(branch.Stamp, branch.Head) is { } head ? branch with { Head = head } : null)
-            .OfType<Branch>(),
-        Sums);
+    public MergedRow WithHeads(Func<Stamp, ReadOnlyMemory<byte>, ReadOnlyMemory<byte>?> headOf) =>
+        Of(
+            Seen,
+            Last,
+            Branches
+                .Select(branch => headOf(branch.Stamp, branch.Head) is { } head ? branch with { Head = head } : null)
+                .OfType<Branch>(),
+            Sums
+        );
 
     /// <summary>
     /// Writes the complete row as version 0.2.0 did. Log entries of that version, and rows from before their sharing,
@@ -124,7 +149,12 @@ Columns = columns;
     /// <param name="json">The row, a JSON object; null to remove it.</param>
     /// <param name="head">The metadata to store with it.</param>
     /// <param name="rules">The columns whose rule is not <see cref="ColumnRule.Newest"/>; null for none.</param>
-    public MergedRow Write(in Stamp stamp, ReadOnlyMemory<byte>? json, ReadOnlyMemory<byte> head = default, IReadOnlyDictionary<string, ColumnRule>? rules = null)
+    public MergedRow Write(
+        in Stamp stamp,
+        ReadOnlyMemory<byte>? json,
+        ReadOnlyMemory<byte> head = default,
+        IReadOnlyDictionary<string, ColumnRule>? rules = null
+    )
     {
         var seen = Seen.With(stamp);
         if (json is not { } text)
@@ -140,19 +170,30 @@ Columns = columns;
             foreach (var member in row.RootElement.EnumerateObject())
             {
                 specified.Add(member.Name);
-                columns = columns.SetItem(member.Name, Write(columns.GetValueOrDefault(member.Name), member.Value, stamp, (rules ?? _newest).GetValueOrDefault(member.Name)));
+                columns = columns.SetItem(
+                    member.Name,
+                    Write(
+                        columns.GetValueOrDefault(member.Name),
+                        member.Value,
+                        stamp,
+                        (rules ?? _newest).GetValueOrDefault(member.Name)
+                    )
+                );
             }
         }
 
         foreach (var (name, column) in Columns.Where(column => !specified.Contains(column.Key)))
         {
-            columns = columns.SetItem(name, column switch
-            {
-                MergedColumn.Latest { Json: not null } => new MergedColumn.Latest(stamp, null),
-                MergedColumn.Sum sum => sum.Write("0"u8, stamp),
-                MergedColumn.Many collection => collection.Write([], Exists, stamp),
-                _ => column,
-            });
+            columns = columns.SetItem(
+                name,
+                column switch
+                {
+                    MergedColumn.Latest { Json: not null } => new MergedColumn.Latest(stamp, null),
+                    MergedColumn.Sum sum => sum.Write("0"u8, stamp),
+                    MergedColumn.Many collection => collection.Write([], Exists, stamp),
+                    _ => column,
+                }
+            );
         }
 
         return new MergedRow(seen, [stamp], stamp, head, columns);
@@ -164,18 +205,23 @@ Columns = columns;
         if (IsBranched || other.IsBranched)
         {
             var mine = Branches.ToDictionary(static one => one.Stamp);
-var theirs = other.Branches.ToDictionary(static one => one.Stamp);
-            var kept = Dots.Merge(Writes, Seen, other.Writes, other.Seen).Select(
-                write => mine.TryGetValue(write, out var one)
-                    ? one.Or(theirs.GetValueOrDefault(write, one))
-                    : theirs[write]);
+            var theirs = other.Branches.ToDictionary(static one => one.Stamp);
+            var kept = Dots.Merge(Writes, Seen, other.Writes, other.Seen)
+                .Select(write =>
+                    mine.TryGetValue(write, out var one) ? one.Or(theirs.GetValueOrDefault(write, one)) : theirs[write]
+                );
             return Of(Seen.With(other.Seen), Last > other.Last ? Last : other.Last, kept, JoinSums(Sums, other.Sums));
         }
 
         var columns = Columns.ToBuilder();
         foreach (var name in Columns.Keys.Union(other.Columns.Keys))
         {
-            columns[name] = MergedColumn.Merge(Columns.GetValueOrDefault(name), Seen, other.Columns.GetValueOrDefault(name), other.Seen);
+            columns[name] = MergedColumn.Merge(
+                Columns.GetValueOrDefault(name),
+                Seen,
+                other.Columns.GetValueOrDefault(name),
+                other.Seen
+            );
         }
 
         var isMine = Last != other.Last ? Last > other.Last : Head.Span.SequenceCompareTo(other.Head.Span) >= 0;
@@ -184,19 +230,23 @@ var theirs = other.Branches.ToDictionary(static one => one.Stamp);
             Dots.Merge(Writes, Seen, other.Writes, other.Seen),
             isMine ? Last : other.Last,
             isMine ? Head : other.Head,
-            columns.ToImmutable());
+            columns.ToImmutable()
+        );
     }
 
     /// <summary>
     /// Whether both have the same values in all columns but sums, which add up when equal rows are merged.
     /// </summary>
-    internal bool IsSameExceptSums(MergedRow other) => Columns.Keys.Union(other.Columns.Keys).All(name =>
-    {
-        var mine = Columns.GetValueOrDefault(name);
-var theirs = other.Columns.GetValueOrDefault(name);
-        return (mine is MergedColumn.Sum && theirs is MergedColumn.Sum)
-            || (mine?.Value ?? default).Span.SequenceEqual((theirs?.Value ?? default).Span);
-    });
+    internal bool IsSameExceptSums(MergedRow other) =>
+        Columns
+            .Keys.Union(other.Columns.Keys)
+            .All(name =>
+            {
+                var mine = Columns.GetValueOrDefault(name);
+                var theirs = other.Columns.GetValueOrDefault(name);
+                return (mine is MergedColumn.Sum && theirs is MergedColumn.Sum)
+                    || (mine?.Value ?? default).Span.SequenceEqual((theirs?.Value ?? default).Span);
+            });
 
     /// <summary>The row as JSON, its columns by name.</summary>
     internal byte[] Json()
@@ -219,14 +269,18 @@ var theirs = other.Columns.GetValueOrDefault(name);
     }
 
     private static ImmutableSortedDictionary<string, MergedColumn> JoinSums(
-        ImmutableSortedDictionary<string, MergedColumn> sums, ImmutableSortedDictionary<string, MergedColumn> columns)
+        ImmutableSortedDictionary<string, MergedColumn> sums,
+        ImmutableSortedDictionary<string, MergedColumn> columns
+    )
     {
         foreach (var (name, column) in columns)
         {
             if (column is MergedColumn.Sum sum)
             {
                 sums = sums.SetItem(
-                    name, sums.GetValueOrDefault(name) is MergedColumn.Sum known ? SumParts.Join(known, sum) : sum);
+                    name,
+                    sums.GetValueOrDefault(name) is MergedColumn.Sum known ? SumParts.Join(known, sum) : sum
+                );
             }
         }
 
@@ -238,21 +292,36 @@ var theirs = other.Columns.GetValueOrDefault(name);
         var text = System.Runtime.InteropServices.JsonMarshal.GetRawUtf8Value(value);
         return rule switch
         {
-            ColumnRule.Sum when value.ValueKind == JsonValueKind.Number =>
-                column is MergedColumn.Sum sum ? sum.Write(text, stamp) : new MergedColumn.Sum(ImmutableSortedDictionary<ulong, (long, string)>.Empty).Write(text, stamp),
-            ColumnRule.Set when value.ValueKind == JsonValueKind.Array =>
-                (column as MergedColumn.Many ?? MergedColumn.Many.None(isMap: false)).Write(
-                    value.EnumerateArray().Select(static item => (TextOf(item), ReadOnlyMemory<byte>.Empty)), Exists, stamp),
-            ColumnRule.Map when value.ValueKind == JsonValueKind.Object =>
-                (column as MergedColumn.Many ?? MergedColumn.Many.None(isMap: true)).Write(
-                    value.EnumerateObject().Select(
-                        static item =>
-                            (JsonIdentity.Quote(item.Name),
-                                (ReadOnlyMemory<byte>)Encoding.UTF8.GetBytes(TextOf(item.Value)))), Exists, stamp),
-            _ when Exists && column is MergedColumn.Latest { Json: { } known } && known.Span.SequenceEqual(text) => column,
+            ColumnRule.Sum when value.ValueKind == JsonValueKind.Number => column is MergedColumn.Sum sum
+                ? sum.Write(text, stamp)
+                : new MergedColumn.Sum(ImmutableSortedDictionary<ulong, (long, string)>.Empty).Write(text, stamp),
+            ColumnRule.Set when value.ValueKind == JsonValueKind.Array => (
+                column as MergedColumn.Many ?? MergedColumn.Many.None(isMap: false)
+            ).Write(
+                value.EnumerateArray().Select(static item => (TextOf(item), ReadOnlyMemory<byte>.Empty)),
+                Exists,
+                stamp
+            ),
+            ColumnRule.Map when value.ValueKind == JsonValueKind.Object => (
+                column as MergedColumn.Many ?? MergedColumn.Many.None(isMap: true)
+            ).Write(
+                value
+                    .EnumerateObject()
+                    .Select(static item =>
+                        (
+                            JsonIdentity.Quote(item.Name),
+                            (ReadOnlyMemory<byte>)Encoding.UTF8.GetBytes(TextOf(item.Value))
+                        )
+                    ),
+                Exists,
+                stamp
+            ),
+            _ when Exists && column is MergedColumn.Latest { Json: { } known } && known.Span.SequenceEqual(text) =>
+                column,
             _ => new MergedColumn.Latest(stamp, text.ToArray()),
         };
     }
 
-    private static string TextOf(JsonElement json) => Encoding.UTF8.GetString(System.Runtime.InteropServices.JsonMarshal.GetRawUtf8Value(json));
+    private static string TextOf(JsonElement json) =>
+        Encoding.UTF8.GetString(System.Runtime.InteropServices.JsonMarshal.GetRawUtf8Value(json));
 }

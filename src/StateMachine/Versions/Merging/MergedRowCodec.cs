@@ -97,7 +97,11 @@ internal static class MergedRowCodec
         for (var at = 0; at < branches.Length; at++)
         {
             branches[at] = new Branch(
-                ReadStamp(ref reader), ReadHead(ref reader), ReadVersionVector(ref reader), ReadColumns(ref reader));
+                ReadStamp(ref reader),
+                ReadHead(ref reader),
+                ReadVersionVector(ref reader),
+                ReadColumns(ref reader)
+            );
             reader.Require(at == 0 || branches[at].Stamp > branches[at - 1].Stamp, "branches are out of order");
         }
 
@@ -144,7 +148,13 @@ internal static class MergedRowCodec
     private static ImmutableSortedDictionary<string, MergedColumn> ReadColumns(ref SpanReader reader)
     {
         var columns = MergedRow.None.Columns.ToBuilder();
-        for (var left = reader.U16("column count") is < ushort.MaxValue and var count ? count : reader.U32("column count"); left > 0; left--)
+        for (
+            var left = reader.U16("column count") is < ushort.MaxValue and var count
+                ? count
+                : reader.U32("column count");
+            left > 0;
+            left--
+        )
         {
             var name = Encoding.UTF8.GetString(reader.Key("column name"));
             columns[name] = ReadColumn(ref reader);
@@ -213,7 +223,10 @@ internal static class MergedRowCodec
         if (kind == LatestKind)
         {
             var stamp = ReadStamp(ref reader);
-            return new MergedColumn.Latest(stamp, reader.Flag("there") ? reader.LongBytes("value") : (ReadOnlyMemory<byte>?)null);
+            return new MergedColumn.Latest(
+                stamp,
+                reader.Flag("there") ? reader.LongBytes("value") : (ReadOnlyMemory<byte>?)null
+            );
         }
 
         if (kind == SumKind)
@@ -243,6 +256,9 @@ internal static class MergedRowCodec
             items[item] = writes.ToImmutable();
         }
 
-        return collection with { Items = items.ToImmutable() };
+        return collection with
+        {
+            Items = items.ToImmutable(),
+        };
     }
 }

@@ -66,8 +66,10 @@ public sealed class ReadContext
     public static ReadContext? Read(string token, ReadOnlySpan<byte> rowId)
     {
         ReadOnlySpan<byte> bytes = Base64Url.IsValid(token) ? Base64Url.DecodeFromChars(token) : [];
-        if (bytes is not [Format, _, _, _, _, ..]
-            || BinaryPrimitives.ReadUInt32LittleEndian(bytes[^CheckLength..]) != CheckOf(bytes[..^CheckLength], rowId))
+        if (
+            bytes is not [Format, _, _, _, _, ..]
+            || BinaryPrimitives.ReadUInt32LittleEndian(bytes[^CheckLength..]) != CheckOf(bytes[..^CheckLength], rowId)
+        )
         {
             return null;
         }
@@ -106,7 +108,9 @@ public sealed class ReadContext
 
         byte[] bytes = [.. writer.End(), .. new byte[CheckLength]];
         BinaryPrimitives.WriteUInt32LittleEndian(
-            bytes.AsSpan(^CheckLength), CheckOf(bytes.AsSpan(..^CheckLength), rowId));
+            bytes.AsSpan(^CheckLength),
+            CheckOf(bytes.AsSpan(..^CheckLength), rowId)
+        );
         return Base64Url.EncodeToString(bytes);
     }
 

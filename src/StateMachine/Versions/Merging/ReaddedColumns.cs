@@ -8,13 +8,15 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 internal static class ReaddedColumns
 {
     /// <summary>Whether a column is stored in the form of a rule.</summary>
-    public static bool HasFormOf(this MergedColumn column, ColumnRule rule) => rule == column switch
-    {
-        MergedColumn.Sum => ColumnRule.Sum,
-        MergedColumn.Many { IsMap: true } => ColumnRule.Map,
-        MergedColumn.Many => ColumnRule.Set,
-        _ => ColumnRule.Newest,
-    };
+    public static bool HasFormOf(this MergedColumn column, ColumnRule rule) =>
+        rule
+        == column switch
+        {
+            MergedColumn.Sum => ColumnRule.Sum,
+            MergedColumn.Many { IsMap: true } => ColumnRule.Map,
+            MergedColumn.Many => ColumnRule.Set,
+            _ => ColumnRule.Newest,
+        };
 
     /// <summary>The latest write of a column that another writer had not seen; the default for none.</summary>
     /// <param name="column">The column.</param>
@@ -26,7 +28,8 @@ internal static class ReaddedColumns
         {
             MergedColumn.Latest latest => [latest.Stamp],
             MergedColumn.Many collection => collection.Items.Values.SelectMany(static item => item.Keys),
-            _ => ((MergedColumn.Sum)column).Parts.Select(static part => Stamp.At(part.Value.Number, part.Key))
+            _ => ((MergedColumn.Sum)column)
+                .Parts.Select(static part => Stamp.At(part.Value.Number, part.Key))
                 .Where(write => own.Has(write)),
         };
         return writes.Where(write => !other.Has(write)).DefaultIfEmpty().Max();

@@ -68,10 +68,13 @@ public static class SumParts
         var parts = one.Parts;
         foreach (var (origin, part) in other.Parts)
         {
-            var isKnown = parts.TryGetValue(origin, out var known)
-                && (known.Number != part.Number
-                    ? known.Number > part.Number
-                    : string.CompareOrdinal(known.Part, part.Part) >= 0);
+            var isKnown =
+                parts.TryGetValue(origin, out var known)
+                && (
+                    known.Number != part.Number
+                        ? known.Number > part.Number
+                        : string.CompareOrdinal(known.Part, part.Part) >= 0
+                );
             parts = isKnown ? parts : parts.SetItem(origin, part);
         }
 
@@ -87,7 +90,8 @@ public static class SumParts
         var part = Encoding.ASCII.GetBytes(sum.Parts.TryGetValue(stamp.Origin, out var known) ? known.Part : "0");
         sum = sum.Scale() is { } scale && ScaleOf(amount) > scale ? sum.WithScale(ScaleOf(amount), stamp) : sum;
         return new Sum(
-            sum.Parts.SetItem(stamp.Origin, (stamp.Number, Encoding.ASCII.GetString(Sum.Add(part, amount)))));
+            sum.Parts.SetItem(stamp.Origin, (stamp.Number, Encoding.ASCII.GetString(Sum.Add(part, amount))))
+        );
     }
 
     /// <summary>Resets the sum to 0 by cancelling all its parts.</summary>
@@ -99,7 +103,9 @@ public static class SumParts
         foreach (var (origin, (number, part)) in sum.Parts.Where(part => writers.Has(Stamp.At(1, part.Key))))
         {
             parts = parts.SetItem(
-                ~origin, (number, Encoding.ASCII.GetString(Sum.Negative(Encoding.ASCII.GetBytes(part)))));
+                ~origin,
+                (number, Encoding.ASCII.GetString(Sum.Negative(Encoding.ASCII.GetBytes(part))))
+            );
         }
 
         return parts.ContainsKey(BaseOrigin) ? new Sum(parts).WithDefaultBase("0"u8) : new Sum(parts);
@@ -126,8 +132,14 @@ public static class SumParts
     private static Sum WithScale(this Sum sum, int scale, in Stamp stamp) =>
         new(sum.Parts.SetItem(ScaleOrigin, (NumberOf(stamp), scale == 0 ? "0" : "0." + new string('0', scale))));
 
-    private static Sum WithBase(this Sum sum, long number, ReadOnlySpan<byte> value) => new(sum.Parts.SetItem(
-        BaseOrigin,
-        (Math.Max(number, sum.Parts.GetValueOrDefault(BaseOrigin).Number + 1),
-            Encoding.ASCII.GetString(Sum.Add("0"u8, value)))));
+    private static Sum WithBase(this Sum sum, long number, ReadOnlySpan<byte> value) =>
+        new(
+            sum.Parts.SetItem(
+                BaseOrigin,
+                (
+                    Math.Max(number, sum.Parts.GetValueOrDefault(BaseOrigin).Number + 1),
+                    Encoding.ASCII.GetString(Sum.Add("0"u8, value))
+                )
+            )
+        );
 }

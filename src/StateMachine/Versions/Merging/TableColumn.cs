@@ -15,19 +15,21 @@ public sealed record TableColumn(
     byte Kinds,
     ReadOnlyMemory<byte> Earlier,
     ReadOnlyMemory<byte> Default,
-    bool IsGenerated)
+    bool IsGenerated
+)
 {
     /// <summary>Whether it allows a JSON value.</summary>
     internal bool Allows(ReadOnlySpan<byte> json) => !json.IsEmpty && (Kinds & (1 << (int)KindOf(json[0]))) != 0;
 
-    private static JsonValueKind KindOf(byte first) => (char)first switch
-    {
-        '{' => JsonValueKind.Object,
-        '[' => JsonValueKind.Array,
-        '"' => JsonValueKind.String,
-        't' => JsonValueKind.True,
-        'f' => JsonValueKind.False,
-        'n' => JsonValueKind.Null,
-        _ => JsonValueKind.Number,
-    };
+    private static JsonValueKind KindOf(byte first) =>
+        (char)first switch
+        {
+            '{' => JsonValueKind.Object,
+            '[' => JsonValueKind.Array,
+            '"' => JsonValueKind.String,
+            't' => JsonValueKind.True,
+            'f' => JsonValueKind.False,
+            'n' => JsonValueKind.Null,
+            _ => JsonValueKind.Number,
+        };
 }

@@ -5,9 +5,7 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 /// <summary>The result of a three-way merge.</summary>
 internal abstract record MergeResult
 {
-    private MergeResult()
-    {
-    }
+    private MergeResult() { }
 
     /// <summary>The row stays as it is.</summary>
     public sealed record Unchanged : MergeResult;
@@ -46,13 +44,14 @@ internal sealed class ThreeWayMerge
         ImmutableArray<TableColumn> columns,
         ReadOnlyMemory<byte> seen,
         ReadOnlyMemory<byte> value,
-        ReadOnlyMemory<byte> generated = default)
+        ReadOnlyMemory<byte> generated = default
+    )
     {
         _columns = columns;
-_isInsert = seen.IsEmpty;
-_isDelete = value.IsEmpty;
+        _isInsert = seen.IsEmpty;
+        _isDelete = value.IsEmpty;
         _base = JsonMembers.Read(seen) ?? new();
-_value = JsonMembers.Read(value) ?? new();
+        _value = JsonMembers.Read(value) ?? new();
         _generated = JsonMembers.Read(generated) ?? new();
     }
 
@@ -122,23 +121,26 @@ _value = JsonMembers.Read(value) ?? new();
     private MergeResult Delete(ImmutableArray<TableColumn> columns, JsonMembers row)
     {
         // A device that deletes its own new row has never seen the time or the UUID that the leader gave it.
-        ImmutableArray<string> unseen = [.. columns
-            .Where(column => !(column.IsGenerated && _base[column.Name].IsEmpty))
-            .Where(column => !ColumnMerge.AreSame(column.Rule, BaseOf(column, row), row[column.Name]))
-            .Select(static column => column.Name)];
+        ImmutableArray<string> unseen =
+        [
+            .. columns
+                .Where(column => !(column.IsGenerated && _base[column.Name].IsEmpty))
+                .Where(column => !ColumnMerge.AreSame(column.Rule, BaseOf(column, row), row[column.Name]))
+                .Select(static column => column.Name),
+        ];
         return unseen.IsEmpty ? new MergeResult.Changed(default) : new MergeResult.Conflict(unseen);
     }
 
     private MergeResult Update(ImmutableArray<TableColumn> columns, JsonMembers row, bool wins)
     {
         var conflicts = ImmutableArray.CreateBuilder<string>();
-var isChanged = false;
+        var isChanged = false;
         foreach (var column in columns)
         {
             var name = column.Name;
-var isFree = _columns.IsDefault;
+            var isFree = _columns.IsDefault;
             var from = BaseOf(column, row);
-var to = isFree ? _value[name] : Either(_value[name], DefaultOf(column));
+            var to = isFree ? _value[name] : Either(_value[name], DefaultOf(column));
             if ((_value[name].IsEmpty && _base[name].IsEmpty) || ColumnMerge.AreSame(column.Rule, from, to))
             {
                 continue;
@@ -194,8 +196,20 @@ var to = isFree ? _value[name] : Either(_value[name], DefaultOf(column));
     private ReadOnlyMemory<byte> DefaultOf(TableColumn column) => Either(_generated[column.Name], column.Default);
 
     private ImmutableArray<TableColumn> MembersAsColumns(JsonMembers row) =>
-        [.. row.Names.Concat(_value.Names).Concat(_base.Names).Distinct(StringComparer.Ordinal).Select(
-            static name => new TableColumn(name, ColumnRule.Newest, byte.MaxValue, default, default, false))];
+        [
+            .. row
+                .Names.Concat(_value.Names)
+                .Concat(_base.Names)
+                .Distinct(StringComparer.Ordinal)
+                .Select(static name => new TableColumn(
+                    name,
+                    ColumnRule.Newest,
+                    byte.MaxValue,
+                    default,
+                    default,
+                    false
+                )),
+        ];
 
     /// <summary>The row as reads return it.</summary>
     private JsonMembers WithVisibleValues(JsonMembers stored)

@@ -60,7 +60,9 @@ public sealed class ElectionControlTests
         Assert.Equal(usual, ElectionControl.TimeoutOf(cluster.Raft));
     }
 
-    /// <summary>The library resumes following when a heartbeat arrives between the end of its timer and the election.</summary>
+    /// <summary>
+    /// The library resumes following when a heartbeat arrives between the end of its timer and the election.
+    /// </summary>
     [Fact]
     public async Task A_leader_that_hands_over_does_not_stop_its_heir_by_a_sign_of_life()
     {
@@ -69,15 +71,21 @@ public sealed class ElectionControlTests
         {
             await cluster.HearOfNewLeaderAsync(cluster.LastIndex, payload: null, isCommitted: false);
             var term = cluster.Raft.Term;
-            var signs = Enumerable.Range(0, 4).Select(_ => Task.Run(
-                async () =>
-                {
-                    while (cluster.Raft.Term == term)
-                    {
-                        await cluster.HearOfLeaderAsync(term);
-                    }
-                },
-                Cancellation)).ToList();
+            var signs = Enumerable
+                .Range(0, 4)
+                .Select(_ =>
+                    Task.Run(
+                        async () =>
+                        {
+                            while (cluster.Raft.Term == term)
+                            {
+                                await cluster.HearOfLeaderAsync(term);
+                            }
+                        },
+                        Cancellation
+                    )
+                )
+                .ToList();
 
             await cluster.StandAsync();
 

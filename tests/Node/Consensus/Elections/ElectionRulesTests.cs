@@ -35,7 +35,11 @@ public sealed class ElectionRulesTests
     [InlineData(FailoverMode.Manual, "called", 0.5, true)]
     [InlineData(FailoverMode.Manual, "called drained", 1, false)]
     public void Mode_disk_drain_and_silence_decide_who_stands(
-        FailoverMode mode, string state, double timeouts, bool asks)
+        FailoverMode mode,
+        string state,
+        double timeouts,
+        bool asks
+    )
     {
         var words = state.Split(' ');
         var rules = Rules(mode);
@@ -64,7 +68,9 @@ public sealed class ElectionRulesTests
         Assert.Equal("is in term 5, not 4", rules.AcceptTakeOver(4, _follower, default));
         Assert.Equal("has no vote", rules.AcceptTakeOver(5, _follower with { Voters = ["n1"] }, default));
         Assert.Equal(
-            "is new, and has yet to catch up", rules.AcceptTakeOver(5, _follower with { Disk = DiskState.New }, default));
+            "is new, and has yet to catch up",
+            rules.AcceptTakeOver(5, _follower with { Disk = DiskState.New }, default)
+        );
         Assert.False(rules.IsCleared(_follower, default));
 
         Assert.Null(rules.AcceptTakeOver(5, _follower, default));
@@ -77,9 +83,11 @@ public sealed class ElectionRulesTests
     [Theory]
     [InlineData(10, true)]
     [InlineData(9, false)]
-    public void Heir_whose_log_is_behind_deposes_nobody(long lastIndex, bool isAsked) => Assert.Equal(
-        isAsked ? Verdict.Vote : Verdict.Refuse,
-        Rules().Respond(new VoteRequest(VoteKind.HandedOver, 6, lastIndex, 5), _follower, _timeout / 2));
+    public void Heir_whose_log_is_behind_deposes_nobody(long lastIndex, bool isAsked) =>
+        Assert.Equal(
+            isAsked ? Verdict.Vote : Verdict.Refuse,
+            Rules().Respond(new VoteRequest(VoteKind.HandedOver, 6, lastIndex, 5), _follower, _timeout / 2)
+        );
 
     [Theory]
     [InlineData(true, 6, 6, true)]
@@ -126,8 +134,11 @@ public sealed class ElectionRulesTests
     {
         TimeSpan PauseAfterFailures(double chance)
         {
-            var (rules, now, pause) =
-                (new ElectionRules("n2", default, _timeout, () => chance), _timeout, TimeSpan.Zero);
+            var (rules, now, pause) = (
+                new ElectionRules("n2", default, _timeout, () => chance),
+                _timeout,
+                TimeSpan.Zero
+            );
             for (var failures = 0; failures < 8; failures++, now += pause)
             {
                 var poll = Assert.IsType<Step.Ask>(rules.Next(_follower, now)).Poll;
@@ -208,8 +219,10 @@ public sealed class ElectionRulesTests
     }
 
     [Fact]
-    public void Node_that_may_not_stand_forgets_a_silent_leader() => Assert.IsType<Step.ForgetLeader>(
-        Rules(FailoverMode.Manual).Next(_follower with { KnowsLeader = true }, _timeout));
+    public void Node_that_may_not_stand_forgets_a_silent_leader() =>
+        Assert.IsType<Step.ForgetLeader>(
+            Rules(FailoverMode.Manual).Next(_follower with { KnowsLeader = true }, _timeout)
+        );
 
     [Theory]
     [InlineData(false)]

@@ -23,7 +23,10 @@ public sealed class HandOverTests
             var term = leader.Status.Term;
             var begun = Stopwatch.GetTimestamp();
 
-            Assert.Equal(heir, Assert.IsType<LeadershipResult.Done>(await leader.HandOverAsync(heir.Id, Cancellation)).Leader);
+            Assert.Equal(
+                heir,
+                Assert.IsType<LeadershipResult.Done>(await leader.HandOverAsync(heir.Id, Cancellation)).Leader
+            );
 
             gaps.Add(Stopwatch.GetElapsedTime(begun).TotalMilliseconds);
             Assert.Equal(heir, leader.Status.Leader);
@@ -32,7 +35,9 @@ public sealed class HandOverTests
 
         await load.ProgressAsync(50, Cancellation);
         await load.StopAsync();
-        TestContext.Current.TestOutputHelper?.WriteLine($"hand-overs took {string.Join(", ", gaps.Select(gap => $"{gap:0.0}"))} ms");
+        TestContext.Current.TestOutputHelper?.WriteLine(
+            $"hand-overs took {string.Join(", ", gaps.Select(gap => $"{gap:0.0}"))} ms"
+        );
         Assert.Equal(0, load.Unknown);
         foreach (var member in cluster.Members)
         {
@@ -87,8 +92,7 @@ public sealed class HandOverTests
             leader = await cluster.LeaderAsync(Cancellation);
             var heirs = cluster.Members.Where(member => member != leader.Status.Self).ToArray();
             results = await Task.WhenAll(heirs.Select(heir => leader.HandOverAsync(heir.Id, Cancellation).AsTask()));
-        }
-        while (Array.TrueForAll(results, result => result is LeadershipResult.Refused)); // Too busy for an election in time.
+        } while (Array.TrueForAll(results, result => result is LeadershipResult.Refused)); // Too busy for an election in time.
 
         var done = Assert.Single(results.OfType<LeadershipResult.Done>());
         Assert.Single(results, result => result is not LeadershipResult.Done);
@@ -121,5 +125,7 @@ public sealed class HandOverTests
         Assert.IsType<LeadershipResult.Refused>(await leader.HandOverAsync(heir, Cancellation)).Why;
 
     private static async Task DoneAsync(ConsensusNode leader, string key) =>
-        Assert.IsType<Proposal.Done>(await leader.ProposeAsync(TestCluster.Put(key, "1"), Durability.Quorum, Cancellation));
+        Assert.IsType<Proposal.Done>(
+            await leader.ProposeAsync(TestCluster.Put(key, "1"), Durability.Quorum, Cancellation)
+        );
 }

@@ -25,7 +25,10 @@ public sealed class LateAnswerTests
         while (cluster.Raft.IsLeading)
         {
             await cluster.Core.Known.Watch.WaitForChangeAsync(
-                cluster.Core.Known.Leader, TimeSpan.FromSeconds(1), Cancellation);
+                cluster.Core.Known.Leader,
+                TimeSpan.FromSeconds(1),
+                Cancellation
+            );
         }
 
         Assert.Equal(9, cluster.Raft.Term);
@@ -59,8 +62,8 @@ public sealed class LateAnswerTests
     {
         await using var cluster = await ScriptedCluster.LeadAsync(3);
         var wiped = cluster.Peers["n3"];
-        wiped.OnAppend =
-            request => Task.FromResult(wiped.Reply(request, result) with { Recovery = RecoveryStage.TermUnknown });
+        wiped.OnAppend = request =>
+            Task.FromResult(wiped.Reply(request, result) with { Recovery = RecoveryStage.TermUnknown });
         Assert.NotNull(await cluster.Proof.GetAsync(Cancellation));
 
         cluster.Peers["n2"].OnAppend = _ => throw new PeerUnavailableException("it is down");

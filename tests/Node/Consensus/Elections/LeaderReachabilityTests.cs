@@ -12,20 +12,31 @@ public sealed class LeaderReachabilityTests
     [Fact, Long]
     public async Task Follower_that_cannot_call_the_leader_says_so()
     {
-        await using var cluster = await TestCluster.StartAsync(3, options => options with { Failover = FailoverMode.Manual });
+        await using var cluster = await TestCluster.StartAsync(
+            3,
+            options => options with { Failover = FailoverMode.Manual }
+        );
         await cluster.ElectFirstAsync("n1", Token);
 
         await cluster.StopAsync("n2");
         await cluster.StartAsync("n2", with: Blocking("n1"));
 
         string? why = null;
-        await Eventually.HoldsAsync("n2 notices", TimeSpan.Zero, async () =>
-        {
-            // A machine that stands still makes the leader step down.
-            await cluster["n1"].FailOverAsync(Token);
-            return (why = cluster["n2"].Status.LeaderUnreachable) is not null;
-        });
-        Assert.StartsWith("it receives the leader's messages, but can't connect to it: n1 at", why, StringComparison.Ordinal);
+        await Eventually.HoldsAsync(
+            "n2 notices",
+            TimeSpan.Zero,
+            async () =>
+            {
+                // A machine that stands still makes the leader step down.
+                await cluster["n1"].FailOverAsync(Token);
+                return (why = cluster["n2"].Status.LeaderUnreachable) is not null;
+            }
+        );
+        Assert.StartsWith(
+            "it receives the leader's messages, but can't connect to it: n1 at",
+            why,
+            StringComparison.Ordinal
+        );
         Assert.Null(cluster["n3"].Status.LeaderUnreachable);
     }
 

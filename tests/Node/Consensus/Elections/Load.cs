@@ -2,7 +2,9 @@ using RaftCluster.Node.Consensus;
 
 namespace RaftCluster.Tests.Node.Consensus.Elections;
 
-/// <summary>Writers that always write on, each a row of its own a time, at whichever node leads; a refused write is tried again.</summary>
+/// <summary>
+/// Writers that always write on, each a row of its own a time, at whichever node leads; a refused write is tried again.
+/// </summary>
 internal sealed class Load : IAsyncDisposable
 {
     private const int Writers = 8;
@@ -33,7 +35,8 @@ internal sealed class Load : IAsyncDisposable
     public IReadOnlyCollection<string> Keys => _keys;
 
     /// <summary>Waits until so many more writes are done.</summary>
-    public ValueTask ProgressAsync(int more, CancellationToken cancellation) => _done.WaitAsync(Done + more, cancellation);
+    public ValueTask ProgressAsync(int more, CancellationToken cancellation) =>
+        _done.WaitAsync(Done + more, cancellation);
 
     /// <summary>Lets the writers finish.</summary>
     public async Task StopAsync()
@@ -51,7 +54,7 @@ internal sealed class Load : IAsyncDisposable
 
     private async Task WriteAsync(TestCluster cluster, int writer)
     {
-        for (var at = 0; !_end.IsCancellationRequested;)
+        for (var at = 0; !_end.IsCancellationRequested; )
         {
             if (cluster.Nodes.FirstOrDefault(node => node.Leadership.Role == Role.Leader) is not { } leader)
             {

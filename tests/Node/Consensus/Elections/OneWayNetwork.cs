@@ -5,9 +5,9 @@ using RaftCluster.Node.Consensus;
 namespace RaftCluster.Tests.Node.Consensus.Elections;
 
 /// <summary>
-/// The ways between the nodes of a cluster, each of which can be cut in one direction alone: connections stay, and what is
-/// said over them does not arrive. What was said meanwhile arrives when the way is mended, late. A way is made when it is
-/// first gone.
+/// The ways between the nodes of a cluster, each of which can be cut in one direction alone: connections stay, and what
+/// is said over them does not arrive. What was said meanwhile arrives when the way is mended, late. A way is made when
+/// it is first gone.
 /// </summary>
 internal sealed class OneWayNetwork : IAsyncDisposable
 {
@@ -21,7 +21,9 @@ internal sealed class OneWayNetwork : IAsyncDisposable
 
     /// <summary>Starts every node of a cluster, all of which reach each other by a new network.</summary>
     /// <param name="cluster">The cluster.</param>
-    /// <param name="cut">A node that the others never hear of; null for none. Once all are there, they may have a leader at any moment.</param>
+    /// <param name="cut">
+    /// A node that the others never hear of; null for none. Once all are there, they may have a leader at any moment.
+    /// </param>
     public static async Task<OneWayNetwork> StartAsync(TestCluster cluster, string? cut = null)
     {
         var network = new OneWayNetwork();
@@ -58,11 +60,12 @@ internal sealed class OneWayNetwork : IAsyncDisposable
     }
 
     /// <summary>All ways are open again.</summary>
-    public void Mend() => Set(() =>
-    {
-        _mute.Clear();
-        _deaf.Clear();
-    });
+    public void Mend() =>
+        Set(() =>
+        {
+            _mute.Clear();
+            _deaf.Clear();
+        });
 
     /// <inheritdoc/>
     public async ValueTask DisposeAsync()
@@ -106,7 +109,9 @@ internal sealed class OneWayNetwork : IAsyncDisposable
                 way = new TcpListener(IPAddress.Loopback, 0);
                 way.Start();
                 _ways[(from, to)] = way;
-                _accepting.Add(AcceptAsync(way, GateOf(from, to.Id), GateOf(to.Id, from), (IPEndPoint)to.Peer.ToEndPoint()));
+                _accepting.Add(
+                    AcceptAsync(way, GateOf(from, to.Id), GateOf(to.Id, from), (IPEndPoint)to.Peer.ToEndPoint())
+                );
             }
 
             return (IPEndPoint)way.LocalEndpoint;
@@ -134,9 +139,13 @@ internal sealed class OneWayNetwork : IAsyncDisposable
                 serving.Add(ServeAsync(await way.AcceptTcpClientAsync(_end.Token), there, back, to));
             }
         }
-        catch (Exception over) when (_end.IsCancellationRequested && over is OperationCanceledException or SocketException or InvalidOperationException)
+        catch (Exception over)
+            when (_end.IsCancellationRequested
+                && over is OperationCanceledException or SocketException or InvalidOperationException
+            )
         {
-            // The listener is let go while a cancelled accept is on its way out: which of them is seen is the system's choice.
+            // The listener is let go while a cancelled accept is on its way out: which of them is seen is the system's
+            // choice.
             await Task.WhenAll(serving);
         }
     }
@@ -150,7 +159,10 @@ internal sealed class OneWayNetwork : IAsyncDisposable
             {
                 await node.ConnectAsync(to, _end.Token);
                 using var over = CancellationTokenSource.CreateLinkedTokenSource(_end.Token);
-                await Task.WhenAny(PassAsync(caller, node, there, over.Token), PassAsync(node, caller, back, over.Token));
+                await Task.WhenAny(
+                    PassAsync(caller, node, there, over.Token),
+                    PassAsync(node, caller, back, over.Token)
+                );
                 await over.CancelAsync();
             }
             catch (Exception broken) when (broken is SocketException or OperationCanceledException)
@@ -168,13 +180,14 @@ internal sealed class OneWayNetwork : IAsyncDisposable
             while (await from.Client.ReceiveAsync(buffer, over) is > 0 and var count)
             {
                 await gate.PassAsync(over);
-                for (var sent = 0; sent < count;)
+                for (var sent = 0; sent < count; )
                 {
                     sent += await to.Client.SendAsync(buffer.AsMemory(sent, count - sent), over);
                 }
             }
         }
-        catch (Exception broken) when (broken is SocketException or ObjectDisposedException or OperationCanceledException)
+        catch (Exception broken)
+            when (broken is SocketException or ObjectDisposedException or OperationCanceledException)
         {
             // One end closed it: so does this one.
         }
@@ -193,7 +206,10 @@ internal sealed class OneWayNetwork : IAsyncDisposable
             }
             else if (Volatile.Read(ref _opens).Task.IsCompleted)
             {
-                Volatile.Write(ref _opens, new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously));
+                Volatile.Write(
+                    ref _opens,
+                    new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)
+                );
             }
         }
 

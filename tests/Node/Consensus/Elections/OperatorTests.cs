@@ -11,12 +11,19 @@ public sealed class OperatorTests
     [Fact]
     public async Task With_manual_failover_nobody_stands_until_one_is_told_to()
     {
-        await using var cluster = await TestCluster.StartAsync(3, options => options with { Failover = FailoverMode.Manual });
+        await using var cluster = await TestCluster.StartAsync(
+            3,
+            options => options with { Failover = FailoverMode.Manual }
+        );
         await cluster.ElectFirstAsync("n2", Cancellation);
         var leader = await cluster.LeaderAsync(Cancellation);
         Assert.Equal("n2", leader.Status.Self.Id);
         await DoneAsync(leader, "a");
-        Assert.Contains("n2 leads", Assert.IsType<LeadershipResult.Refused>(await cluster["n3"].FailOverAsync(Cancellation)).Why, StringComparison.Ordinal);
+        Assert.Contains(
+            "n2 leads",
+            Assert.IsType<LeadershipResult.Refused>(await cluster["n3"].FailOverAsync(Cancellation)).Why,
+            StringComparison.Ordinal
+        );
 
         // Without what n2 acknowledged, n3 could not be elected by n1, which may have it alone.
         await cluster["n3"].WaitForRevisionAsync(1, Cancellation);
@@ -40,7 +47,10 @@ public sealed class OperatorTests
     [Fact]
     public async Task With_manual_failover_a_leader_can_hand_over()
     {
-        await using var cluster = await TestCluster.StartAsync(3, options => options with { Failover = FailoverMode.Manual });
+        await using var cluster = await TestCluster.StartAsync(
+            3,
+            options => options with { Failover = FailoverMode.Manual }
+        );
         await cluster.ElectFirstAsync("n1", Cancellation);
 
         Assert.IsType<LeadershipResult.Done>(await cluster["n1"].HandOverAsync("n3", Cancellation));
@@ -51,7 +61,10 @@ public sealed class OperatorTests
     [Fact]
     public async Task A_node_that_is_told_to_stand_and_is_behind_is_not_elected()
     {
-        await using var cluster = await TestCluster.StartAsync(3, options => options with { Failover = FailoverMode.Manual });
+        await using var cluster = await TestCluster.StartAsync(
+            3,
+            options => options with { Failover = FailoverMode.Manual }
+        );
         await cluster.ElectFirstAsync("n1", Cancellation);
         await cluster.StopAsync("n3");
         await DoneAsync(cluster["n1"], "a");
@@ -79,10 +92,19 @@ public sealed class OperatorTests
         Assert.NotEqual(id, done.Leader!.Id);
         Assert.True(leader.Status.IsDrained);
         var next = await cluster.LeaderAsync(Cancellation);
-        Assert.Contains("is drained", Assert.IsType<LeadershipResult.Refused>(await next.HandOverAsync(id, Cancellation)).Why, StringComparison.Ordinal);
-        Assert.Contains("leads", Assert.IsType<LeadershipResult.Refused>(await leader.FailOverAsync(Cancellation)).Why, StringComparison.Ordinal);
+        Assert.Contains(
+            "is drained",
+            Assert.IsType<LeadershipResult.Refused>(await next.HandOverAsync(id, Cancellation)).Why,
+            StringComparison.Ordinal
+        );
+        Assert.Contains(
+            "leads",
+            Assert.IsType<LeadershipResult.Refused>(await leader.FailOverAsync(Cancellation)).Why,
+            StringComparison.Ordinal
+        );
 
-        // It votes and replicates: with the leader gone the third node is elected by its vote, and only that one can be.
+        // It votes and replicates: with the leader gone the third node is elected by its vote, and only that one can
+        // be.
         await cluster.StopAsync(id);
         await cluster.StartAsync(id);
         Assert.True(cluster[id].Status.IsDrained);
@@ -109,7 +131,11 @@ public sealed class OperatorTests
             Assert.IsType<LeadershipResult.Done>(await other.DrainAsync(drained: true, Cancellation));
         }
 
-        Assert.Contains("is drained", Assert.IsType<LeadershipResult.Refused>(await leader.DrainAsync(drained: true, Cancellation)).Why, StringComparison.Ordinal);
+        Assert.Contains(
+            "is drained",
+            Assert.IsType<LeadershipResult.Refused>(await leader.DrainAsync(drained: true, Cancellation)).Why,
+            StringComparison.Ordinal
+        );
 
         Assert.False(leader.Status.IsDrained);
         await DoneAsync(leader, "a");
@@ -141,7 +167,8 @@ public sealed class OperatorTests
         await cluster.StartAsync(id);
         while ((await cluster.LeaderAsync(Cancellation)).Status.Self.Id != id)
         {
-            await cluster[id].WaitForChangeAsync(cluster[id].Status.Leader, TimeSpan.FromMilliseconds(50), Cancellation);
+            await cluster[id]
+                .WaitForChangeAsync(cluster[id].Status.Leader, TimeSpan.FromMilliseconds(50), Cancellation);
         }
 
         Assert.True(next.Status.IsDrained);
@@ -152,7 +179,10 @@ public sealed class OperatorTests
     [Fact]
     public async Task Leader_whose_process_ends_is_replaced_before_the_election_timeout()
     {
-        await using var cluster = await TestCluster.StartAsync(3, options => options with { ElectionTimeout = TimeSpan.FromMinutes(30) });
+        await using var cluster = await TestCluster.StartAsync(
+            3,
+            options => options with { ElectionTimeout = TimeSpan.FromMinutes(30) }
+        );
         Assert.IsType<LeadershipResult.Done>(await cluster["n1"].FailOverAsync(Cancellation));
         await DoneAsync(cluster["n1"], "a");
         foreach (var node in cluster.Nodes)
@@ -169,5 +199,7 @@ public sealed class OperatorTests
     }
 
     private static async Task DoneAsync(ConsensusNode leader, string key) =>
-        Assert.IsType<Proposal.Done>(await leader.ProposeAsync(TestCluster.Put(key, "1"), Durability.Quorum, Cancellation));
+        Assert.IsType<Proposal.Done>(
+            await leader.ProposeAsync(TestCluster.Put(key, "1"), Durability.Quorum, Cancellation)
+        );
 }

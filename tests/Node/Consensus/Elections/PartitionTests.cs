@@ -4,8 +4,8 @@ using RaftCluster.Node.Consensus.Hosting;
 namespace RaftCluster.Tests.Node.Consensus.Elections;
 
 /// <summary>
-/// Ways that are cut in one direction. The question before an election and the leader's check of its majority, both always
-/// on, are what these hold together.
+/// Ways that are cut in one direction. The question before an election and the leader's check of its majority, both
+/// always on, are what these hold together.
 /// </summary>
 public sealed class PartitionTests
 {
@@ -32,7 +32,9 @@ public sealed class PartitionTests
     /// </summary>
     private static readonly TimeSpan _electionTimeout = TimeSpan.FromSeconds(2);
 
-    /// <summary>While it is cut off, the follower comes to know no leader, asks for votes again and again, and its term stays.</summary>
+    /// <summary>
+    /// While it is cut off, the follower comes to know no leader, asks for votes again and again, and its term stays.
+    /// </summary>
     private static async Task LeaderStaysAsync(Action<OneWayNetwork, string> cut)
     {
         await using var cluster = TestCluster.Make(3);
@@ -84,11 +86,15 @@ public sealed class PartitionTests
             await old.WaitForChangeAsync(old.Status.Self, TimeSpan.FromMilliseconds(50), Cancellation);
         }
 
-        Assert.IsType<Proposal.NotLeader>(await old.ProposeAsync(TestCluster.Put("late", "1"), Durability.Quorum, Cancellation));
+        Assert.IsType<Proposal.NotLeader>(
+            await old.ProposeAsync(TestCluster.Put("late", "1"), Durability.Quorum, Cancellation)
+        );
         network.Mend();
         await old.WaitForRevisionAsync(cluster.Rows(next.Status.Self.Id).Applied.Revision, Cancellation);
     }
 
     private static async Task DoneAsync(ConsensusNode leader, string key) =>
-        Assert.IsType<Proposal.Done>(await leader.ProposeAsync(TestCluster.Put(key, "1"), Durability.Quorum, Cancellation));
+        Assert.IsType<Proposal.Done>(
+            await leader.ProposeAsync(TestCluster.Put(key, "1"), Durability.Quorum, Cancellation)
+        );
 }

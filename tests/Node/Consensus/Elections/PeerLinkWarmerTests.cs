@@ -14,7 +14,13 @@ public sealed class PeerLinkWarmerTests
     {
         var members = Members.Of(3);
         var links = members.Skip(1).ToDictionary(member => member.Id, _ => new ScriptedPeer());
-        var options = new ConsensusOptions { Self = members[0], Members = [members[0]], ClusterId = 1, ElectionTimeout = TimeSpan.FromMilliseconds(50) };
+        var options = new ConsensusOptions
+        {
+            Self = members[0],
+            Members = [members[0]],
+            ClusterId = 1,
+            ElectionTimeout = TimeSpan.FromMilliseconds(50),
+        };
         var table = Members.Table(options, member => links.GetValueOrDefault(member.Id), () => 1);
         table.Replace(table.BuildFor(ClusterConfiguration.Initial([members[0]])));
         await using var ready = new PeerLinkWarmer(table, options);

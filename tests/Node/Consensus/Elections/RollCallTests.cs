@@ -29,7 +29,10 @@ public sealed class RollCallTests
     public async Task The_first_one_deposes_nobody_when_it_starts_again()
     {
         // Longer than a busy machine's pauses.
-        await using var cluster = await TestCluster.StartAsync(3, options => options with { ElectionTimeout = TimeSpan.FromSeconds(5) });
+        await using var cluster = await TestCluster.StartAsync(
+            3,
+            options => options with { ElectionTimeout = TimeSpan.FromSeconds(5) }
+        );
         var leader = await cluster.LeaderAsync(Cancellation);
         if (leader.Status.Self.Id == "n1")
         {

@@ -10,14 +10,18 @@ namespace RaftCluster.Tests.Node.Consensus.Forwarding;
 public sealed class ForwardingQueueTests : IDisposable
 {
     private readonly ScriptedPeer _leader = new();
-    private readonly Queue<(IReadOnlyList<ProposalBatch> Parcels, TaskCompletionSource<Proposal[]?[]> Answer)> _frames = [];
+    private readonly Queue<(
+        IReadOnlyList<ProposalBatch> Parcels,
+        TaskCompletionSource<Proposal[]?[]> Answer
+    )> _frames = [];
 
-    public ForwardingQueueTests() => _leader.OnPropose = batches =>
-    {
-        var answer = new TaskCompletionSource<Proposal[]?[]>();
-        _frames.Enqueue((batches, answer));
-        return answer.Task;
-    };
+    public ForwardingQueueTests() =>
+        _leader.OnPropose = batches =>
+        {
+            var answer = new TaskCompletionSource<Proposal[]?[]>();
+            _frames.Enqueue((batches, answer));
+            return answer.Task;
+        };
 
     public void Dispose() => _leader.Dispose();
 
@@ -124,14 +128,20 @@ public sealed class ForwardingQueueTests : IDisposable
     private static async Task<Proposal> OnlyAsync(Task<Proposal[]?> answers) => Assert.Single((await answers)!);
 
     private static async Task WrittenAsync(Task<Proposal[]?> answers, params long[] revisions) =>
-        Assert.Equal(revisions, (await answers)!.Select(answer => Assert.IsType<Proposal.Done>(answer).Outcome.Revision));
+        Assert.Equal(
+            revisions,
+            (await answers)!.Select(answer => Assert.IsType<Proposal.Done>(answer).Outcome.Revision)
+        );
 
     /// <summary>Answers the next frame, which must hold these.</summary>
     private void AnswerNext(params byte[][] batches)
     {
         var (sent, answer) = _frames.Dequeue();
         Assert.Equal(batches, sent.Select(batch => batch.Transactions.Select(one => one.Span[0]).ToArray()));
-        answer.SetResult([.. batches.Select(batch => batch.Select(
-            one => (Proposal)new Proposal.Done(new Outcome.Written(one, 1), one, 1)).ToArray())]);
+        answer.SetResult([
+            .. batches.Select(batch =>
+                batch.Select(one => (Proposal)new Proposal.Done(new Outcome.Written(one, 1), one, 1)).ToArray()
+            ),
+        ]);
     }
 }

@@ -15,13 +15,21 @@ public sealed class ForwardingTests
     {
         await using var cluster = await TestCluster.StartAsync(3);
         var (leader, follower) = await RolesAsync(cluster);
-        var answers = await follower.ProposeToAsync(leader.Status.Self, [Put("a"), Put("b"), Put("a")], TimeSpan.FromSeconds(10), Cancellation);
+        var answers = await follower.ProposeToAsync(
+            leader.Status.Self,
+            [Put("a"), Put("b"), Put("a")],
+            TimeSpan.FromSeconds(10),
+            Cancellation
+        );
 
-        Assert.Equal([(1, 1), (2, 1), (3, 2)], answers!.Select(answer =>
-        {
-            var written = Assert.IsType<Outcome.Written>(Assert.IsType<Proposal.Done>(answer).Outcome);
-            return (written.Revision, written.Version);
-        }));
+        Assert.Equal(
+            [(1, 1), (2, 1), (3, 2)],
+            answers!.Select(answer =>
+            {
+                var written = Assert.IsType<Outcome.Written>(Assert.IsType<Proposal.Done>(answer).Outcome);
+                return (written.Revision, written.Version);
+            })
+        );
         Assert.Equal(leader.Status.Term, ((Proposal.Done)answers![0]).Term);
     }
 
@@ -44,7 +52,10 @@ public sealed class ForwardingTests
         await cluster.StartAsync("n2");
         await cluster.StartAsync("n3");
         await cluster.LeaderAsync(Cancellation);
-        Assert.Null(await cluster["n2"].ProposeToAsync(cluster["n1"].Status.Self, [Put("a")], TimeSpan.FromSeconds(10), Cancellation));
+        Assert.Null(
+            await cluster["n2"]
+                .ProposeToAsync(cluster["n1"].Status.Self, [Put("a")], TimeSpan.FromSeconds(10), Cancellation)
+        );
     }
 
     private static async Task<(ConsensusNode Leader, ConsensusNode Follower)> RolesAsync(TestCluster cluster)
@@ -56,5 +67,11 @@ public sealed class ForwardingTests
     }
 
     private static ReadOnlyMemory<byte> Put(string key) =>
-        EntryCodec.EncodePut("kv", System.Text.Encoding.UTF8.GetBytes(key), new ReadOnlySequence<byte>([1]), null, Precondition.None);
+        EntryCodec.EncodePut(
+            "kv",
+            System.Text.Encoding.UTF8.GetBytes(key),
+            new ReadOnlySequence<byte>([1]),
+            null,
+            Precondition.None
+        );
 }

@@ -16,15 +16,18 @@ public sealed class ConfigurationStoreTests
 
     private static readonly (Survival Survival, int Seed)[] _survivals =
     [
-        (Survival.Nothing, 0), (Survival.Everything, 0), (Survival.EarlierSectors, 1), (Survival.LaterSectors, 2), (Survival.Any, 3),
+        (Survival.Nothing, 0),
+        (Survival.Everything, 0),
+        (Survival.EarlierSectors, 1),
+        (Survival.LaterSectors, 2),
+        (Survival.Any, 3),
     ];
 
     [Fact]
     public void The_format_of_an_entry_is_as_ever()
     {
         var members = Members.Of(3);
-        var configuration = new ClusterConfiguration(
-        [
+        var configuration = new ClusterConfiguration([
             new(members[0], MemberRole.Voter, Promotion.Auto),
             new(members[1], MemberRole.Learner, Promotion.Manual),
             new(members[2], MemberRole.Learner, Promotion.Never),
@@ -107,7 +110,12 @@ public sealed class ConfigurationStoreTests
         await using var log = SimulatedLog.Open(disk);
         var store = Begun(disk);
         log.Append(1, LogEntryKind.Empty, default);
-        var entry = new LogEntry(2, 1, LogEntryKind.Configuration, ConfigurationCodec.Encode(Of(2, 1, 3).Configuration));
+        var entry = new LogEntry(
+            2,
+            1,
+            LogEntryKind.Configuration,
+            ConfigurationCodec.Encode(Of(2, 1, 3).Configuration)
+        );
         store.StorePending(Of(2, 1, 3));
         Assert.Equal((0, 2), Newest(store, log)); // On the disk before its entry is in the log.
         log.Append([entry], committed: 0);
@@ -195,7 +203,8 @@ public sealed class ConfigurationStoreTests
                 acknowledged = await log.SyncAsync(log.LastIndex) ? log.LastIndex : acknowledged;
             }
         }
-        catch (Exception ended) when (ended is LogFailedException or PowerLostException or DiskException or ObjectDisposedException)
+        catch (Exception ended)
+            when (ended is LogFailedException or PowerLostException or DiskException or ObjectDisposedException)
         {
             Assert.True(disk.HasCrashed, ended.ToString());
         }
@@ -220,7 +229,10 @@ public sealed class ConfigurationStoreTests
     {
         var coming = Of(log.LastIndex + 1, term, voters);
         store.StorePending(coming);
-        Assert.Equal(coming.Index, log.Append(term, LogEntryKind.Configuration, ConfigurationCodec.Encode(coming.Configuration)));
+        Assert.Equal(
+            coming.Index,
+            log.Append(term, LogEntryKind.Configuration, ConfigurationCodec.Encode(coming.Configuration))
+        );
     }
 
     private static ConfigurationStore Begun(SimulatedDisk disk)
@@ -236,9 +248,7 @@ public sealed class ConfigurationStoreTests
         return ConfigurationStore.Open(disk, Folder, Ignore);
     }
 
-    private static void Ignore(int code, string why)
-    {
-    }
+    private static void Ignore(int code, string why) { }
 
     private static void Fail(int code, string why) => Assert.Fail($"{code}: {why}");
 }

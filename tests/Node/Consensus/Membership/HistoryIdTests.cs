@@ -64,8 +64,10 @@ public sealed class HistoryIdTests
 
         async Task<SessionHistory> WriteAsync()
         {
-            while (await cluster["n1"].ProposeAsync(TestCluster.Put("a", "1"), Durability.Quorum, Token)
-                is not Proposal.Done)
+            while (
+                await cluster["n1"].ProposeAsync(TestCluster.Put("a", "1"), Durability.Quorum, Token)
+                    is not Proposal.Done
+            )
             {
                 _ = await cluster.LeaderAsync(Token);
             }
@@ -77,7 +79,10 @@ public sealed class HistoryIdTests
     [Fact]
     public async Task Upgraded_cluster_keeps_its_cluster_id_as_the_history_id()
     {
-        await using var cluster = await TestCluster.StartAsync(1, options => Beginning(options) with { StateVersion = 5 });
+        await using var cluster = await TestCluster.StartAsync(
+            1,
+            options => Beginning(options) with { StateVersion = 5 }
+        );
         _ = await cluster.ChangeAsync(new MemberChange.Raise(5), Token);
         await cluster.StopAsync("n1");
         cluster.Tune = Beginning;

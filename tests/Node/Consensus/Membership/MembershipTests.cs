@@ -21,14 +21,22 @@ public sealed class MembershipTests
             revision = await WriteAsync(cluster, 5, revision);
         }
 
-        var everywhere = await (await cluster.LeaderAsync(Cancellation)).ProposeAsync(TestCluster.Put("all", "1"), Durability.All, Cancellation);
+        var everywhere = await (await cluster.LeaderAsync(Cancellation)).ProposeAsync(
+            TestCluster.Put("all", "1"),
+            Durability.All,
+            Cancellation
+        );
         Assert.True(Assert.IsType<Proposal.Done>(everywhere).OnEveryVoter);
         await AssertEqualAsync(cluster, ++revision);
 
         foreach (var id in (string[])["n1", "n3", "n5", "n2"])
         {
             await cluster.ChangeAsync(new MemberChange.Remove(id), Cancellation);
-            Assert.Contains($"{id} was removed", await cluster[id].Removed.WaitAsync(Cancellation), StringComparison.Ordinal);
+            Assert.Contains(
+                $"{id} was removed",
+                await cluster[id].Removed.WaitAsync(Cancellation),
+                StringComparison.Ordinal
+            );
             await cluster.StopAsync(id);
             revision = await WriteAsync(cluster, 5, revision);
         }
@@ -47,7 +55,13 @@ public sealed class MembershipTests
     {
         await using var cluster = await TestCluster.StartAsync(1);
         var alone = await cluster.LeaderAsync(Cancellation);
-        Assert.True(Assert.IsType<Proposal.Done>(await alone.ProposeAsync(TestCluster.Put("a", "1"), Durability.All, Cancellation)).OnEveryVoter);
+        Assert.True(
+            Assert
+                .IsType<Proposal.Done>(
+                    await alone.ProposeAsync(TestCluster.Put("a", "1"), Durability.All, Cancellation)
+                )
+                .OnEveryVoter
+        );
         foreach (var id in (string[])["n2", "n3"])
         {
             await cluster.JoinAsync(id, Promotion.Auto, Cancellation);
@@ -91,7 +105,10 @@ public sealed class MembershipTests
         Assert.Null(await leader.ConfirmLeadershipAsync(expiry.Token));
         await UntilAsync(() => leader.Status.Role != Role.Leader, "the leader steps down");
         Assert.All(cluster.Nodes, node => Assert.NotEqual(Role.Leader, node.Status.Role));
-        Assert.All(["n4", "n5", leader.Status.Self.Id], id => Assert.Equal(revision, cluster.Rows(id).Applied.Revision));
+        Assert.All(
+            ["n4", "n5", leader.Status.Self.Id],
+            id => Assert.Equal(revision, cluster.Rows(id).Applied.Revision)
+        );
     }
 
     [Fact]
@@ -100,7 +117,8 @@ public sealed class MembershipTests
         await using var cluster = await TestCluster.StartAsync(1);
         await cluster.JoinAsync("n2", Promotion.Never, Cancellation);
         var written = Assert.IsType<Proposal.Done>(
-            await cluster["n1"].ProposeAsync(TestCluster.Put("a", "1"), Durability.Quorum, Cancellation));
+            await cluster["n1"].ProposeAsync(TestCluster.Put("a", "1"), Durability.Quorum, Cancellation)
+        );
         var confirmation = await cluster["n2"].ConfirmLeadershipAsync(Cancellation);
         Assert.True(confirmation!.Value.Index >= written.Index);
         await cluster["n2"].WaitForAppliedAsync(written.Index, Cancellation);
@@ -114,9 +132,15 @@ public sealed class MembershipTests
         var leader = await cluster.LeaderAsync(Cancellation);
         var (id, term) = (leader.Status.Self.Id, leader.Status.Term);
         await UntilAsync(
-            () => leader.Status.Members.All(member => member is { LastContact: not null } && member.MatchIndex == leader.Status.LastIndex),
-            "it has heard of all others");
-        Assert.IsType<MembershipAnswer.NotLeader>(await leader.ChangeMembersAsync(new MemberChange.Remove(id), Cancellation));
+            () =>
+                leader.Status.Members.All(member =>
+                    member is { LastContact: not null } && member.MatchIndex == leader.Status.LastIndex
+                ),
+            "it has heard of all others"
+        );
+        Assert.IsType<MembershipAnswer.NotLeader>(
+            await leader.ChangeMembersAsync(new MemberChange.Remove(id), Cancellation)
+        );
         await cluster.ChangeAsync(new MemberChange.Remove(id), Cancellation);
         await leader.Removed.WaitAsync(Cancellation);
         await cluster.StopAsync(id);
@@ -155,7 +179,10 @@ public sealed class MembershipTests
         await using var cluster = await TestCluster.StartAsync(3);
         await cluster.ChangeAsync(new MemberChange.Add(TestCluster.NewMember("n4"), Promotion.Auto), Cancellation);
         var leader = await cluster.LeaderAsync(Cancellation);
-        Assert.Equal(MemberRole.Learner, leader.Status.Members.Single(member => member.Member.Id == "n4").Configured.Role);
+        Assert.Equal(
+            MemberRole.Learner,
+            leader.Status.Members.Single(member => member.Member.Id == "n4").Configured.Role
+        );
         await cluster.ChangeAsync(new MemberChange.Remove("n4"), Cancellation);
         Assert.DoesNotContain(leader.Status.Members, member => member.Member.Id == "n4");
         await WriteAsync(cluster, 3, 0);
@@ -182,7 +209,9 @@ public sealed class MembershipTests
     {
         for (var at = 0; at < count; at++)
         {
-            Assert.IsType<Proposal.Done>(await leader.ProposeAsync(TestCluster.Put($"k{at}", "1"), Durability.Quorum, Cancellation));
+            Assert.IsType<Proposal.Done>(
+                await leader.ProposeAsync(TestCluster.Put($"k{at}", "1"), Durability.Quorum, Cancellation)
+            );
         }
     }
 
@@ -191,15 +220,28 @@ public sealed class MembershipTests
     {
         await using var cluster = await TestCluster.StartAsync(3);
         var leader = await cluster.LeaderAsync(Cancellation);
-        var others = cluster.Members.Where(member => member.Id != leader.Status.Self.Id).Select(member => member.Id).ToArray();
+        var others = cluster
+            .Members.Where(member => member.Id != leader.Status.Self.Id)
+            .Select(member => member.Id)
+            .ToArray();
         await cluster.StopAsync(others[0]);
         await UntilAsync(
-            () => !(leader.Status.Members.Single(member => member.Member.Id == others[0]).LastContact <= TestCluster.ElectionTimeout * 2),
-            "the silence is noticed");
+            () =>
+                !(
+                    leader.Status.Members.Single(member => member.Member.Id == others[0]).LastContact
+                    <= TestCluster.ElectionTimeout * 2
+                ),
+            "the silence is noticed"
+        );
         var refused = Assert.IsType<MembershipAnswer.Refused>(
-            await leader.ChangeMembersAsync(new MemberChange.Remove(others[1]), Cancellation));
+            await leader.ChangeMembersAsync(new MemberChange.Remove(others[1]), Cancellation)
+        );
         Assert.Equal(MembershipRejection.WouldLoseQuorum, refused.Reason);
-        Assert.Contains($"of the 2 voters afterwards 2 would be needed, and only 1 is well; not so {others[0]}", refused.Detail, StringComparison.Ordinal);
+        Assert.Contains(
+            $"of the 2 voters afterwards 2 would be needed, and only 1 is well; not so {others[0]}",
+            refused.Detail,
+            StringComparison.Ordinal
+        );
 
         // The dead one may go: what is left is a majority of itself.
         await cluster.ChangeAsync(new MemberChange.Remove(others[0]), Cancellation);
@@ -211,12 +253,18 @@ public sealed class MembershipTests
     {
         await using var cluster = await TestCluster.StartAsync(1);
         await cluster.JoinAsync("n2", Promotion.Manual, Cancellation);
-        var promoted = await cluster.ChangeAsync(new MemberChange.Alter("n2") { Role = MemberRole.Voter }, Cancellation);
+        var promoted = await cluster.ChangeAsync(
+            new MemberChange.Alter("n2") { Role = MemberRole.Voter },
+            Cancellation
+        );
         Assert.Equal(2, promoted.Configuration.Voters.Count());
         await UntilAsync(() => cluster["n2"].Status.Role == Role.Follower, "it has a vote, and knows it");
         var revision = await WriteAsync(cluster, 3, 0);
 
-        var demoted = await cluster.ChangeAsync(new MemberChange.Alter("n2") { Role = MemberRole.Learner }, Cancellation);
+        var demoted = await cluster.ChangeAsync(
+            new MemberChange.Alter("n2") { Role = MemberRole.Learner },
+            Cancellation
+        );
         Assert.Equal("n1", Assert.Single(demoted.Configuration.Voters).Id);
         await UntilAsync(() => cluster["n2"].Status.Role == Role.Learner, "it has no vote, and knows it");
         await cluster.StopAsync("n2");
@@ -247,8 +295,7 @@ public sealed class MembershipTests
         do
         {
             revision = await WriteAsync(cluster, 20, revision, size: 20_000);
-        }
-        while (cluster["n1"].Status.FirstIndex <= cluster["n1"].Status.Configuration);
+        } while (cluster["n1"].Status.FirstIndex <= cluster["n1"].Status.Configuration);
 
         // The entry that made n2 a learner is in n1's log no more; n3 gets it with the rows.
         await cluster.JoinAsync("n3", Promotion.Auto, Cancellation);
@@ -265,7 +312,10 @@ public sealed class MembershipTests
             await cluster.StartAsync(id);
 
             // The learner has what was committed when it was stopped: at least that it is one itself.
-            Assert.Equal(id == "n2" ? ["n1", "n2 (learner)"] : ["n1", "n2 (learner)", "n3"], Names(cluster[id])[..(id == "n2" ? 2 : 3)]);
+            Assert.Equal(
+                id == "n2" ? ["n1", "n2 (learner)"] : ["n1", "n2 (learner)", "n3"],
+                Names(cluster[id])[..(id == "n2" ? 2 : 3)]
+            );
         }
 
         await UntilAsync(() => Names(cluster["n2"]) is ["n1", "n2 (learner)", "n3"], "the learner knows them all");
@@ -280,19 +330,31 @@ public sealed class MembershipTests
         var member = TestCluster.NewMember("n2");
         var first = await cluster.ChangeAsync(new MemberChange.Add(member, Promotion.Manual), Cancellation);
         var again = Assert.IsType<MembershipAnswer.Done>(
-            await cluster["n1"].ChangeMembersAsync(new MemberChange.Add(member, Promotion.Auto), Cancellation));
+            await cluster["n1"].ChangeMembersAsync(new MemberChange.Add(member, Promotion.Auto), Cancellation)
+        );
         Assert.Equal((first.Index, false), (again.Now.Index, again.Changed));
         var refused = Assert.IsType<MembershipAnswer.Refused>(
-            await cluster["n1"].ChangeMembersAsync(new MemberChange.Add(TestCluster.NewMember("n2"), Promotion.Auto), Cancellation));
+            await cluster["n1"]
+                .ChangeMembersAsync(new MemberChange.Add(TestCluster.NewMember("n2"), Promotion.Auto), Cancellation)
+        );
         Assert.Equal(MembershipRejection.MemberExists, refused.Reason);
     }
 
     /// <summary>Cuts its log every second.</summary>
     private static ConsensusOptions Often(ConsensusOptions options) =>
-        options with { SnapshotBytes = 1 << 20, SnapshotInterval = TimeSpan.FromSeconds(1), RetainedLogBytes = 0 };
+        options with
+        {
+            SnapshotBytes = 1 << 20,
+            SnapshotInterval = TimeSpan.FromSeconds(1),
+            RetainedLogBytes = 0,
+        };
 
     private static string[] Names(ConsensusNode node) =>
-        [.. node.Status.Members.Select(member => member.Configured.IsVoter ? member.Member.Id : $"{member.Member.Id} (learner)")];
+        [
+            .. node.Status.Members.Select(member =>
+                member.Configured.IsVoter ? member.Member.Id : $"{member.Member.Id} (learner)"
+            ),
+        ];
 
     private static Task UntilVoterAsync(TestCluster cluster, string id) =>
         UntilAsync(() => cluster[id].Status.Role is Role.Follower or Role.Leader, $"{id} has a vote, and knows it");
@@ -300,7 +362,7 @@ public sealed class MembershipTests
     private static async Task<long> WriteAsync(TestCluster cluster, int count, long revision, int size = 1)
     {
         var value = new string('v', size);
-        for (var written = 0; written < count;)
+        for (var written = 0; written < count; )
         {
             var leader = await cluster.LeaderAsync(Cancellation);
             switch (await leader.ProposeAsync(TestCluster.Put($"k{revision}", value), Durability.Quorum, Cancellation))

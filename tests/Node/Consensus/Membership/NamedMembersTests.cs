@@ -18,14 +18,19 @@ public sealed class NamedMembersTests
     {
         await using var cluster = TestCluster.Make(0);
         cluster.ListenAt = member => new IPEndPoint(_names[member.Peer.Host], member.Peer.Port);
-        cluster.Tune = options => options with
-        {
-            Resolve = name => _names.TryGetValue(name, out var at)
-                ? Task.FromResult<IPAddress[]>([at])
-                : throw new SocketException((int)SocketError.HostNotFound),
-        };
-        var members = Enumerable.Range(1, 3).Select(at => TestCluster.NewMember($"n{at}"))
-            .Select(member => member with { Peer = new PeerAddress($"{member.Id}.raft", member.Peer.Port) }).ToArray();
+        cluster.Tune = options =>
+            options with
+            {
+                Resolve = name =>
+                    _names.TryGetValue(name, out var at)
+                        ? Task.FromResult<IPAddress[]>([at])
+                        : throw new SocketException((int)SocketError.HostNotFound),
+            };
+        var members = Enumerable
+            .Range(1, 3)
+            .Select(at => TestCluster.NewMember($"n{at}"))
+            .Select(member => member with { Peer = new PeerAddress($"{member.Id}.raft", member.Peer.Port) })
+            .ToArray();
         cluster.Name(members);
         for (var move = 1; move <= 3; move++)
         {
@@ -36,7 +41,9 @@ public sealed class NamedMembersTests
             }
 
             var leader = await cluster.LeaderAsync(Cancellation);
-            var done = Assert.IsType<Proposal.Done>(await leader.ProposeAsync(TestCluster.Put("a", $"{move}"), Durability.All, Cancellation));
+            var done = Assert.IsType<Proposal.Done>(
+                await leader.ProposeAsync(TestCluster.Put("a", $"{move}"), Durability.All, Cancellation)
+            );
             Assert.Equal((move, true), (done.Outcome.Revision, done.OnEveryVoter));
             Assert.Equal(members, leader.Status.Members.Select(member => member.Member));
             foreach (var member in members)
@@ -52,11 +59,13 @@ public sealed class NamedMembersTests
         var byAddress = ClusterConfiguration.Initial([TestCluster.NewMember("n1")]);
         Assert.Equal(2, ConfigurationCodec.Encode(byAddress)[0]);
 
-        foreach (var named in (Member[])
-        [
-            new("n1", new Uri("http://127.0.0.1:8001"), new PeerAddress("n1.raft", 7001)),
-            new("n1", new Uri("http://n1.raft:8001"), new PeerAddress("127.0.0.1", 7001)),
-        ])
+        foreach (
+            var named in (Member[])
+                [
+                    new("n1", new Uri("http://127.0.0.1:8001"), new PeerAddress("n1.raft", 7001)),
+                    new("n1", new Uri("http://n1.raft:8001"), new PeerAddress("127.0.0.1", 7001)),
+                ]
+        )
         {
             var bytes = ConfigurationCodec.Encode(ClusterConfiguration.Initial([named]));
             Assert.Equal(3, bytes[0]);

@@ -5,7 +5,9 @@ using RaftCluster.Tests.Node.Consensus.Elections;
 
 namespace RaftCluster.Tests.Node.Consensus.Membership;
 
-/// <summary>A node is cut off in the middle of a change of the members, while writes go on: none that was acknowledged is lost.</summary>
+/// <summary>
+/// A node is cut off in the middle of a change of the members, while writes go on: none that was acknowledged is lost.
+/// </summary>
 public sealed class PartitionedChangeTests
 {
     /// <summary>Who waits longer at a node that leads no more tries the next one.</summary>
@@ -82,7 +84,8 @@ public sealed class PartitionedChangeTests
         var leader = await cluster.OtherLeaderAsync("n4", Cancellation);
         Assert.Equal(MemberRole.Learner, Configured(leader, "n4")!.Role);
         Assert.IsType<MembershipAnswer.Refused>(
-            await leader.ChangeMembersAsync(new MemberChange.Alter("n4") { Role = MemberRole.Voter }, Cancellation));
+            await leader.ChangeMembersAsync(new MemberChange.Alter("n4") { Role = MemberRole.Voter }, Cancellation)
+        );
 
         network.Mend();
         while (Configured(await cluster.OtherLeaderAsync("n4", Cancellation), "n4") is not { IsVoter: true })
@@ -121,7 +124,11 @@ public sealed class PartitionedChangeTests
         await load.ProgressAsync(200, Cancellation);
 
         network.Mend();
-        Assert.Contains($"{gone} was removed", await cluster[gone].Removed.WaitAsync(Cancellation), StringComparison.Ordinal);
+        Assert.Contains(
+            $"{gone} was removed",
+            await cluster[gone].Removed.WaitAsync(Cancellation),
+            StringComparison.Ordinal
+        );
         await load.ProgressAsync(50, Cancellation);
         Assert.Equal((Role.Leader, term), (leader.Status.Role, leader.Status.Term));
         await cluster.StopAsync(gone);
@@ -173,7 +180,10 @@ public sealed class PartitionedChangeTests
         {
             await cluster[id].WaitForAppliedAsync(confirmed!.Value.Index, Cancellation);
             using var rows = cluster.Rows(id).Read();
-            Assert.All(load.Keys, key => Assert.NotNull(rows.Get("kv", Encoding.UTF8.GetBytes(key), rows.Position.Revision)));
+            Assert.All(
+                load.Keys,
+                key => Assert.NotNull(rows.Get("kv", Encoding.UTF8.GetBytes(key), rows.Position.Revision))
+            );
         }
 
         Assert.Single(cluster.Running.Select(id => cluster.Rows(id).Applied.StateHash).Distinct());

@@ -4,8 +4,9 @@ using RaftCluster.Node.Consensus.Hosting;
 namespace RaftCluster.Tests.Node.Consensus.Membership;
 
 /// <summary>
-/// Members come, go, get and lose votes, restart and hand the leadership on in an order that a seed decides, while writes go
-/// on: at the end all have the same rows, each acknowledged write is there once, and all agree on who they are.
+/// Members come, go, get and lose votes, restart and hand the leadership on in an order that a seed decides, while
+/// writes go on: at the end all have the same rows, each acknowledged write is there once, and all agree on who they
+/// are.
 /// </summary>
 public sealed class RandomMembershipTests
 {
@@ -31,7 +32,11 @@ public sealed class RandomMembershipTests
             switch (random.Next(6))
             {
                 case 0 or 1 when ids.Length < MostNodes:
-                    await cluster.JoinAsync($"n{++made}", random.Next(3) == 0 ? Promotion.Never : Promotion.Auto, Cancellation);
+                    await cluster.JoinAsync(
+                        $"n{++made}",
+                        random.Next(3) == 0 ? Promotion.Never : Promotion.Auto,
+                        Cancellation
+                    );
                     break;
                 case 2 when ids.Length > 1:
                     var gone = ids[random.Next(ids.Length)];
@@ -81,13 +86,18 @@ public sealed class RandomMembershipTests
         var revision = cluster.Rows(leader.Status.Self.Id).Applied.Revision;
         Assert.InRange(revision, acknowledged.Count, tried);
         Assert.Equal(acknowledged.Count, acknowledged.Distinct().Count());
-        Assert.True(acknowledged.Max() <= revision, $"revision {acknowledged.Max()} was acknowledged, and there are {revision}");
+        Assert.True(
+            acknowledged.Max() <= revision,
+            $"revision {acknowledged.Max()} was acknowledged, and there are {revision}"
+        );
         Assert.Equal(Ids(cluster).Order(StringComparer.Ordinal), cluster.Running.Order(StringComparer.Ordinal));
     }
 
-    private static string Shown(ConsensusNode node) => string.Join(", ", node.Status.Members.Select(member => member.Configured));
+    private static string Shown(ConsensusNode node) =>
+        string.Join(", ", node.Status.Members.Select(member => member.Configured));
 
-    private static string[] Ids(TestCluster cluster) => [.. cluster.Members.Select(member => member.Id).Where(cluster.Running.Contains)];
+    private static string[] Ids(TestCluster cluster) =>
+        [.. cluster.Members.Select(member => member.Id).Where(cluster.Running.Contains)];
 
     /// <returns>Whether it was made; it may be refused, for the members are as they are.</returns>
     private static async Task<bool> TryAsync(TestCluster cluster, MemberChange change)
@@ -109,7 +119,10 @@ public sealed class RandomMembershipTests
 
     /// <summary>Writes through whoever leads, one after the other, until the end.</summary>
     /// <returns>The revisions acknowledged, and how many writes may have been made at most.</returns>
-    private static async Task<(List<long> Acknowledged, long Tried)> WriteAsync(TestCluster cluster, CancellationToken end)
+    private static async Task<(List<long> Acknowledged, long Tried)> WriteAsync(
+        TestCluster cluster,
+        CancellationToken end
+    )
     {
         var acknowledged = new List<long>();
         var tried = 0L;
@@ -117,7 +130,9 @@ public sealed class RandomMembershipTests
         {
             try
             {
-                var leader = cluster.Running.Select(id => cluster.Find(id)).FirstOrDefault(node => node?.Leadership.Role == Role.Leader);
+                var leader = cluster
+                    .Running.Select(id => cluster.Find(id))
+                    .FirstOrDefault(node => node?.Leadership.Role == Role.Leader);
                 if (leader is null)
                 {
                     await Task.Delay(10, end);

@@ -10,7 +10,8 @@ public sealed class ReplicaGateTests
     private static readonly TimeSpan _hour = TimeSpan.FromHours(1);
     private static readonly MemberChange.Remove _removal = new("n2");
 
-    private static readonly ClusterConfiguration _members = ClusterConfiguration.Initial([TestCluster.NewMember("n1")])
+    private static readonly ClusterConfiguration _members = ClusterConfiguration
+        .Initial([TestCluster.NewMember("n1")])
         .With(new ConfiguredMember(TestCluster.NewMember("n2"), MemberRole.Learner, Promotion.Never));
 
     private readonly HeldRows _rows = new();
@@ -19,11 +20,12 @@ public sealed class ReplicaGateTests
     private bool _listens;
     private string? _warning;
 
-    public ReplicaGateTests() => _gate = new ReplicaGate(_rules, TimeProvider.System)
-    {
-        Handler = _rows,
-        Listens = _ => Task.FromResult(_listens),
-    };
+    public ReplicaGateTests() =>
+        _gate = new ReplicaGate(_rules, TimeProvider.System)
+        {
+            Handler = _rows,
+            Listens = _ => Task.FromResult(_listens),
+        };
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
@@ -88,12 +90,15 @@ public sealed class ReplicaGateTests
         var removing = cluster["n1"].ChangeMembersAsync(_removal, Token).AsTask();
         await rows.Asked.Task.WaitAsync(Token);
 
-        var joined = await cluster["n1"].ChangeMembersAsync(
-            new MemberChange.Add(TestCluster.NewMember("n3"), Promotion.Never), Token);
+        var joined = await cluster["n1"]
+            .ChangeMembersAsync(new MemberChange.Add(TestCluster.NewMember("n3"), Promotion.Never), Token);
         delivered.SetResult(null);
 
         Assert.IsType<MembershipAnswer.Done>(joined);
-        Assert.Equal(MembershipRejection.ChangeInProgress, Assert.IsType<MembershipAnswer.Refused>(await removing).Reason);
+        Assert.Equal(
+            MembershipRejection.ChangeInProgress,
+            Assert.IsType<MembershipAnswer.Refused>(await removing).Reason
+        );
         Assert.Equal("n1, n3 (learner)", (await cluster.ChangeAsync(_removal, Token)).Configuration.ToString());
     }
 
@@ -101,7 +106,12 @@ public sealed class ReplicaGateTests
     private async Task<MembershipAnswer.Refused?> AskAsync(MemberChange change, TimeSpan? lastContact, TimeSpan ledFor)
     {
         var view = new MembershipView(_members, true, "n1", _ => new MemberHealth(lastContact, 0)) { LedFor = ledFor };
-        var verdict = await _gate.WaitUntilReadyAsync(change, _members.Without("n2"), () => view, new CancellationToken(true));
+        var verdict = await _gate.WaitUntilReadyAsync(
+            change,
+            _members.Without("n2"),
+            () => view,
+            new CancellationToken(true)
+        );
         _warning = verdict.Warning;
         return verdict.Rejection;
     }
@@ -119,14 +129,22 @@ public sealed class ReplicaGateTests
 
         public bool IsLeaving(string node) => HasBegunToLeave;
 
-        public ValueTask<byte[]> RespondAsync(PeerChannel channel, ReadOnlyMemory<byte> body, CancellationToken token) =>
-            throw new NotSupportedException();
+        public ValueTask<byte[]> RespondAsync(
+            PeerChannel channel,
+            ReadOnlyMemory<byte> body,
+            CancellationToken token
+        ) => throw new NotSupportedException();
 
-        public ValueTask<string?> PrepareVoteChangeAsync(string node, bool isAlive, CancellationToken cancellation) => default;
+        public ValueTask<string?> PrepareVoteChangeAsync(string node, bool isAlive, CancellationToken cancellation) =>
+            default;
 
         public ValueTask<string?> PrepareRemovalAsync(string node, CancellationToken cancellation) => default;
 
-        public async ValueTask<RemovalWait?> PrepareLeavingAsync(string node, bool isAlive, CancellationToken cancellation)
+        public async ValueTask<RemovalWait?> PrepareLeavingAsync(
+            string node,
+            bool isAlive,
+            CancellationToken cancellation
+        )
         {
             Asked.TrySetResult();
             return isAlive ? await Verdict : null;

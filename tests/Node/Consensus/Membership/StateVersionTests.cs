@@ -7,13 +7,15 @@ using ExitCode = RaftCluster.Node.ExitCode;
 namespace RaftCluster.Tests.Node.Consensus.Membership;
 
 /// <summary>
-/// Nodes of two versions, side by side. The older one applies entries of format 1 alone and speaks one protocol; the newer
-/// one those of format 2 too, and one protocol more.
+/// Nodes of two versions, side by side. The older one applies entries of format 1 alone and speaks one protocol; the
+/// newer one those of format 2 too, and one protocol more.
 /// </summary>
 public sealed class StateVersionTests
 {
     private static readonly byte[] OfFormat1 = TestCluster.Put("a", "1");
-    private static readonly byte[] OfFormat2 = EntryCodec.EncodeTransaction(Transaction.Of(new Operation.Get("kv", "a"u8.ToArray())));
+    private static readonly byte[] OfFormat2 = EntryCodec.EncodeTransaction(
+        Transaction.Of(new Operation.Get("kv", "a"u8.ToArray()))
+    );
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
@@ -56,13 +58,18 @@ public sealed class StateVersionTests
         await TooNewAsync(cluster);
         await RestartAsync(cluster, "n3", Newer);
         await TakenAsync(cluster);
-        await cluster["n3"].WaitForAppliedAsync((await cluster.LeaderAsync(Cancellation)).Status.Configuration, Cancellation);
+        await cluster["n3"]
+            .WaitForAppliedAsync((await cluster.LeaderAsync(Cancellation)).Status.Configuration, Cancellation);
 
         await cluster.StopAsync("n3");
         await Assert.ThrowsAsync<OperationCanceledException>(() => cluster.StartAsync("n3", with: Older));
         var (code, why) = await cluster.LastStop;
         Assert.Equal(ExitCode.DataFolder, code);
-        Assert.Contains("the state version of the cluster is 2, and this version of n3 applies entries up to 1", why, StringComparison.Ordinal);
+        Assert.Contains(
+            "the state version of the cluster is 2, and this version of n3 applies entries up to 1",
+            why,
+            StringComparison.Ordinal
+        );
         await DoneAsync(cluster, OfFormat2);
     }
 
@@ -75,7 +82,11 @@ public sealed class StateVersionTests
         await RestartAsync(cluster, "n1", Newer);
         await DoneAsync(cluster, OfFormat1);
         await TooNewAsync(cluster);
-        Assert.Null((await cluster.LeaderAsync(Cancellation)).Status.Members.Single(member => member.Member.Id == "n2").StateVersion);
+        Assert.Null(
+            (await cluster.LeaderAsync(Cancellation))
+                .Status.Members.Single(member => member.Member.Id == "n2")
+                .StateVersion
+        );
 
         await cluster.ChangeAsync(new MemberChange.Remove("n2"), Cancellation);
         await TakenAsync(cluster);
@@ -96,10 +107,22 @@ public sealed class StateVersionTests
         using var link = new PeerLink(
             member,
             identity,
-            new ConsensusOptions { Self = member, Members = cluster.Members, ClusterId = 77 },
-            new PeerClocks(new ClusterClock(TimeProvider.System, TimeSpan.FromMinutes(1)), TimeSpan.FromMinutes(1), NullLogger.Instance),
-            NullLogger.Instance);
-        var refused = await Assert.ThrowsAsync<PeerUnavailableException>(() => link.ConfirmAsync(Cancellation).AsTask());
+            new ConsensusOptions
+            {
+                Self = member,
+                Members = cluster.Members,
+                ClusterId = 77,
+            },
+            new PeerClocks(
+                new ClusterClock(TimeProvider.System, TimeSpan.FromMinutes(1)),
+                TimeSpan.FromMinutes(1),
+                NullLogger.Instance
+            ),
+            NullLogger.Instance
+        );
+        var refused = await Assert.ThrowsAsync<PeerUnavailableException>(() =>
+            link.ConfirmAsync(Cancellation).AsTask()
+        );
         Assert.Contains("n1 speaks protocol 4, and n3 protocol 5", refused.Message, StringComparison.Ordinal);
     }
 
@@ -163,12 +186,26 @@ public sealed class StateVersionTests
     private static ConsensusOptions Beginning(ConsensusOptions options) => options with { BeginsWithNewest = true };
 
     private static ConsensusOptions Older(ConsensusOptions options) =>
-        options with { StateVersion = 1, FirstStateVersion = 1, Protocols = new ProtocolRange(4, 4) };
+        options with
+        {
+            StateVersion = 1,
+            FirstStateVersion = 1,
+            Protocols = new ProtocolRange(4, 4),
+        };
 
     private static ConsensusOptions Newer(ConsensusOptions options) =>
-        options with { StateVersion = 2, FirstStateVersion = 1, Protocols = new ProtocolRange(4, 5) };
+        options with
+        {
+            StateVersion = 2,
+            FirstStateVersion = 1,
+            Protocols = new ProtocolRange(4, 5),
+        };
 
-    private static async Task RestartAsync(TestCluster cluster, string id, Func<ConsensusOptions, ConsensusOptions> with)
+    private static async Task RestartAsync(
+        TestCluster cluster,
+        string id,
+        Func<ConsensusOptions, ConsensusOptions> with
+    )
     {
         await cluster.StopAsync(id);
         await cluster.StartAsync(id, with: with);
@@ -197,7 +234,11 @@ public sealed class StateVersionTests
     {
         while (true)
         {
-            var answer = await (await cluster.LeaderAsync(Cancellation)).ProposeAsync(OfFormat2, Durability.Quorum, Cancellation);
+            var answer = await (await cluster.LeaderAsync(Cancellation)).ProposeAsync(
+                OfFormat2,
+                Durability.Quorum,
+                Cancellation
+            );
             if (answer is not Proposal.NotLeader)
             {
                 Assert.Equal(new Proposal.TooNew(Needed: 2, Current: 1), answer);
@@ -209,7 +250,11 @@ public sealed class StateVersionTests
     /// <summary>The first newer entry has the version raised, once the leader has heard from all.</summary>
     private static async Task TakenAsync(TestCluster cluster)
     {
-        while (await (await cluster.LeaderAsync(Cancellation)).ProposeAsync(OfFormat2, Durability.Quorum, Cancellation) is var answer and not Proposal.Done)
+        while (
+            await (await cluster.LeaderAsync(Cancellation)).ProposeAsync(OfFormat2, Durability.Quorum, Cancellation)
+                is var answer
+                    and not Proposal.Done
+        )
         {
             Assert.True(answer is Proposal.NotLeader or Proposal.TooNew, $"{answer}");
         }
@@ -217,8 +262,8 @@ public sealed class StateVersionTests
         Assert.Equal(2, (await cluster.LeaderAsync(Cancellation)).Status.StateVersion);
     }
 
-    private static Task SaidAsync(TestCluster cluster, string id, int version) => UntilAsync(
-        cluster, status => status.Members.Single(member => member.Member.Id == id).StateVersion == version);
+    private static Task SaidAsync(TestCluster cluster, string id, int version) =>
+        UntilAsync(cluster, status => status.Members.Single(member => member.Member.Id == id).StateVersion == version);
 
     private static async Task UntilAsync(TestCluster cluster, Func<ConsensusStatus, bool> holds)
     {

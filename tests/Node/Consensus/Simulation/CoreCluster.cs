@@ -56,12 +56,14 @@ internal sealed class CoreCluster : ISimulatedCluster, IAsyncDisposable
         }
 
         var schedule = new Schedule(cluster, voters, random, Bound);
-        await (kind switch
-        {
-            0 => schedule.RunHandOversAsync(),
-            1 => cluster.GrowAsync(schedule, joiner: voters),
-            _ => schedule.RunFaultsAsync(),
-        });
+        await (
+            kind switch
+            {
+                0 => schedule.RunHandOversAsync(),
+                1 => cluster.GrowAsync(schedule, joiner: voters),
+                _ => schedule.RunFaultsAsync(),
+            }
+        );
         return cluster.History;
     }
 
@@ -71,9 +73,12 @@ internal sealed class CoreCluster : ISimulatedCluster, IAsyncDisposable
     public async Task PassAsync(double timeouts)
     {
         await Task.Delay(Timeout * timeouts);
-        History.HasLostQuorum |= _nodes.All(node => node is not { Leads: true })
-            && _nodes.Any(node => node is { IsUp: true, Core.Raft.Leader.IsRemote: false, Core: var core }
-                && core.Persistent.LeaderTerm == core.Raft.Term);
+        History.HasLostQuorum |=
+            _nodes.All(node => node is not { Leads: true })
+            && _nodes.Any(node =>
+                node is { IsUp: true, Core.Raft.Leader.IsRemote: false, Core: var core }
+                && core.Persistent.LeaderTerm == core.Raft.Term
+            );
     }
 
     public void Kill(int node)
@@ -181,8 +186,11 @@ internal sealed class CoreCluster : ISimulatedCluster, IAsyncDisposable
         joined.IsApplyHeld = true;
         await schedule.HealAsync([.. voters, joiner]);
         await PassAsync(8);
-        bool HasVote() => _nodes.Any(node => node!.Storage.Configurations.Newest(node.Storage.Log).Configuration
-            .Find(joined.Name) is { IsVoter: true });
+        bool HasVote() =>
+            _nodes.Any(node =>
+                node!.Storage.Configurations.Newest(node.Storage.Log).Configuration.Find(joined.Name)
+                    is { IsVoter: true }
+            );
         History.Require(!HasVote(), $"{joined.Name} got a vote before it had caught up");
         joined.IsApplyHeld = false;
         await schedule.RequireAsync(HasVote, () => $"no vote for {joined.Name}");

@@ -11,7 +11,9 @@ namespace RaftCluster.Tests.Node.Consensus.Simulation;
 internal sealed class CoreLink(CoreCluster cluster, CoreNode from, int to) : IPeerLink
 {
     private readonly AsyncLock[] _channels =
-        [.. Enumerable.Range(0, (int)PeerChannel.Orders + 1).Select(_ => new AsyncLock())];
+    [
+        .. Enumerable.Range(0, (int)PeerChannel.Orders + 1).Select(_ => new AsyncLock()),
+    ];
 
     public int StateVersion => EntryCodec.Format;
 
@@ -19,15 +21,20 @@ internal sealed class CoreLink(CoreCluster cluster, CoreNode from, int to) : IPe
 
     public bool KnowsNames => true;
 
-    public ValueTask<AppendReply> AppendAsync(AppendRequest request, CancellationToken token) => AskAsync(
-        PeerChannel.Entries,
-        other => other.Core.AppendAsync(from.Name, request, [.. request.Entries], knowsRecovery: true, other.Ended),
-        token);
+    public ValueTask<AppendReply> AppendAsync(AppendRequest request, CancellationToken token) =>
+        AskAsync(
+            PeerChannel.Entries,
+            other => other.Core.AppendAsync(from.Name, request, [.. request.Entries], knowsRecovery: true, other.Ended),
+            token
+        );
 
     public async ValueTask<VoteReply> VoteAsync(VoteRequest request, CancellationToken token)
     {
         var reply = await AskAsync(
-            PeerChannel.Votes, other => other.Core.Elector.RespondAsync(from.Name, request, other.Ended), token);
+            PeerChannel.Votes,
+            other => other.Core.Elector.RespondAsync(from.Name, request, other.Ended),
+            token
+        );
         if (request.Kind != VoteKind.Before)
         {
             cluster.History.Note($"{from.Name} asks {History.NameOf(to)}: {request}, {reply}");
@@ -45,25 +52,29 @@ internal sealed class CoreLink(CoreCluster cluster, CoreNode from, int to) : IPe
     public ValueTask PrepareAsync(CancellationToken token) => ValueTask.CompletedTask;
 
     public ValueTask<SnapshotReply> SendSnapshotAsync(
-        ReadOnlyMemory<byte> frame, TimeSpan limit, CancellationToken token) =>
-        throw new NotSupportedException("no log is cut in a simulation");
+        ReadOnlyMemory<byte> frame,
+        TimeSpan limit,
+        CancellationToken token
+    ) => throw new NotSupportedException("no log is cut in a simulation");
 
     public ValueTask<Proposal[]?[]> ProposeAsync(IReadOnlyList<ProposalBatch> batches, CancellationToken token) =>
         throw new NotSupportedException("the clients of a simulation write on the leader");
 
-    public void Dispose()
-    {
-    }
+    public void Dispose() { }
 
     private async ValueTask<T> AskAsync<T>(
-        PeerChannel channel, Func<CoreNode, ValueTask<T>> handle, CancellationToken token)
+        PeerChannel channel,
+        Func<CoreNode, ValueTask<T>> handle,
+        CancellationToken token
+    )
     {
         using var turn = await _channels[(int)channel].AcquireAsync(token);
         while (true)
         {
             await from.Awake.WaitAsync(token);
             var exchange = ExchangeAsync(handle);
-            await ((Task)exchange).WaitAsync(CoreCluster.Timeout * 2, token)
+            await ((Task)exchange)
+                .WaitAsync(CoreCluster.Timeout * 2, token)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             token.ThrowIfCancellationRequested();
 

@@ -21,8 +21,14 @@ internal sealed class CoreNode : ISimulatedNode, IAsyncDisposable
     {
         (_history, Number, Storage) = (cluster.History, number, storage);
         Core = new RaftCore(
-            options, storage, to => new CoreLink(cluster, this, History.NumberOf(to.Id)), TimeProvider.System,
-            new Random(seed).NextDouble, (_, why) => _history.Require(!IsUp, why), NullLoggerFactory.Instance)
+            options,
+            storage,
+            to => new CoreLink(cluster, this, History.NumberOf(to.Id)),
+            TimeProvider.System,
+            new Random(seed).NextDouble,
+            (_, why) => _history.Require(!IsUp, why),
+            NullLoggerFactory.Instance
+        )
         {
             Committed = Apply,
         };
@@ -59,9 +65,17 @@ internal sealed class CoreNode : ISimulatedNode, IAsyncDisposable
 
     public long Applied => Core.Progress.Applied.Reached;
 
-    public bool IsFrozen { get => _awake.IsShut; set => _awake.IsShut = value; }
+    public bool IsFrozen
+    {
+        get => _awake.IsShut;
+        set => _awake.IsShut = value;
+    }
 
-    public bool IsHung { get => _syncs.IsShut; set => _syncs.IsShut = value; }
+    public bool IsHung
+    {
+        get => _syncs.IsShut;
+        set => _syncs.IsShut = value;
+    }
 
     /// <summary>Whether its rows are too slow to apply anything.</summary>
     public bool IsApplyHeld

@@ -35,7 +35,7 @@ internal sealed class History(Func<TimeSpan> clock)
         {
             if (Violation is null)
             {
-                _lines.Add($"{clock().TotalMilliseconds,8:0} {line}");
+                _lines.Add($"{clock().TotalMilliseconds, 8:0} {line}");
             }
         }
     }

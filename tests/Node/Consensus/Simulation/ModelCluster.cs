@@ -84,13 +84,17 @@ internal sealed class ModelCluster : ISimulatedCluster
     public void After(TimeSpan delay, ModelNode node, Action action) => After(delay, () => node.Run(action));
 
     /// <summary>A node's timer fires later, unless the node has set it anew by then.</summary>
-    public void Wake(TimeSpan delay, ModelNode node, Func<bool> isSet) => After(delay, () =>
-    {
-        if (isSet())
-        {
-            node.Run(() => { });
-        }
-    });
+    public void Wake(TimeSpan delay, ModelNode node, Func<bool> isSet) =>
+        After(
+            delay,
+            () =>
+            {
+                if (isSet())
+                {
+                    node.Run(() => { });
+                }
+            }
+        );
 
     /// <summary>Sends a request. The answer is null when none comes in time, or the other node is down.</summary>
     public void Ask<T>(ModelNode from, int to, Func<ModelNode, T?> handle, Action<T?> answered)
@@ -113,13 +117,17 @@ internal sealed class ModelCluster : ISimulatedCluster
         }
         else if (!Network.IsCut(from.Number, to))
         {
-            After(delay, target, () =>
-            {
-                if (handle(target) is { } reply && !Network.IsCut(to, from.Number))
+            After(
+                delay,
+                target,
+                () =>
                 {
-                    After(delay, from, () => Answer(reply));
+                    if (handle(target) is { } reply && !Network.IsCut(to, from.Number))
+                    {
+                        After(delay, from, () => Answer(reply));
+                    }
                 }
-            });
+            );
         }
     }
 

@@ -27,15 +27,25 @@ internal sealed class ModelNode : ISimulatedNode
 
     public ModelNode(ModelCluster cluster, int number, StartState state)
         : this(cluster, number, state.Term, state.Vote, [.. state.Log], state.IsNew ? DiskState.New : DiskState.Whole)
-    {
-    }
+    { }
 
     private ModelNode(ModelCluster cluster, int number, long term, int? vote, long[] log, DiskState disk)
     {
-        (_cluster, Number, _term, _vote, _log, _disk, _startedAt) =
-            (cluster, number, term, vote, log, disk, cluster.Now);
+        (_cluster, Number, _term, _vote, _log, _disk, _startedAt) = (
+            cluster,
+            number,
+            term,
+            vote,
+            log,
+            disk,
+            cluster.Now
+        );
         _rules = new ElectionRules(
-            History.NameOf(number), cluster.Mode, ModelCluster.Timeout, cluster.Random.NextDouble);
+            History.NameOf(number),
+            cluster.Mode,
+            ModelCluster.Timeout,
+            cluster.Random.NextDouble
+        );
         cluster.After(default, this, () => { });
     }
 
@@ -43,7 +53,11 @@ internal sealed class ModelNode : ISimulatedNode
 
     public bool IsUp { get; set; } = true;
 
-    public bool Leads { get => field && IsUp; private set; }
+    public bool Leads
+    {
+        get => field && IsUp;
+        private set;
+    }
 
     public bool IsWhole => _disk == DiskState.Whole;
 
@@ -75,23 +89,25 @@ internal sealed class ModelNode : ISimulatedNode
 
     private IEnumerable<int> Others => Enumerable.Range(0, _cluster.Names.Length).Where(other => other != Number);
 
-    private NodeView View => new()
-    {
-        Term = _term,
-        LastIndex = _log.Length,
-        LastTerm = _log.LastOrDefault(),
-        Leads = Leads,
-        KnowsLeader = _knowsLeader,
-        Disk = _disk,
-        Voters = _cluster.Names,
-        LastLeader = _lastLeader is { } leader ? _cluster.Names[leader] : null,
-        LastContactAt = _heardAt,
-    };
+    private NodeView View =>
+        new()
+        {
+            Term = _term,
+            LastIndex = _log.Length,
+            LastTerm = _log.LastOrDefault(),
+            Leads = Leads,
+            KnowsLeader = _knowsLeader,
+            Disk = _disk,
+            Voters = _cluster.Names,
+            LastLeader = _lastLeader is { } leader ? _cluster.Names[leader] : null,
+            LastContactAt = _heardAt,
+        };
 
     /// <summary>The next process on this node's disk.</summary>
-    public ModelNode Restart(Loss loss) => loss == Loss.Nothing
-        ? new(_cluster, Number, _term, _vote, _log, _disk)
-        : new(_cluster, Number, 0, null, [], loss == Loss.Disk ? DiskState.New : DiskState.Rebuilding);
+    public ModelNode Restart(Loss loss) =>
+        loss == Loss.Nothing
+            ? new(_cluster, Number, _term, _vote, _log, _disk)
+            : new(_cluster, Number, 0, null, [], loss == Loss.Disk ? DiskState.New : DiskState.Rebuilding);
 
     /// <summary>Handles an event, and then takes the steps that the rules want.</summary>
     public void Run(Action action)
@@ -103,9 +119,7 @@ internal sealed class ModelNode : ISimulatedNode
         else if (IsUp)
         {
             action();
-            while (Take(_rules.Next(View, Now)))
-            {
-            }
+            while (Take(_rules.Next(View, Now))) { }
         }
     }
 
@@ -117,13 +131,17 @@ internal sealed class ModelNode : ISimulatedNode
     {
         var term = _term;
         _writesFrom = Now + ModelCluster.Timeout;
-        _cluster.After(ModelCluster.Timeout / 3, this, () =>
-        {
-            if (Leads && _term == term)
+        _cluster.After(
+            ModelCluster.Timeout / 3,
+            this,
+            () =>
             {
-                _cluster.Ask(this, heir, other => other.TakeOver(term), _ => { });
+                if (Leads && _term == term)
+                {
+                    _cluster.Ask(this, heir, other => other.TakeOver(term), _ => { });
+                }
             }
-        });
+        );
     }
 
     private bool Take(Step step)
@@ -180,16 +198,24 @@ internal sealed class ModelNode : ISimulatedNode
     {
         foreach (var voter in poll.Others)
         {
-            _cluster.Ask(this, History.NumberOf(voter), other => other.Answer(Number, poll.Request), reply =>
-            {
-                poll.Add(voter, reply switch
+            _cluster.Ask(
+                this,
+                History.NumberOf(voter),
+                other => other.Answer(Number, poll.Request),
+                reply =>
                 {
-                    null => Ballot.Unreachable, { IsYes: true } => Ballot.Yes,
-                    _ =>
-                    Ballot.No
-                });
-                Learn(poll.Request.Kind == VoteKind.Before ? 0 : reply?.Term ?? 0);
-            });
+                    poll.Add(
+                        voter,
+                        reply switch
+                        {
+                            null => Ballot.Unreachable,
+                            { IsYes: true } => Ballot.Yes,
+                            _ => Ballot.No,
+                        }
+                    );
+                    Learn(poll.Request.Kind == VoteKind.Before ? 0 : reply?.Term ?? 0);
+                }
+            );
         }
     }
 
@@ -207,7 +233,9 @@ internal sealed class ModelNode : ISimulatedNode
         }
 
         Learn(request.Term);
-        var isYes = request.Term == _term && (_vote ?? candidate) == candidate
+        var isYes =
+            request.Term == _term
+            && (_vote ?? candidate) == candidate
             && (request.LastTerm, request.LastIndex).CompareTo((_log.LastOrDefault(), _log.Length)) >= 0;
         if (isYes)
         {
@@ -247,26 +275,31 @@ internal sealed class ModelNode : ISimulatedNode
         var (committed, provenAt, agreed, failed, nodes) = (Applied, _provenAt, 1, 0, _cluster.Names.Length);
         foreach (var follower in Others)
         {
-            _cluster.Ask(this, follower, other => other.Append(Number, term, log, committed, provenAt), reply =>
-            {
-                Learn(reply?.Term ?? 0);
-                if (!Leads || _term != term)
+            _cluster.Ask(
+                this,
+                follower,
+                other => other.Append(Number, term, log, committed, provenAt),
+                reply =>
                 {
-                    return;
-                }
+                    Learn(reply?.Term ?? 0);
+                    if (!Leads || _term != term)
+                    {
+                        return;
+                    }
 
-                if (reply is { IsYes: true } && ++agreed == (nodes / 2) + 1)
-                {
-                    _provenAt = begun;
-                    Commit(log.Length);
-                    History.Read(Number, before, Applied);
-                    _cluster.After(ModelCluster.Timeout / 6, this, () => Replicate(term));
+                    if (reply is { IsYes: true } && ++agreed == (nodes / 2) + 1)
+                    {
+                        _provenAt = begun;
+                        Commit(log.Length);
+                        History.Read(Number, before, Applied);
+                        _cluster.After(ModelCluster.Timeout / 6, this, () => Replicate(term));
+                    }
+                    else if (reply is not { IsYes: true } && ++failed == nodes - (nodes / 2))
+                    {
+                        (Leads, History.HasLostQuorum) = (false, true);
+                    }
                 }
-                else if (reply is not { IsYes: true } && ++failed == nodes - (nodes / 2))
-                {
-                    (Leads, History.HasLostQuorum) = (false, true);
-                }
-            });
+            );
         }
     }
 

@@ -22,7 +22,9 @@ internal sealed class Network
     public int Nodes { get; }
 
     private IEnumerable<(int From, int To)> Ways =>
-        from one in Enumerable.Range(0, Nodes) from other in Enumerable.Range(0, Nodes) select (one, other);
+        from one in Enumerable.Range(0, Nodes)
+        from other in Enumerable.Range(0, Nodes)
+        select (one, other);
 
     public TimeSpan Delay(int from, int to) => _delays[from, to];
 
@@ -51,6 +53,12 @@ internal sealed class Network
         }
     }
 
-    public override string ToString() => string.Join(", ", Ways.Where(way => way.From < way.To).Select(
-        way => $"{History.NameOf(way.From)}-{History.NameOf(way.To)} {Delay(way.From, way.To).TotalMilliseconds:0} ms"));
+    public override string ToString() =>
+        string.Join(
+            ", ",
+            Ways.Where(way => way.From < way.To)
+                .Select(way =>
+                    $"{History.NameOf(way.From)}-{History.NameOf(way.To)} {Delay(way.From, way.To).TotalMilliseconds:0} ms"
+                )
+        );
 }

@@ -90,13 +90,18 @@ internal sealed class Schedule(ISimulatedCluster cluster, int voters, Random ran
         await cluster.PassAsync(1);
         var goal = History.Committed + 3;
         bool Works(int node) => cluster[node] is { IsUp: true, IsFrozen: false, IsHung: false };
-        bool Serves(int leader) => Works(leader) && cluster[leader].Leads && members
-            .Where(node => Works(node) && cluster.Network.Connects(leader, node))
-            .All(node => cluster[node].Applied >= goal);
+        bool Serves(int leader) =>
+            Works(leader)
+            && cluster[leader].Leads
+            && members
+                .Where(node => Works(node) && cluster.Network.Connects(leader, node))
+                .All(node => cluster[node].Applied >= goal);
 
         await RequireAsync(
             () => members.Any(Serves) || unless?.Invoke() == true,
-            () => $"no progress to index {goal}, with {string.Join(' ', members.Select(node => cluster[node].Applied))} applied");
+            () =>
+                $"no progress to index {goal}, with {string.Join(' ', members.Select(node => cluster[node].Applied))} applied"
+        );
     }
 
     /// <summary>Something must come true within the bound.</summary>
@@ -129,8 +134,11 @@ internal sealed class Schedule(ISimulatedCluster cluster, int voters, Random ran
         switch (random.Next(10))
         {
             case 0:
-                Do($"cuts the way from {History.NameOf(victim)} to", [other],
-                    node => cluster.Network.Cut(victim, node));
+                Do(
+                    $"cuts the way from {History.NameOf(victim)} to",
+                    [other],
+                    node => cluster.Network.Cut(victim, node)
+                );
                 break;
             case 1:
                 Do("isolates", [victim], cluster.Network.Isolate);

@@ -30,14 +30,16 @@ public sealed class SimulationTests
     }
 
     [Fact, Long]
-    public Task Real_cores_keep_one_history_and_make_progress() => Parallel.ForEachAsync(
-        Seeds(48),
-        new ParallelOptions
-        {
-            MaxDegreeOfParallelism = RunsAtOnce,
-            CancellationToken = TestContext.Current.CancellationToken,
-        },
-        async (seed, _) => AssertKept(await CoreCluster.RunAsync(seed), seed));
+    public Task Real_cores_keep_one_history_and_make_progress() =>
+        Parallel.ForEachAsync(
+            Seeds(48),
+            new ParallelOptions
+            {
+                MaxDegreeOfParallelism = RunsAtOnce,
+                CancellationToken = TestContext.Current.CancellationToken,
+            },
+            async (seed, _) => AssertKept(await CoreCluster.RunAsync(seed), seed)
+        );
 
     private static void AssertKept(History history, int seed) =>
         Assert.True(history.Violation is null, history.Report(seed));

@@ -27,8 +27,9 @@ internal sealed class StartState
             bool Reaches() => election == 0 || random.Next(3) > 0;
             var (candidate, leader) = states.Index().ElementAt(random.Next(nodes));
             var term = leader.Term + (election == 0 ? 1 : random.Next(1, 4));
-            var votes = states.Where(state => state == leader || Reaches()).Count(
-                state => state.Grant(candidate, leader, term));
+            var votes = states
+                .Where(state => state == leader || Reaches())
+                .Count(state => state.Grant(candidate, leader, term));
             if (votes <= nodes / 2)
             {
                 continue;

@@ -7,24 +7,22 @@ namespace RaftCluster.Tests.Node.Consensus.Snapshots;
 public sealed partial class InstallCrashTests
 {
     private static readonly (Survival Survival, int Seed)[] _afterTwo =
-        [(Survival.Nothing, 0), (Survival.Everything, 0), (Survival.Any, 3)];
+    [
+        (Survival.Nothing, 0),
+        (Survival.Everything, 0),
+        (Survival.Any, 3),
+    ];
 
     [Fact, Long]
     public async Task Kill_then_power_loss_in_an_installation_leaves_old_or_new_rows()
     {
-        await TwiceAsync(
-            RunAsync,
-            InstallAsync,
-            CheckAsync);
+        await TwiceAsync(RunAsync, InstallAsync, CheckAsync);
     }
 
     [Fact, Long]
     public async Task Kill_then_power_loss_in_a_rebuild_never_mixes_two_logs()
     {
-        await TwiceAsync(
-            RebuildAsync,
-            MendAsync,
-            CheckRebuildAsync);
+        await TwiceAsync(RebuildAsync, MendAsync, CheckRebuildAsync);
     }
 
     [Fact]
@@ -47,7 +45,11 @@ public sealed partial class InstallCrashTests
                 await UntilItEndsAsync(disk, () => MendAsync(disk, done));
                 finished = !disk.HasCrashed;
                 var after = disk.AfterCrash(survival, seed);
-                await CheckRebuildAsync(after, done, $"{survival} {seed} at {crashAt}\n{string.Join('\n', disk.Trace)}");
+                await CheckRebuildAsync(
+                    after,
+                    done,
+                    $"{survival} {seed} at {crashAt}\n{string.Join('\n', disk.Trace)}"
+                );
                 if (!done.Ended)
                 {
                     var pointer = StoreFolders.Open(after, Data).Pointer;
@@ -58,12 +60,17 @@ public sealed partial class InstallCrashTests
         }
     }
 
-    /// <summary>Kills a story at each call in turn, and each going on with it by a loss of power at each call in turn.</summary>
+    /// <summary>
+    /// Kills a story at each call in turn, and each going on with it by a loss of power at each call in turn.
+    /// </summary>
     /// <param name="begin">The story.</param>
     /// <param name="goOn">What the next start does with what it finds.</param>
     /// <param name="check">What must hold then.</param>
     private static async Task TwiceAsync(
-        Func<SimulatedDisk, Done, Task> begin, Func<SimulatedDisk, Done, Task> goOn, Func<SimulatedDisk, Done, string, Task> check)
+        Func<SimulatedDisk, Done, Task> begin,
+        Func<SimulatedDisk, Done, Task> goOn,
+        Func<SimulatedDisk, Done, string, Task> check
+    )
     {
         var survivedOnce = false;
         for (var killAt = 1; !survivedOnce; killAt++)
@@ -87,8 +94,10 @@ public sealed partial class InstallCrashTests
                 {
                     await check(
                         after,
-                        done with { },
-                        $"killed at {killAt}\n{string.Join('\n', killed.Trace)}\nthen {way} at {crashAt}\n{string.Join('\n', disk.Trace)}");
+                        done with
+                        { },
+                        $"killed at {killAt}\n{string.Join('\n', killed.Trace)}\nthen {way} at {crashAt}\n{string.Join('\n', disk.Trace)}"
+                    );
                 }
             }
         }

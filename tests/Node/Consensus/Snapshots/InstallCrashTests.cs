@@ -10,8 +10,8 @@ using RaftCluster.Tests.Node.Log.Simulation;
 namespace RaftCluster.Tests.Node.Consensus.Snapshots;
 
 /// <summary>
-/// The power fails at each call to the disk while a snapshot is received and installed, or a damaged log is set aside, and
-/// each call fails once: what a start finds is the old state or the new one, whole, and it goes on from there.
+/// The power fails at each call to the disk while a snapshot is received and installed, or a damaged log is set aside,
+/// and each call fails once: what a start finds is the old state or the new one, whole, and it goes on from there.
 /// </summary>
 public sealed partial class InstallCrashTests
 {
@@ -21,7 +21,12 @@ public sealed partial class InstallCrashTests
 
     private static readonly (Survival Survival, int Seed)[] _survivals =
     [
-        (Survival.Nothing, 0), (Survival.Everything, 0), (Survival.EarlierSectors, 1), (Survival.LaterSectors, 2), (Survival.Any, 3), (Survival.Any, 4),
+        (Survival.Nothing, 0),
+        (Survival.Everything, 0),
+        (Survival.EarlierSectors, 1),
+        (Survival.LaterSectors, 2),
+        (Survival.Any, 3),
+        (Survival.Any, 4),
     ];
 
     private static readonly byte[][] _contents = [Bytes(1, 16), Bytes(2, 0), Bytes(3, 3000), Bytes(4, 1500)];
@@ -29,8 +34,13 @@ public sealed partial class InstallCrashTests
     private static readonly SnapshotManifest _manifest = new(
         77,
         new AppliedPosition(SnapshotIndex, SnapshotTerm, 30, 12345, 99),
-        [.. new[] { "CURRENT", "EMPTY", "000001.sst", "MANIFEST-000002" }.Select((name, at) => new SnapshotFile(name, _contents[at].Length))],
-        new ConfigurationAt(7, 2, ClusterConfiguration.Initial(Members.Of(3))));
+        [
+            .. new[] { "CURRENT", "EMPTY", "000001.sst", "MANIFEST-000002" }.Select(
+                (name, at) => new SnapshotFile(name, _contents[at].Length)
+            ),
+        ],
+        new ConfigurationAt(7, 2, ClusterConfiguration.Initial(Members.Of(3)))
+    );
 
     [Fact]
     public async Task Crash_at_any_call_of_an_installation_leaves_old_or_new_rows()
@@ -93,7 +103,9 @@ public sealed partial class InstallCrashTests
         await InstallAsync(disk, done);
     }
 
-    /// <summary>A node with rows and five acknowledged entries, of which the last one is not what the cluster agreed on later.</summary>
+    /// <summary>
+    /// A node with rows and five acknowledged entries, of which the last one is not what the cluster agreed on later.
+    /// </summary>
     private static async Task BeforeAsync(SimulatedDisk disk, Done done)
     {
         using var votes = VoteStore.Open(SimulatedLog.Folder, (_, _) => { }, disk);
@@ -218,7 +230,10 @@ public sealed partial class InstallCrashTests
         else
         {
             Assert.Equal(SnapshotTerm, log.TermAt(SnapshotIndex));
-            Assert.True(log.LastIndex >= done.Acknowledged, $"the log ends at {log.LastIndex}, and {done.Acknowledged} was acknowledged");
+            Assert.True(
+                log.LastIndex >= done.Acknowledged,
+                $"the log ends at {log.LastIndex}, and {done.Acknowledged} was acknowledged"
+            );
             AssertHolds(disk, folders.Current, _manifest.Files.Length);
         }
 
@@ -229,8 +244,11 @@ public sealed partial class InstallCrashTests
 
         var named = new[] { folders.Current, folders.Incoming?.Folder };
         Assert.All(
-            disk.Names().Select(name => Path.GetDirectoryName(name)!).Where(folder => folder.StartsWith(Data + "/", StringComparison.Ordinal)),
-            folder => Assert.Contains(folder, named));
+            disk.Names()
+                .Select(name => Path.GetDirectoryName(name)!)
+                .Where(folder => folder.StartsWith(Data + "/", StringComparison.Ordinal)),
+            folder => Assert.Contains(folder, named)
+        );
     }
 
     private static async Task CheckRebuildAsync(SimulatedDisk disk, Done done, string when)
@@ -250,7 +268,10 @@ public sealed partial class InstallCrashTests
             }
 
             await using var log = SimulatedLog.Open(disk, mayBeGone: folders.Pointer.Phase == RebuildPhase.CatchingUp);
-            var terms = log.Read(log.FirstIndex, log.LastIndex, int.MaxValue).Select(entry => entry.Term).Distinct().ToArray();
+            var terms = log.Read(log.FirstIndex, log.LastIndex, int.MaxValue)
+                .Select(entry => entry.Term)
+                .Distinct()
+                .ToArray();
             switch (folders.Pointer.Phase)
             {
                 case RebuildPhase.CatchingUp:
@@ -258,7 +279,10 @@ public sealed partial class InstallCrashTests
                     Assert.DoesNotContain(1, terms);
                     break;
                 default:
-                    Assert.False(done.Began && !done.Ended && terms.Contains(7), "a log that began anew counts before it has caught up");
+                    Assert.False(
+                        done.Began && !done.Ended && terms.Contains(7),
+                        "a log that began anew counts before it has caught up"
+                    );
                     Assert.True(terms.Length <= 1, "the old log and the new one are mixed");
                     Assert.True(!done.Before || log.LastIndex is 5 or 12, $"a log that counts ends at {log.LastIndex}");
                     break;
@@ -294,7 +318,8 @@ public sealed partial class InstallCrashTests
         {
             await story();
         }
-        catch (Exception ended) when (ended is LogFailedException or PowerLostException or ObjectDisposedException or DiskException)
+        catch (Exception ended)
+            when (ended is LogFailedException or PowerLostException or ObjectDisposedException or DiskException)
         {
             Assert.True(disk.HasCrashed || disk.HasFailed, ended.ToString());
         }

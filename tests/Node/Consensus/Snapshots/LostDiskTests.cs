@@ -21,14 +21,17 @@ public sealed class LostDiskTests : IDisposable
     {
         await using var cluster = await TestCluster.StartAsync(3);
         var leader = (await cluster.LeaderAsync(Cancellation)).Status.Self.Id;
-        var (lost, late) = cluster.Members.Where(member => member.Id != leader).Select(member => member.Id).ToArray() is [var one, var two]
+        var (lost, late) = cluster.Members.Where(member => member.Id != leader).Select(member => member.Id).ToArray()
+            is [var one, var two]
             ? (one, two)
             : default;
 
         // Two nodes with empty logs could not tell this from the start of a cluster.
         await cluster[late].WaitForAppliedAsync(1, Cancellation);
         await cluster.StopAsync(late);
-        var written = Assert.IsType<Proposal.Done>(await cluster[leader].ProposeAsync(TestCluster.Put("precious", "1"), Durability.Quorum, Cancellation));
+        var written = Assert.IsType<Proposal.Done>(
+            await cluster[leader].ProposeAsync(TestCluster.Put("precious", "1"), Durability.Quorum, Cancellation)
+        );
 
         // Two of three disks have it. One of them is replaced, and the other one's node is away.
         await cluster.StopAsync(lost);
@@ -60,8 +63,14 @@ public sealed class LostDiskTests : IDisposable
 
         await cluster.StopAsync(leader);
         var next = await cluster.LeaderAsync(Cancellation);
-        Assert.Equal(written.Outcome.Revision + 1, Assert.IsType<Proposal.Done>(
-            await next.ProposeAsync(TestCluster.Put("a", "2"), Durability.Quorum, Cancellation)).Outcome.Revision);
+        Assert.Equal(
+            written.Outcome.Revision + 1,
+            Assert
+                .IsType<Proposal.Done>(
+                    await next.ProposeAsync(TestCluster.Put("a", "2"), Durability.Quorum, Cancellation)
+                )
+                .Outcome.Revision
+        );
     }
 
     [Theory, Long]
@@ -69,7 +78,10 @@ public sealed class LostDiskTests : IDisposable
     [InlineData(true, "log")]
     [InlineData(false, "log", "store")]
     [InlineData(true, "log", "store")]
-    public async Task Node_whose_log_is_gone_elects_nobody_who_lacks_what_it_acknowledged(bool isThereAndEmpty, params string[] gone)
+    public async Task Node_whose_log_is_gone_elects_nobody_who_lacks_what_it_acknowledged(
+        bool isThereAndEmpty,
+        params string[] gone
+    )
     {
         await using var cluster = await TestCluster.StartAsync(3);
         var leader = (await cluster.LeaderAsync(Cancellation)).Status.Self.Id;
@@ -77,7 +89,9 @@ public sealed class LostDiskTests : IDisposable
         var (lost, late) = (others[0], others[1]);
         await cluster[late].WaitForAppliedAsync(1, Cancellation);
         await cluster.StopAsync(late);
-        var written = Assert.IsType<Proposal.Done>(await cluster[leader].ProposeAsync(TestCluster.Put("precious", "1"), Durability.Quorum, Cancellation));
+        var written = Assert.IsType<Proposal.Done>(
+            await cluster[leader].ProposeAsync(TestCluster.Put("precious", "1"), Durability.Quorum, Cancellation)
+        );
         await cluster.StopAsync(lost);
         await cluster.StopAsync(leader);
         foreach (var folder in gone.Select(name => Path.Combine(cluster.FolderOf(lost), name)))
@@ -172,7 +186,9 @@ public sealed class LostDiskTests : IDisposable
         await WriteAsync(_folder.FullName, members, "a");
         Directory.Delete(Path.Combine(_folder.FullName, "log"), recursive: true);
         var code = 0;
-        await Assert.ThrowsAsync<LogFailedException>(() => NodeStorage.OpenAsync(_folder.FullName, [.. members], stop: (with, _) => code = with));
+        await Assert.ThrowsAsync<LogFailedException>(() =>
+            NodeStorage.OpenAsync(_folder.FullName, [.. members], stop: (with, _) => code = with)
+        );
         Assert.Equal(ExitCode.Corrupt, code);
     }
 
@@ -188,7 +204,11 @@ public sealed class LostDiskTests : IDisposable
         storage.Votes.Save(storage.Votes.Term + 1, "n1"u8);
         foreach (var entry in entries)
         {
-            Assert.True(await storage.Log.SyncAsync(storage.Log.Append(storage.Votes.Term, LogEntryKind.Command, Encoding.ASCII.GetBytes(entry))));
+            Assert.True(
+                await storage.Log.SyncAsync(
+                    storage.Log.Append(storage.Votes.Term, LogEntryKind.Command, Encoding.ASCII.GetBytes(entry))
+                )
+            );
         }
     }
 
@@ -208,7 +228,9 @@ public sealed class LostDiskTests : IDisposable
         _ = await cluster["n1"].ProposeAsync(TestCluster.Put("a", "1"), Durability.All, Cancellation);
         await cluster.StopAsync("n1");
         var leader = await cluster.LeaderAsync(Cancellation);
-        var written = Assert.IsType<Proposal.Done>(await leader.ProposeAsync(TestCluster.Put("a", "2"), Durability.Quorum, Cancellation));
+        var written = Assert.IsType<Proposal.Done>(
+            await leader.ProposeAsync(TestCluster.Put("a", "2"), Durability.Quorum, Cancellation)
+        );
         await (await NodeStorage.OpenAsync(cluster.FolderOf("n1"), [cluster.Members[0]], rebuild: true)).DisposeAsync();
 
         await cluster.StartAsync("n1", members: [cluster.Members[0]]);

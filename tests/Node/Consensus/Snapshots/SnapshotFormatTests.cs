@@ -16,8 +16,11 @@ namespace RaftCluster.Tests.Node.Consensus.Snapshots;
 public sealed class SnapshotFormatTests
 {
     private static readonly SnapshotManifest _manifest = new(
-        UInt128.MaxValue - 7, new AppliedPosition(9, 2, 8, 99, 1234), [new("CURRENT", 16), new("000012.sst", 1L << 33), new("MANIFEST-000004", 0)],
-        new ConfigurationAt(7, 2, ClusterConfiguration.Initial(Members.Of(3))));
+        UInt128.MaxValue - 7,
+        new AppliedPosition(9, 2, 8, 99, 1234),
+        [new("CURRENT", 16), new("000012.sst", 1L << 33), new("MANIFEST-000004", 0)],
+        new ConfigurationAt(7, 2, ClusterConfiguration.Initial(Members.Of(3)))
+    );
 
     [Fact]
     public void A_manifest_comes_out_as_it_went_in()
@@ -51,8 +54,9 @@ public sealed class SnapshotFormatTests
     [InlineData("000012.sst.part")]
     [InlineData("nul\0")]
     public void File_name_that_leaves_its_folder_or_looks_unfinished_is_refused(string name) =>
-        Assert.Throws<InvalidDataException>(
-            () => SnapshotManifest.Decode((_manifest with { Files = [new SnapshotFile(name, 1)] }).Encode()));
+        Assert.Throws<InvalidDataException>(() =>
+            SnapshotManifest.Decode((_manifest with { Files = [new SnapshotFile(name, 1)] }).Encode())
+        );
 
     [Theory]
     [InlineData(-1)]
@@ -67,22 +71,27 @@ public sealed class SnapshotFormatTests
 
     [Fact]
     public void Chunk_survives_a_round_trip_and_any_flipped_bit_is_noticed() =>
-        Gen.Select(Gen.Byte.Array[0, 60], Gen.Int[0, 9], Gen.Long[0, 1L << 40], Gen.Long[1, 99]).Seeded().Sample((content, file, offset, term) =>
-        {
-            var frame = Frame.ChunkFor(content.Length, out var bytes);
-            content.CopyTo(bytes);
-            Frame.SealChunk(frame, term, _manifest.Id, file, offset);
-            var body = frame.AsMemory(Frame.HeadLength);
-            var chunk = Frame.ReadChunk(body);
-            Assert.Equal((term, _manifest.Id, file, offset), (chunk.Term, chunk.Id, chunk.File, chunk.Offset));
-            Assert.Equal(content, chunk.Bytes.ToArray());
-            for (var bit = 0; bit < body.Length * 8; bit++)
-            {
-                body.Span[bit / 8] ^= (byte)(1 << (bit % 8));
-                Assert.Throws<InvalidDataException>(() => Frame.ReadChunk(body));
-                body.Span[bit / 8] ^= (byte)(1 << (bit % 8));
-            }
-        }, iter: 50);
+        Gen.Select(Gen.Byte.Array[0, 60], Gen.Int[0, 9], Gen.Long[0, 1L << 40], Gen.Long[1, 99])
+            .Seeded()
+            .Sample(
+                (content, file, offset, term) =>
+                {
+                    var frame = Frame.ChunkFor(content.Length, out var bytes);
+                    content.CopyTo(bytes);
+                    Frame.SealChunk(frame, term, _manifest.Id, file, offset);
+                    var body = frame.AsMemory(Frame.HeadLength);
+                    var chunk = Frame.ReadChunk(body);
+                    Assert.Equal((term, _manifest.Id, file, offset), (chunk.Term, chunk.Id, chunk.File, chunk.Offset));
+                    Assert.Equal(content, chunk.Bytes.ToArray());
+                    for (var bit = 0; bit < body.Length * 8; bit++)
+                    {
+                        body.Span[bit / 8] ^= (byte)(1 << (bit % 8));
+                        Assert.Throws<InvalidDataException>(() => Frame.ReadChunk(body));
+                        body.Span[bit / 8] ^= (byte)(1 << (bit % 8));
+                    }
+                },
+                iter: 50
+            );
 
     [Fact]
     public void An_answer_comes_out_as_it_went_in()

@@ -9,13 +9,20 @@ using RaftCluster.Tests.Node.Log.Simulation;
 
 namespace RaftCluster.Tests.Node.Consensus.Snapshots;
 
-/// <summary>What a receiver answers to a leader that sends it a snapshot, frame by frame, and what is on its disk then.</summary>
+/// <summary>
+/// What a receiver answers to a leader that sends it a snapshot, frame by frame, and what is on its disk then.
+/// </summary>
 public sealed class SnapshotReceiverTests
 {
     private const string Data = "/node";
     private const long Term = 5;
 
-    private static readonly byte[][] _contents = [[1, 2, 3, 4], [], [.. Enumerable.Range(0, 3000).Select(at => (byte)at)]];
+    private static readonly byte[][] _contents =
+    [
+        [1, 2, 3, 4],
+        [],
+        [.. Enumerable.Range(0, 3000).Select(at => (byte)at)],
+    ];
 
     private static readonly SnapshotManifest _manifest = Manifest(7, "CURRENT", "EMPTY", "000001.sst");
 
@@ -59,7 +66,9 @@ public sealed class SnapshotReceiverTests
         await BeginAsync(_manifest);
         var body = Chunk(_manifest.Id, 0, 0, _contents[0]);
         body.Span[^1] ^= 1;
-        await Assert.ThrowsAsync<InvalidDataException>(async () => await _receiver.RespondAsync(FrameKind.SnapshotChunk, body, Cancellation));
+        await Assert.ThrowsAsync<InvalidDataException>(async () =>
+            await _receiver.RespondAsync(FrameKind.SnapshotChunk, body, Cancellation)
+        );
 
         Assert.Equal((SnapshotResponse.GoOn, 0, 0L), await BeginAsync(_manifest));
         Assert.Equal((SnapshotResponse.GoOn, 1, 0L), await ChunkAsync(0, 0, 4));
@@ -69,8 +78,9 @@ public sealed class SnapshotReceiverTests
     public async Task A_chunk_with_more_than_the_file_has_is_not_taken()
     {
         await BeginAsync(_manifest);
-        await Assert.ThrowsAsync<InvalidDataException>(
-            async () => await _receiver.RespondAsync(FrameKind.SnapshotChunk, Chunk(_manifest.Id, 0, 0, new byte[5]), Cancellation));
+        await Assert.ThrowsAsync<InvalidDataException>(async () =>
+            await _receiver.RespondAsync(FrameKind.SnapshotChunk, Chunk(_manifest.Id, 0, 0, new byte[5]), Cancellation)
+        );
         Assert.Equal((SnapshotResponse.GoOn, 0, 0L), await BeginAsync(_manifest));
     }
 
@@ -134,7 +144,10 @@ public sealed class SnapshotReceiverTests
     {
         await BeginAsync(_manifest);
         _term = Term + 1;
-        Assert.Equal((Term + 1, "term 5 has ended"), Told(await AskAsync(FrameKind.SnapshotChunk, Chunk(_manifest.Id, 0, 0, _contents[0]))));
+        Assert.Equal(
+            (Term + 1, "term 5 has ended"),
+            Told(await AskAsync(FrameKind.SnapshotChunk, Chunk(_manifest.Id, 0, 0, _contents[0])))
+        );
         Assert.Equal((Term + 1, "term 5 has ended"), Told(await AskAsync(FrameKind.SnapshotInstall, Install())));
         Assert.Equal((Term + 1, "term 5 has ended"), Told(await AskAsync(FrameKind.SnapshotBegin, Begin(_manifest))));
         Assert.Equal(0, _folders.Incoming!.Received);
@@ -152,8 +165,13 @@ public sealed class SnapshotReceiverTests
     public async Task A_snapshot_that_names_a_file_twice_is_refused_before_anything_is_kept(string one, string other)
     {
         var calls = _disk.Calls;
-        await Assert.ThrowsAsync<InvalidDataException>(
-            async () => await _receiver.RespondAsync(FrameKind.SnapshotBegin, Begin(Manifest(7, one, other, "000001.sst")), Cancellation));
+        await Assert.ThrowsAsync<InvalidDataException>(async () =>
+            await _receiver.RespondAsync(
+                FrameKind.SnapshotBegin,
+                Begin(Manifest(7, one, other, "000001.sst")),
+                Cancellation
+            )
+        );
         Assert.Equal((calls, null), (_disk.Calls, _folders.Incoming));
     }
 
@@ -200,9 +218,7 @@ public sealed class SnapshotReceiverTests
                         ? await AskAsync(FrameKind.SnapshotChunk, Chunk(_manifest.Id, 0, 0, _contents[0]))
                         : reply;
                 }
-                catch (RaftCluster.Node.Consensus.Log.Disk.DiskException)
-                {
-                }
+                catch (RaftCluster.Node.Consensus.Log.Disk.DiskException) { }
 
                 if (!disk.HasFailed)
                 {
@@ -246,33 +262,45 @@ public sealed class SnapshotReceiverTests
     private (StoreFolders, SnapshotReceiver) Start(SimulatedDisk disk, bool has = false, Func<Room>? room = null)
     {
         var folders = StoreFolders.Open(disk, Data);
-        return (folders, new SnapshotReceiver(
+        return (
             folders,
-            () => _term,
-            _ => has,
-            incoming =>
+            new SnapshotReceiver(
+                folders,
+                () => _term,
+                _ => has,
+                incoming =>
+                {
+                    _installed.Add(incoming.Folder);
+                    return Task.FromResult(_flaw);
+                },
+                (code, message) => _stops.Add((code, message)),
+                new ConsensusMeasures(),
+                NullLogger.Instance
+            )
             {
-                _installed.Add(incoming.Folder);
-                return Task.FromResult(_flaw);
-            },
-            (code, message) => _stops.Add((code, message)),
-            new ConsensusMeasures(),
-            NullLogger.Instance)
-        {
-            DiskSpace = room,
-        });
+                DiskSpace = room,
+            }
+        );
     }
 
-    private static SnapshotManifest Manifest(int id, params string[] names) => new(
-        (UInt128)id, new AppliedPosition(9, 2, 8, 99, 1234), [.. names.Select((name, at) => new SnapshotFile(name, _contents[at].Length))],
-        new ConfigurationAt(7, 2, ClusterConfiguration.Initial(Members.Of(3))));
+    private static SnapshotManifest Manifest(int id, params string[] names) =>
+        new(
+            (UInt128)id,
+            new AppliedPosition(9, 2, 8, 99, 1234),
+            [.. names.Select((name, at) => new SnapshotFile(name, _contents[at].Length))],
+            new ConfigurationAt(7, 2, ClusterConfiguration.Initial(Members.Of(3)))
+        );
 
     private async Task ReceiveAllAsync()
     {
         var incoming = _folders.Incoming!;
         while (!incoming.IsComplete)
         {
-            await ChunkAsync(incoming.File, (int)incoming.Offset, _contents[incoming.File].Length - (int)incoming.Offset);
+            await ChunkAsync(
+                incoming.File,
+                (int)incoming.Offset,
+                _contents[incoming.File].Length - (int)incoming.Offset
+            );
         }
     }
 
@@ -280,9 +308,17 @@ public sealed class SnapshotReceiverTests
         Wanted(await AskAsync(FrameKind.SnapshotBegin, Begin(manifest)));
 
     private async Task<(SnapshotResponse Answer, int File, long Offset)> ChunkAsync(int file, int offset, int length) =>
-        Wanted(await AskAsync(
-            FrameKind.SnapshotChunk,
-            Chunk(_manifest.Id, file, offset, file is >= 0 and < 3 ? _contents[file].AsSpan(offset, length) : new byte[length])));
+        Wanted(
+            await AskAsync(
+                FrameKind.SnapshotChunk,
+                Chunk(
+                    _manifest.Id,
+                    file,
+                    offset,
+                    file is >= 0 and < 3 ? _contents[file].AsSpan(offset, length) : new byte[length]
+                )
+            )
+        );
 
     private async Task<(SnapshotResponse Answer, int File, long Offset)> InstallAsync() =>
         Wanted(await AskAsync(FrameKind.SnapshotInstall, Install()));
@@ -290,11 +326,14 @@ public sealed class SnapshotReceiverTests
     private async Task<SnapshotReply> AskAsync(FrameKind kind, ReadOnlyMemory<byte> body) =>
         Frame.ReadSnapshotReply((await _receiver.RespondAsync(kind, body, Cancellation)).AsMemory(Frame.HeadLength));
 
-    private static (SnapshotResponse, int, long) Wanted(SnapshotReply reply) => (reply.Response, reply.File, reply.Offset);
+    private static (SnapshotResponse, int, long) Wanted(SnapshotReply reply) =>
+        (reply.Response, reply.File, reply.Offset);
 
-    private static ReadOnlyMemory<byte> Install() => Frame.SnapshotInstall(Term, _manifest.Id).AsMemory(Frame.HeadLength);
+    private static ReadOnlyMemory<byte> Install() =>
+        Frame.SnapshotInstall(Term, _manifest.Id).AsMemory(Frame.HeadLength);
 
-    private static ReadOnlyMemory<byte> Begin(SnapshotManifest manifest) => Frame.SnapshotBegin(Term, manifest.Encode()).AsMemory(Frame.HeadLength);
+    private static ReadOnlyMemory<byte> Begin(SnapshotManifest manifest) =>
+        Frame.SnapshotBegin(Term, manifest.Encode()).AsMemory(Frame.HeadLength);
 
     private static Memory<byte> Chunk(UInt128 id, int file, long offset, ReadOnlySpan<byte> bytes)
     {

@@ -4,7 +4,9 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Tests.Node.Consensus.Snapshots;
 
-/// <summary>Followers whose entries are not in the leader's log any more, over real logs, rows and connections.</summary>
+/// <summary>
+/// Followers whose entries are not in the leader's log any more, over real logs, rows and connections.
+/// </summary>
 public sealed class SnapshotTests
 {
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
@@ -35,7 +37,10 @@ public sealed class SnapshotTests
         await cluster.StopAsync(late);
         await WriteUntilCutAsync(leader, 1);
 
-        await cluster.StartAsync(late, with: one => one with { DiskSpace = () => new Room(1 << 30, 0, 0, 0, IsLow: false) });
+        await cluster.StartAsync(
+            late,
+            with: one => one with { DiskSpace = () => new Room(1 << 30, 0, 0, 0, IsLow: false) }
+        );
 
         await UntilAsync(() => SnapshotOf(cluster[late], late) is { Sent: 0 }, "the follower waits for a snapshot");
         var broken = measures.SnapshotsInterrupted.Count;
@@ -71,7 +76,11 @@ public sealed class SnapshotTests
     {
         await using var cluster = await TestCluster.StartAsync(5, Often);
         var leader = await cluster.LeaderAsync(Cancellation);
-        var late = cluster.Members.Where(member => member != leader.Status.Self).Take(2).Select(member => member.Id).ToArray();
+        var late = cluster
+            .Members.Where(member => member != leader.Status.Self)
+            .Take(2)
+            .Select(member => member.Id)
+            .ToArray();
         await cluster.StopAsync(late[0]);
         await cluster.StopAsync(late[1]);
         var revision = await WriteUntilCutAsync(leader, 1);
@@ -91,9 +100,15 @@ public sealed class SnapshotTests
     public async Task A_snapshot_on_its_way_acknowledges_nothing_though_two_of_five_are_dead()
     {
         // So slow that the snapshot is certainly still on its way when the writes are judged.
-        await using var cluster = await TestCluster.StartAsync(5, options => Often(options) with { SnapshotBytesPerSecond = 64 << 10, SnapshotBurstBytes = 0 });
+        await using var cluster = await TestCluster.StartAsync(
+            5,
+            options => Often(options) with { SnapshotBytesPerSecond = 64 << 10, SnapshotBurstBytes = 0 }
+        );
         var leader = await cluster.LeaderAsync(Cancellation);
-        var others = cluster.Members.Where(member => member != leader.Status.Self).Select(member => member.Id).ToArray();
+        var others = cluster
+            .Members.Where(member => member != leader.Status.Self)
+            .Select(member => member.Id)
+            .ToArray();
         await cluster.StopAsync(others[0]);
         var revision = await WriteUntilCutAsync(leader, 1);
         await cluster.StartAsync(others[0]);
@@ -116,7 +131,10 @@ public sealed class SnapshotTests
     [Fact, Long]
     public async Task A_transfer_that_broke_off_goes_on_where_it_was()
     {
-        await using var cluster = await TestCluster.StartAsync(3, options => Often(options) with { SnapshotBytesPerSecond = 512 << 10, SnapshotBurstBytes = 0 });
+        await using var cluster = await TestCluster.StartAsync(
+            3,
+            options => Often(options) with { SnapshotBytesPerSecond = 512 << 10, SnapshotBurstBytes = 0 }
+        );
         var leader = await cluster.LeaderAsync(Cancellation);
         var late = Other(cluster, leader);
         await cluster.StopAsync(late);
@@ -142,7 +160,11 @@ public sealed class SnapshotTests
         var (leader, hurt, revision) = await StopOneThatHasAllAsync(cluster);
         FlipByte(Path.Combine(cluster.FolderOf(hurt), "log", "0000000000000001.log"), 5000);
         await cluster.StartAsync(hurt);
-        Assert.Contains("0000000000000001.log is damaged at offset", cluster[hurt].Status.RebuildReason, StringComparison.Ordinal);
+        Assert.Contains(
+            "0000000000000001.log is damaged at offset",
+            cluster[hurt].Status.RebuildReason,
+            StringComparison.Ordinal
+        );
         Assert.True(cluster[hurt].Leadership.IsRebuilding);
         await UntilAsync(() => !cluster[hurt].Leadership.IsRebuilding, "it is rebuilt");
         await AssertEqualAsync(cluster, revision);
@@ -184,7 +206,9 @@ public sealed class SnapshotTests
 
         // With its vote the other one, which lacks the writes, would lead.
         using var expiry = new CancellationTokenSource(TimeSpan.FromSeconds(3));
-        await Assert.ThrowsAnyAsync<OperationCanceledException>(async () => await cluster[others[1]].WaitForLeaderAsync(expiry.Token));
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(async () =>
+            await cluster[others[1]].WaitForLeaderAsync(expiry.Token)
+        );
         await cluster.StartAsync(leaderId);
         var next = await cluster.LeaderAsync(Cancellation);
         await next.WaitForRevisionAsync(revision, Cancellation);
@@ -203,7 +227,9 @@ public sealed class SnapshotTests
     }
 
     /// <summary>Writes, and stops a follower that has everything.</summary>
-    private static async Task<(ConsensusNode Leader, string Stopped, long Revision)> StopOneThatHasAllAsync(TestCluster cluster)
+    private static async Task<(ConsensusNode Leader, string Stopped, long Revision)> StopOneThatHasAllAsync(
+        TestCluster cluster
+    )
     {
         var leader = await cluster.LeaderAsync(Cancellation);
         var stopped = Other(cluster, leader);
@@ -215,7 +241,12 @@ public sealed class SnapshotTests
 
     /// <summary>A snapshot every mebibyte of log, and nothing of the log kept behind it.</summary>
     private static ConsensusOptions Often(ConsensusOptions options) =>
-        options with { SnapshotBytes = 1 << 20, RetainedLogBytes = 0, MaximumBatchesInFlight = 4 };
+        options with
+        {
+            SnapshotBytes = 1 << 20,
+            RetainedLogBytes = 0,
+            MaximumBatchesInFlight = 4,
+        };
 
     private static string Other(TestCluster cluster, ConsensusNode leader) =>
         cluster.Members.First(member => member != leader.Status.Self).Id;
@@ -225,8 +256,11 @@ public sealed class SnapshotTests
             ? new SnapshotProgressSeen(snapshot.Sent)
             : null;
 
-    private static int Files(TestCluster cluster, string id) => Directory.GetDirectories(cluster.FolderOf(id), "store.*")
-        .SelectMany(Directory.GetFiles).Count(name => !name.EndsWith(".part", StringComparison.Ordinal));
+    private static int Files(TestCluster cluster, string id) =>
+        Directory
+            .GetDirectories(cluster.FolderOf(id), "store.*")
+            .SelectMany(Directory.GetFiles)
+            .Count(name => !name.EndsWith(".part", StringComparison.Ordinal));
 
     private static async Task<long> WriteUntilCutAsync(ConsensusNode leader, long first)
     {
@@ -242,7 +276,9 @@ public sealed class SnapshotTests
         for (var at = 0; at < count; at++)
         {
             new Random((int)revision).NextBytes(value);
-            var put = EntryCodec.EncodeTransaction(new Command.Put("kv", BitConverter.GetBytes(revision), value, null, Precondition.None));
+            var put = EntryCodec.EncodeTransaction(
+                new Command.Put("kv", BitConverter.GetBytes(revision), value, null, Precondition.None)
+            );
             var done = Assert.IsType<Proposal.Done>(await leader.ProposeAsync(put, Durability.Quorum, Cancellation));
             revision = Assert.IsType<Outcome.Written>(done.Outcome).Revision;
         }

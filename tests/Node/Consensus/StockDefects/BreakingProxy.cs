@@ -52,7 +52,10 @@ internal sealed class BreakingProxy : IAsyncDisposable
                 serving.Add(ServeAsync(await _listener.AcceptTcpClientAsync(_end.Token)));
             }
         }
-        catch (Exception over) when (_end.IsCancellationRequested && over is OperationCanceledException or SocketException or InvalidOperationException)
+        catch (Exception over)
+            when (_end.IsCancellationRequested
+                && over is OperationCanceledException or SocketException or InvalidOperationException
+            )
         {
             await Task.WhenAll(serving);
         }
@@ -67,7 +70,10 @@ internal sealed class BreakingProxy : IAsyncDisposable
             {
                 await node.ConnectAsync(_to, _end.Token);
                 using var over = CancellationTokenSource.CreateLinkedTokenSource(_end.Token);
-                await Task.WhenAny(PassAsync(caller, node, _bytesEach, over.Token), PassAsync(node, caller, int.MaxValue, over.Token));
+                await Task.WhenAny(
+                    PassAsync(caller, node, _bytesEach, over.Token),
+                    PassAsync(node, caller, int.MaxValue, over.Token)
+                );
                 await over.CancelAsync();
             }
             catch (Exception broken) when (broken is SocketException or OperationCanceledException)
@@ -83,9 +89,12 @@ internal sealed class BreakingProxy : IAsyncDisposable
         var buffer = new byte[16 << 10];
         try
         {
-            for (var passed = 0; passed < most;)
+            for (var passed = 0; passed < most; )
             {
-                var count = await from.Client.ReceiveAsync(buffer.AsMemory(0, Math.Min(buffer.Length, most - passed)), over);
+                var count = await from.Client.ReceiveAsync(
+                    buffer.AsMemory(0, Math.Min(buffer.Length, most - passed)),
+                    over
+                );
                 if (count == 0)
                 {
                     return;
@@ -98,7 +107,8 @@ internal sealed class BreakingProxy : IAsyncDisposable
                 }
             }
         }
-        catch (Exception broken) when (broken is SocketException or ObjectDisposedException or OperationCanceledException)
+        catch (Exception broken)
+            when (broken is SocketException or ObjectDisposedException or OperationCanceledException)
         {
             // One end closed it: so does this one.
         }

@@ -10,8 +10,8 @@ using StockCluster = DotNext.Net.Cluster.Consensus.Raft.RaftCluster;
 namespace RaftCluster.Tests.Node.Consensus.StockDefects;
 
 /// <summary>
-/// A follower that lacks much gets it in chunks, and what arrived counts. The library sends everything in one request, and
-/// when that breaks off begins anew. The connections to the follower here carry a quarter of what it lacks.
+/// A follower that lacks much gets it in chunks, and what arrived counts. The library sends everything in one request,
+/// and when that breaks off begins anew. The connections to the follower here carry a quarter of what it lacks.
 /// </summary>
 public sealed class CatchUpDefect
 {
@@ -66,8 +66,11 @@ public sealed class CatchUpDefect
             var last = 0L;
             for (var at = 0; at < Entries; at++)
             {
-                last = Assert.IsType<Proposal.Done>(
-                    await leader.ProposeAsync(TestCluster.Put($"{at}", value), Durability.Quorum, Cancellation)).Index;
+                last = Assert
+                    .IsType<Proposal.Done>(
+                        await leader.ProposeAsync(TestCluster.Put($"{at}", value), Durability.Quorum, Cancellation)
+                    )
+                    .Index;
             }
 
             return last;
@@ -83,7 +86,11 @@ public sealed class CatchUpDefect
         public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
         private Task StartAsync(string id, ImmutableArray<Member> members) =>
-            _cluster.StartAsync(id, members: members, with: static options => options with { MaximumChunkBytes = EntryBytes });
+            _cluster.StartAsync(
+                id,
+                members: members,
+                with: static options => options with { MaximumChunkBytes = EntryBytes }
+            );
     }
 
     private sealed class Stock : ICluster
@@ -113,7 +120,10 @@ public sealed class CatchUpDefect
             await leader.WaitForLeadershipAsync(Cancellation);
             for (var at = 0; at < Entries; at++)
             {
-                await leader.ReplicateAsync(new BinaryLogEntry { Term = leader.Term, Content = new byte[EntryBytes] }, Cancellation);
+                await leader.ReplicateAsync(
+                    new BinaryLogEntry { Term = leader.Term, Content = new byte[EntryBytes] },
+                    Cancellation
+                );
             }
 
             return log.LastEntryIndex;
@@ -140,7 +150,9 @@ public sealed class CatchUpDefect
         private async Task StartAsync(IPEndPoint listens, IPEndPoint isKnownAs, TimeSpan electionTimeout)
         {
             var log = new WriteAheadLog(
-                new WriteAheadLog.Options { Location = Path.Combine(_folder.Path, $"{listens.Port}") }, IStateMachine.CreateNoOp(1000));
+                new WriteAheadLog.Options { Location = Path.Combine(_folder.Path, $"{listens.Port}") },
+                IStateMachine.CreateNoOp(1000)
+            );
             var configuration = new StockCluster.TcpConfiguration(listens)
             {
                 PublicEndPoint = isKnownAs,
@@ -152,8 +164,9 @@ public sealed class CatchUpDefect
                 RequestTimeout = TimeSpan.FromMinutes(1),
                 TransmissionBlockSize = 65535,
             };
-            var members = ((InMemoryClusterConfigurationStorage<EndPoint>)configuration.ConfigurationStorage!)
-                .CreateInitialConfigurationBuilder();
+            var members = (
+                (InMemoryClusterConfigurationStorage<EndPoint>)configuration.ConfigurationStorage!
+            ).CreateInitialConfigurationBuilder();
             foreach (var member in _members)
             {
                 members.Add(member);

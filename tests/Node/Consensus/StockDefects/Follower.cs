@@ -23,7 +23,9 @@ internal abstract class Follower : IAsyncDisposable
 
     /// <param name="log">Its log, term and vote.</param>
     /// <param name="fatal">Where it notes why the process was to end.</param>
-    /// <param name="isLoyal">Whether it is loyal to a leader for the time of the test; otherwise it forgets it at once, and never stands.</param>
+    /// <param name="isLoyal">
+    /// Whether it is loyal to a leader for the time of the test; otherwise it forgets it at once, and never stands.
+    /// </param>
     protected Follower(IPersistentState log, List<(int Code, string Message)> fatal, bool isLoyal = true)
     {
         _fatal = fatal;
@@ -36,7 +38,16 @@ internal abstract class Follower : IAsyncDisposable
             HeartbeatInterval = TimeSpan.FromMilliseconds(1),
         };
         var peers = Members.Table(options, _ => null, () => log.Term);
-        _raft = new RaftNode(options, peers, mayCampaign: isLoyal, (code, why) => fatal.Add((code, why)), NullLogger.Instance) { AuditTrail = log };
+        _raft = new RaftNode(
+            options,
+            peers,
+            mayCampaign: isLoyal,
+            (code, why) => fatal.Add((code, why)),
+            NullLogger.Instance
+        )
+        {
+            AuditTrail = log,
+        };
     }
 
     /// <summary>The code that the process ended itself with; null while it goes on.</summary>
@@ -47,12 +58,18 @@ internal abstract class Follower : IAsyncDisposable
 
     /// <summary>A leader's entries.</summary>
     public static LogEntry[] Entries(long first, long term, params string[] says) =>
-        [.. says.Select((text, at) => new LogEntry(first + at, term, LogEntryKind.Command, Encoding.ASCII.GetBytes(text)))];
+        [
+            .. says.Select(
+                (text, at) => new LogEntry(first + at, term, LogEntryKind.Command, Encoding.ASCII.GetBytes(text))
+            ),
+        ];
 
     /// <summary>From now on nothing more reaches the disk.</summary>
     public abstract Task BreakDiskAsync();
 
-    /// <summary>Lets one attempt to bring entries to the disk fail, in the course of one request; afterwards the disk is well.</summary>
+    /// <summary>
+    /// Lets one attempt to bring entries to the disk fail, in the course of one request; afterwards the disk is well.
+    /// </summary>
     public abstract Task FailOneSyncAsync(Func<Task> request);
 
     /// <summary>Ends the process here and now, and starts it again on what is on its disk.</summary>
@@ -68,7 +85,14 @@ internal abstract class Follower : IAsyncDisposable
         try
         {
             var answer = await _raft.OnAppendAsync(
-                _members[1].Id, term, entries, previousIndex, previousTerm, committed: 0, CancellationToken.None);
+                _members[1].Id,
+                term,
+                entries,
+                previousIndex,
+                previousTerm,
+                committed: 0,
+                CancellationToken.None
+            );
             return answer.Value.Result is HeartbeatResult.Replicated or HeartbeatResult.ReplicatedWithLeaderTerm;
         }
         catch (Exception broken) when (broken is LogFailedException or WriteAheadLog.InternalException)

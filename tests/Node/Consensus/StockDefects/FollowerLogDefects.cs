@@ -5,8 +5,8 @@ using RaftCluster.Tests.Node.Log.Simulation;
 namespace RaftCluster.Tests.Node.Consensus.StockDefects;
 
 /// <summary>
-/// What the library's log does to a follower's promises: each scenario runs against this project's log, where the promise
-/// holds, and against the library's, where it is broken. The latter fails when the library mends it.
+/// What the library's log does to a follower's promises: each scenario runs against this project's log, where the
+/// promise holds, and against the library's, where it is broken. The latter fails when the library mends it.
 /// </summary>
 public sealed class FollowerLogDefects
 {
@@ -25,13 +25,17 @@ public sealed class FollowerLogDefects
     [InlineData(Survival.LaterSectors)]
     [InlineData(Survival.Any)]
     public async Task Defect_2_A_crash_while_truncating_leaves_every_entry_what_it_was(int survival) =>
-        Assert.Equal(AsTheLeaderSaid, await CrashWhileTruncatingAsync(await OurFollower.StartAsync((Survival)survival)));
+        Assert.Equal(
+            AsTheLeaderSaid,
+            await CrashWhileTruncatingAsync(await OurFollower.StartAsync((Survival)survival))
+        );
 
     [Fact]
     public async Task Defect_2_In_the_library_a_crash_while_truncating_mixes_up_payloads() =>
         Assert.Equal(
             (string[])[.. AsTheLeaderSaid.Take(9), "new 13", "new 14", "new 15", "new 13", "new 14", "new 15"],
-            await CrashWhileTruncatingAsync(await StockFollower.OpenAsync()));
+            await CrashWhileTruncatingAsync(await StockFollower.OpenAsync())
+        );
 
     [Fact]
     public async Task Defect_3_A_late_request_undoes_nothing() =>
@@ -50,9 +54,7 @@ public sealed class FollowerLogDefects
         Assert.Equal((null, null), await FailedSyncAsync(await StockFollower.OpenAsync()));
 
     private static string[] AsTheLeaderSaid { get; } =
-    [
-        .. Enumerable.Range(1, 9).Select(at => $"old {at:00}"), .. Enumerable.Range(10, 6).Select(at => $"new {at:00}"),
-    ];
+    [.. Enumerable.Range(1, 9).Select(at => $"old {at:00}"), .. Enumerable.Range(10, 6).Select(at => $"new {at:00}")];
 
     /// <summary>The disk fails, entries arrive, the process dies.</summary>
     /// <returns>Whether entries were acknowledged and are gone.</returns>
@@ -85,7 +87,9 @@ public sealed class FollowerLogDefects
         return await restarted.ReadAsync();
     }
 
-    /// <summary>A request that was held up on the way, or in a paused process, arrives after one that was sent later.</summary>
+    /// <summary>
+    /// A request that was held up on the way, or in a paused process, arrives after one that was sent later.
+    /// </summary>
     /// <returns>What the entries say in the end.</returns>
     private static async Task<string[]> LateRequestAsync(Follower follower)
     {
@@ -99,7 +103,9 @@ public sealed class FollowerLogDefects
     }
 
     /// <summary>One attempt to bring entries to the disk fails; from then on the disk is well.</summary>
-    /// <returns>The code that the process ended with, and whether it would acknowledge entries again: null for no answer.</returns>
+    /// <returns>
+    /// The code that the process ended with, and whether it would acknowledge entries again: null for no answer.
+    /// </returns>
     private static async Task<(int? Ended, bool? Takes)> FailedSyncAsync(Follower follower)
     {
         await using (follower)

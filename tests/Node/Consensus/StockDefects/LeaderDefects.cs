@@ -8,8 +8,8 @@ using RaftCluster.Tests.Node.Consensus.StockDefects.Scripted;
 namespace RaftCluster.Tests.Node.Consensus.StockDefects;
 
 /// <summary>
-/// What the library does to a leader's promises: each scenario runs with this project's part, where the promise holds, and
-/// with the library's own call on the same node, where it is broken. The latter fails when the library mends it.
+/// What the library does to a leader's promises: each scenario runs with this project's part, where the promise holds,
+/// and with the library's own call on the same node, where it is broken. The latter fails when the library mends it.
 /// </summary>
 public sealed class LeaderDefects
 {
@@ -42,8 +42,10 @@ public sealed class LeaderDefects
                 };
 
                 // Alive, so that this node goes on leading, and without any of it.
-                nodes.Peers["n4"].OnAppend = request => Task.FromResult(nodes.Peers["n4"].Reply(request, HeartbeatResult.Rejected));
-                nodes.Peers["n5"].OnAppend = request => Task.FromResult(nodes.Peers["n5"].Reply(request, HeartbeatResult.Rejected));
+                nodes.Peers["n4"].OnAppend = request =>
+                    Task.FromResult(nodes.Peers["n4"].Reply(request, HeartbeatResult.Rejected));
+                nodes.Peers["n5"].OnAppend = request =>
+                    Task.FromResult(nodes.Peers["n5"].Reply(request, HeartbeatResult.Rejected));
             },
             committed: (nodes, index) =>
             {
@@ -52,10 +54,14 @@ public sealed class LeaderDefects
                 {
                     unheld.TrySetResult($"{index} was committed when the nodes had {string.Join(", ", has)}");
                 }
-            });
+            }
+        );
 
-        var proposals = Enumerable.Range(0, Proposals).Select(at =>
-            cluster.Proposer.ProposeAsync(TestCluster.Put($"{at}", "1"), Durability.Quorum, Cancellation).AsTask());
+        var proposals = Enumerable
+            .Range(0, Proposals)
+            .Select(at =>
+                cluster.Proposer.ProposeAsync(TestCluster.Put($"{at}", "1"), Durability.Quorum, Cancellation).AsTask()
+            );
         var answers = Task.WhenAll(proposals);
         await Task.WhenAny(answers, unheld.Task);
 
@@ -67,11 +73,13 @@ public sealed class LeaderDefects
     [Fact]
     public void Defect_4_Of_five_nodes_two_have_what_the_library_commits()
     {
-        // Of its own LeaderState: a transport of the library's that answers a round with unequal indexes can't be had from outside.
-        var state = typeof(DotNext.Net.Cluster.Consensus.Raft.RaftCluster<>).Assembly
-            .GetType("DotNext.Net.Cluster.Consensus.Raft.LeaderState`1", throwOnError: true)!
+        // Of its own LeaderState: a transport of the library's that answers a round with unequal indexes can't be had
+        // from outside.
+        var state = typeof(DotNext.Net.Cluster.Consensus.Raft.RaftCluster<>)
+            .Assembly.GetType("DotNext.Net.Cluster.Consensus.Raft.LeaderState`1", throwOnError: true)!
             .MakeGenericType(typeof(PeerMember));
-        var rule = state.GetMethod("GetCommitIndex", BindingFlags.Static | BindingFlags.NonPublic, [typeof(Span<long>)])!
+        var rule = state
+            .GetMethod("GetCommitIndex", BindingFlags.Static | BindingFlags.NonPublic, [typeof(Span<long>)])!
             .CreateDelegate<CommitRule>();
         long[] has = [10, 10, 5, 0, 0];
 
@@ -90,29 +98,42 @@ public sealed class LeaderDefects
 
     [Fact]
     public async Task Defect_5_In_the_library_a_deposed_leader_passes_its_weak_barrier() =>
-        Assert.Equal(1, await AskDeposedAsync(async nodes =>
-        {
-            await nodes.Raft.ApplyReadBarrierAsync(ReadBarrierType.Weak, Cancellation);
-            return nodes.Progress.Applied.Reached;
-        }));
+        Assert.Equal(
+            1,
+            await AskDeposedAsync(async nodes =>
+            {
+                await nodes.Raft.ApplyReadBarrierAsync(ReadBarrierType.Weak, Cancellation);
+                return nodes.Progress.Applied.Reached;
+            })
+        );
 
     [Fact]
     public async Task Defect_8_Appended_proposal_is_unknown_and_any_other_is_refused() =>
         Assert.Equal(
             (nameof(Proposal.Unknown), nameof(Proposal.NotLeader)),
-            await ProposeAndLoseAsync(async (nodes, cancellation) =>
-                (await nodes.Proposer.ProposeAsync(TestCluster.Put("a", "1"), Durability.Quorum, cancellation)).GetType().Name));
+            await ProposeAndLoseAsync(
+                async (nodes, cancellation) =>
+                    (await nodes.Proposer.ProposeAsync(TestCluster.Put("a", "1"), Durability.Quorum, cancellation))
+                        .GetType()
+                        .Name
+            )
+        );
 
     [Fact]
     public async Task Defect_8_In_the_library_both_are_the_same_exception() =>
         Assert.Equal(
             (nameof(NotLeaderException), nameof(NotLeaderException)),
-            await ProposeAndLoseAsync(async (nodes, _) =>
-            {
-                var entry = new ProposedEntry(nodes.LeaderTerm, ScriptedCluster.Payload("a"));
-                var thrown = await Assert.ThrowsAnyAsync<Exception>(async () => await nodes.Raft.ReplicateAsync(entry, Cancellation));
-                return thrown.GetType().Name;
-            }));
+            await ProposeAndLoseAsync(
+                async (nodes, _) =>
+                {
+                    var entry = new ProposedEntry(nodes.LeaderTerm, ScriptedCluster.Payload("a"));
+                    var thrown = await Assert.ThrowsAnyAsync<Exception>(async () =>
+                        await nodes.Raft.ReplicateAsync(entry, Cancellation)
+                    );
+                    return thrown.GetType().Name;
+                }
+            )
+        );
 
     [Fact]
     public async Task Defect_8_Proposal_that_a_later_leader_commits_in_time_is_done()
@@ -126,17 +147,22 @@ public sealed class LeaderDefects
 
     [Fact]
     public async Task Defect_11_Resigning_leader_tells_the_most_complete_node_to_stand() =>
-        Assert.Equal("n3", await StepDownAsync(async nodes =>
-        {
-            var result = Assert.IsType<LeadershipResult.Done>(await nodes.HandOver.ToAnyAsync(Cancellation));
-            Assert.Equal("n3", result.Leader?.Id);
-        }));
+        Assert.Equal(
+            "n3",
+            await StepDownAsync(async nodes =>
+            {
+                var result = Assert.IsType<LeadershipResult.Done>(await nodes.HandOver.ToAnyAsync(Cancellation));
+                Assert.Equal("n3", result.Leader?.Id);
+            })
+        );
 
     [Fact]
     public async Task Defect_11_In_the_library_a_leader_that_steps_down_tells_nobody() =>
         Assert.Equal("", await StepDownAsync(async nodes => Assert.True(await nodes.Raft.OnResignAsync(Cancellation))));
 
-    /// <summary>n2 and n3 have a newer leader; this node hears of it only after it was asked for a read barrier.</summary>
+    /// <summary>
+    /// n2 and n3 have a newer leader; this node hears of it only after it was asked for a read barrier.
+    /// </summary>
     private static async Task<long?> AskDeposedAsync(Func<ScriptedCluster, Task<long?>> barrier)
     {
         await using var cluster = await ScriptedCluster.LeadAsync(3);
@@ -148,12 +174,13 @@ public sealed class LeaderDefects
     }
 
     /// <summary>
-    /// A leader appends an entry and loses the leadership before it is committed: the next leader, which has it, commits it
-    /// later. Then it is asked again, as a follower.
+    /// A leader appends an entry and loses the leadership before it is committed: the next leader, which has it,
+    /// commits it later. Then it is asked again, as a follower.
     /// </summary>
     /// <returns>What the two callers were told.</returns>
     private static async Task<(string Appended, string NotAppended)> ProposeAndLoseAsync(
-        Func<ScriptedCluster, CancellationToken, Task<string>> propose)
+        Func<ScriptedCluster, CancellationToken, Task<string>> propose
+    )
     {
         await using var cluster = await ScriptedCluster.LeadAsync(3);
         using var expiry = new CancellationTokenSource();
@@ -176,11 +203,16 @@ public sealed class LeaderDefects
     /// <returns>Who was told to take over.</returns>
     private static async Task<string> StepDownAsync(Func<ScriptedCluster, Task> stepDown)
     {
-        await using var cluster = await ScriptedCluster.LeadAsync(3, prepare: nodes =>
-        {
-            nodes.Peers["n2"].OnAppend = request => Task.FromResult(nodes.Peers["n2"].Reply(request, HeartbeatResult.Rejected));
-            nodes.Peers["n3"].OnTakeOver = () => nodes.HearOfNewLeaderAsync(nodes.LastIndex, payload: null, isCommitted: false, leader: "n3");
-        });
+        await using var cluster = await ScriptedCluster.LeadAsync(
+            3,
+            prepare: nodes =>
+            {
+                nodes.Peers["n2"].OnAppend = request =>
+                    Task.FromResult(nodes.Peers["n2"].Reply(request, HeartbeatResult.Rejected));
+                nodes.Peers["n3"].OnTakeOver = () =>
+                    nodes.HearOfNewLeaderAsync(nodes.LastIndex, payload: null, isCommitted: false, leader: "n3");
+            }
+        );
         await stepDown(cluster);
         Assert.False(cluster.Raft.LeadsWithCommit);
         return string.Join(", ", cluster.Peers.Where(peer => peer.Value.Orders.Count > 0).Select(peer => peer.Key));
@@ -188,8 +220,10 @@ public sealed class LeaderDefects
 
     private static Task<long?> Synchronize(RaftNode node)
     {
-        var call = typeof(DotNext.Net.Cluster.Consensus.Raft.RaftCluster<PeerMember>)
-            .GetMethod("SynchronizeAsync", BindingFlags.Instance | BindingFlags.NonPublic)!;
+        var call = typeof(DotNext.Net.Cluster.Consensus.Raft.RaftCluster<PeerMember>).GetMethod(
+            "SynchronizeAsync",
+            BindingFlags.Instance | BindingFlags.NonPublic
+        )!;
         return ((ValueTask<long?>)call.Invoke(node, [0L, Cancellation])!).AsTask();
     }
 }

@@ -20,7 +20,13 @@ internal sealed class OurFollower : Follower
     private readonly bool _isLoyal;
 
     private OurFollower(
-        SimulatedDisk disk, VoteStore votes, SegmentedLog log, List<(int Code, string Message)> fatal, Survival survival, bool isLoyal)
+        SimulatedDisk disk,
+        VoteStore votes,
+        SegmentedLog log,
+        List<(int Code, string Message)> fatal,
+        Survival survival,
+        bool isLoyal
+    )
         : base(Shell(log, votes), fatal, isLoyal) =>
         (_disk, _votes, _log, _survival, _isLoyal) = (disk, votes, log, survival, isLoyal);
 
@@ -30,10 +36,21 @@ internal sealed class OurFollower : Follower
     {
         var members = Members.Of(2);
         var configurations = Members.Configured(members, new SimulatedDisk());
-        var options = new ConsensusOptions { Self = members[0], Members = [.. members], ClusterId = 1 };
+        var options = new ConsensusOptions
+        {
+            Self = members[0],
+            Members = [.. members],
+            ClusterId = 1,
+        };
         var peers = Members.Table(options, _ => null, () => votes.Term);
         return PersistentLog.Create(
-            "n1", log, votes, new CommitProgress(0), configurations, new QuorumRules("n1", log, configurations, peers));
+            "n1",
+            log,
+            votes,
+            new CommitProgress(0),
+            configurations,
+            new QuorumRules("n1", log, configurations, peers)
+        );
     }
 
     /// <param name="survival">What of the unsynced survives a crash.</param>
@@ -64,9 +81,16 @@ internal sealed class OurFollower : Follower
         return await OpenAsync(disk, _survival, _isLoyal);
     }
 
-    public override Task<string[]> ReadAsync() => Task.FromResult<string[]>(LastIndex == 0
-        ? []
-        : [.. _log.Read(1, LastIndex, int.MaxValue).Select(entry => Encoding.ASCII.GetString(entry.Payload.Span))]);
+    public override Task<string[]> ReadAsync() =>
+        Task.FromResult<string[]>(
+            LastIndex == 0
+                ? []
+                :
+                [
+                    .. _log.Read(1, LastIndex, int.MaxValue)
+                        .Select(entry => Encoding.ASCII.GetString(entry.Payload.Span)),
+                ]
+        );
 
     protected override async Task CloseAsync()
     {

@@ -8,7 +8,9 @@ using RaftCluster.Tests.Node.Consensus.StockDefects.Scripted;
 
 namespace RaftCluster.Tests.Node.Consensus.StockDefects;
 
-/// <summary>Two of three nodes are left. One has the longer log, and the other a later term, from elections that failed.</summary>
+/// <summary>
+/// Two of three nodes are left. One has the longer log, and the other a later term, from elections that failed.
+/// </summary>
 public sealed class PreVoteDefect
 {
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
@@ -50,7 +52,11 @@ public sealed class PreVoteDefect
         IClusterMember candidate = cluster.Raft.Members.First(member => member.IsRemote);
         object[] question = [candidate.Id, term + 1, cluster.LastIndex + 1, 1L, 0, Cancellation];
 
-        var handler = typeof(RaftNode).GetMethod("PreVoteAsync", BindingFlags.Instance | BindingFlags.NonPublic, Type.GetTypeArray(question))!;
+        var handler = typeof(RaftNode).GetMethod(
+            "PreVoteAsync",
+            BindingFlags.Instance | BindingFlags.NonPublic,
+            Type.GetTypeArray(question)
+        )!;
         var answer = await (ValueTask<Result<PreVoteResult>>)handler.Invoke(cluster.Raft, question)!;
 
         Assert.Equal(expected, answer.Value);
@@ -60,7 +66,12 @@ public sealed class PreVoteDefect
     private static async Task<long> StopWithShorterLogOfN2Async(TestCluster cluster)
     {
         // No pause of a busy machine changes the leader here.
-        cluster.Tune = options => options with { Failover = FailoverMode.Manual, ElectionTimeout = TimeSpan.FromSeconds(20) };
+        cluster.Tune = options =>
+            options with
+            {
+                Failover = FailoverMode.Manual,
+                ElectionTimeout = TimeSpan.FromSeconds(20),
+            };
         foreach (var member in cluster.Members)
         {
             await cluster.StartAsync(member.Id);
@@ -68,7 +79,9 @@ public sealed class PreVoteDefect
 
         await cluster.ElectFirstAsync("n1", Cancellation);
         await cluster.StopAsync("n2");
-        var done = Assert.IsType<Proposal.Done>(await cluster["n1"].ProposeAsync(TestCluster.Put("k", "v"), Durability.Quorum, Cancellation));
+        var done = Assert.IsType<Proposal.Done>(
+            await cluster["n1"].ProposeAsync(TestCluster.Put("k", "v"), Durability.Quorum, Cancellation)
+        );
         await cluster.StopAsync("n3");
         await cluster.StopAsync("n1");
         return done.Term;

@@ -30,7 +30,8 @@ public sealed class SnapshotDefect
                     rows.Do(Entries.Put($"{rows.Applied.Index % 1000}"));
                 }
             },
-            CancellationToken.None);
+            CancellationToken.None
+        );
 
         // How far the rows are ahead of a copy at the moment it is ready: applied meanwhile.
         var most = 0L;
@@ -62,8 +63,15 @@ public sealed class SnapshotDefect
         Assert.Equal(2, machine.Entries);
     }
 
-    private static LogEntry Entry(long index) => (LogEntry)Activator.CreateInstance(
-        typeof(LogEntry), BindingFlags.Instance | BindingFlags.NonPublic, null, [1L, index], null)!;
+    private static LogEntry Entry(long index) =>
+        (LogEntry)
+            Activator.CreateInstance(
+                typeof(LogEntry),
+                BindingFlags.Instance | BindingFlags.NonPublic,
+                null,
+                [1L, index],
+                null
+            )!;
 
     /// <summary>Asks for a snapshot after its first entry, and takes its time over it.</summary>
     private sealed class SlowToPersist(string folder) : SimpleStateMachine(new DirectoryInfo(folder))
@@ -77,7 +85,8 @@ public sealed class SnapshotDefect
 
         public void Finish() => _finish.SetResult();
 
-        protected override ValueTask<bool> ApplyAsync(LogEntry entry, CancellationToken token) => ValueTask.FromResult(++Entries == 1);
+        protected override ValueTask<bool> ApplyAsync(LogEntry entry, CancellationToken token) =>
+            ValueTask.FromResult(++Entries == 1);
 
         protected override async ValueTask PersistAsync(IAsyncBinaryWriter writer, CancellationToken token)
         {
@@ -85,6 +94,7 @@ public sealed class SnapshotDefect
             await _finish.Task;
         }
 
-        protected override ValueTask RestoreAsync(FileInfo snapshotFile, CancellationToken token) => ValueTask.CompletedTask;
+        protected override ValueTask RestoreAsync(FileInfo snapshotFile, CancellationToken token) =>
+            ValueTask.CompletedTask;
     }
 }

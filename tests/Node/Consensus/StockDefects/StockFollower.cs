@@ -57,7 +57,10 @@ internal sealed class StockFollower : Follower
     public override async Task<string[]> ReadAsync()
     {
         using var entries = await _log.ReadAsync(1, LastIndex);
-        return [.. entries.Select(static entry => entry.TryGetPayload(out var says) ? Encoding.ASCII.GetString(says) : "")];
+        return
+        [
+            .. entries.Select(static entry => entry.TryGetPayload(out var says) ? Encoding.ASCII.GetString(says) : ""),
+        ];
     }
 
     protected override async Task CloseAsync()
@@ -78,8 +81,8 @@ internal sealed class StockFollower : Follower
     }
 
     /// <summary>
-    /// Each run of the log's background flush begins with a look at the state machine's snapshot: the one place, open to
-    /// everybody, at which a test can hold it up, or let it fail.
+    /// Each run of the log's background flush begins with a look at the state machine's snapshot: the one place, open
+    /// to everybody, at which a test can hold it up, or let it fail.
     /// </summary>
     private sealed class FlushGate : IStateMachine, IDisposable
     {
@@ -133,8 +136,10 @@ internal sealed class StockFollower : Follower
 
         public void Dispose() => _released.Dispose();
 
-        ValueTask ISnapshotManager.ReclaimGarbageAsync(long watermark, CancellationToken token) => ValueTask.CompletedTask;
+        ValueTask ISnapshotManager.ReclaimGarbageAsync(long watermark, CancellationToken token) =>
+            ValueTask.CompletedTask;
 
-        ValueTask<long> IStateMachine.ApplyAsync(LogEntry entry, CancellationToken token) => ValueTask.FromResult(entry.Index);
+        ValueTask<long> IStateMachine.ApplyAsync(LogEntry entry, CancellationToken token) =>
+            ValueTask.FromResult(entry.Index);
     }
 }

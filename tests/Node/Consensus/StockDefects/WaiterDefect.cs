@@ -55,7 +55,9 @@ public sealed class WaiterDefect
         public void Propose(string says)
         {
             cluster.Hold(Task.Delay(Timeout.Infinite, Cancellation));
-            _answer = cluster.Proposer.ProposeAsync(TestCluster.Put(says, "1"), Durability.Quorum, _expiry.Token).AsTask();
+            _answer = cluster
+                .Proposer.ProposeAsync(TestCluster.Put(says, "1"), Durability.Quorum, _expiry.Token)
+                .AsTask();
         }
 
         public async Task LoseAsync(string says)
@@ -91,13 +93,28 @@ public sealed class WaiterDefect
 
         ISnapshot? ISnapshotManager.Snapshot => null;
 
-        public void Propose(string says) => Assert.True(
-            _log.AppendAsync(new BinaryLogEntry { Term = 1, Content = Encoding.ASCII.GetBytes(says), Context = _waiter }, Cancellation)
-                .AsTask().IsCompletedSuccessfully);
+        public void Propose(string says) =>
+            Assert.True(
+                _log.AppendAsync(
+                        new BinaryLogEntry
+                        {
+                            Term = 1,
+                            Content = Encoding.ASCII.GetBytes(says),
+                            Context = _waiter,
+                        },
+                        Cancellation
+                    )
+                    .AsTask()
+                    .IsCompletedSuccessfully
+            );
 
         public async Task LoseAsync(string says)
         {
-            await _log.AppendAsync(new BinaryLogEntry { Term = 2, Content = Encoding.ASCII.GetBytes(says) }, 1, Cancellation);
+            await _log.AppendAsync(
+                new BinaryLogEntry { Term = 2, Content = Encoding.ASCII.GetBytes(says) },
+                1,
+                Cancellation
+            );
             await _log.CommitAsync(1, Cancellation);
             await _log.WaitForApplyAsync(1, Cancellation);
         }
@@ -110,7 +127,8 @@ public sealed class WaiterDefect
             _folder.Dispose();
         }
 
-        ValueTask ISnapshotManager.ReclaimGarbageAsync(long watermark, CancellationToken token) => ValueTask.CompletedTask;
+        ValueTask ISnapshotManager.ReclaimGarbageAsync(long watermark, CancellationToken token) =>
+            ValueTask.CompletedTask;
 
         ValueTask<long> IStateMachine.ApplyAsync(LogEntry entry, CancellationToken token)
         {

@@ -7,7 +7,9 @@ using RaftCluster.Tests.StateMachine;
 
 namespace RaftCluster.Tests.Node.Core.Auditing;
 
-/// <summary>The audit log: each line whole, old files in bounded number, and nothing done that can't be written.</summary>
+/// <summary>
+/// The audit log: each line whole, old files in bounded number, and nothing done that can't be written.
+/// </summary>
 public sealed class AuditLogTests : IDisposable
 {
     private readonly TemporaryFolder _folder = new();
@@ -27,7 +29,14 @@ public sealed class AuditLogTests : IDisposable
         var lines = Lines();
         Assert.Equal(["requested", "outcome"], lines.Select(line => line.GetProperty("phase").GetString()));
         Assert.Equal("a\nb", lines[0].GetProperty("what").GetString());
-        Assert.Equal(("n1", 200, "applied"), (lines[1].GetProperty("node").GetString(), lines[1].GetProperty("status").GetInt32(), lines[1].GetProperty("outcome").GetString()));
+        Assert.Equal(
+            ("n1", 200, "applied"),
+            (
+                lines[1].GetProperty("node").GetString(),
+                lines[1].GetProperty("status").GetInt32(),
+                lines[1].GetProperty("outcome").GetString()
+            )
+        );
         Assert.Equal(lines[0].GetProperty("id").GetString(), lines[1].GetProperty("id").GetString());
     }
 
@@ -35,7 +44,9 @@ public sealed class AuditLogTests : IDisposable
     public async Task Actions_at_the_same_time_never_share_a_line()
     {
         using var log = new AuditLog(File, 1 << 20, "n1", TimeProvider.System);
-        await Task.WhenAll(Enumerable.Range(0, 40).Select(at => Task.Run(() => log.RecordAsync(Action($"{at}")).AsTask())));
+        await Task.WhenAll(
+            Enumerable.Range(0, 40).Select(at => Task.Run(() => log.RecordAsync(Action($"{at}")).AsTask()))
+        );
 
         Assert.Equal(40, Lines().Count);
     }
@@ -50,7 +61,10 @@ public sealed class AuditLogTests : IDisposable
         }
 
         var files = Directory.EnumerateFiles(_folder.Path).Select(Path.GetFileName).Order().ToList();
-        Assert.Equal(["audit.jsonl", .. Enumerable.Range(1, AuditFile.MaxRotatedFiles).Select(at => $"audit.jsonl.{at}")], files);
+        Assert.Equal(
+            ["audit.jsonl", .. Enumerable.Range(1, AuditFile.MaxRotatedFiles).Select(at => $"audit.jsonl.{at}")],
+            files
+        );
         Assert.All(files, file => Assert.InRange(new FileInfo(_folder.Sub(file!)).Length, 1, 700));
         Assert.Contains("number 59", System.IO.File.ReadAllText(File), StringComparison.Ordinal);
     }
@@ -83,15 +97,26 @@ public sealed class AuditLogTests : IDisposable
         request.Content = body is null ? null : new StringContent(body, Encoding.UTF8, "application/json");
         using var answer = await node.Http.SendAsync(request, TestContext.Current.CancellationToken);
 
-        var problem = JsonDocument.Parse(await answer.Content.ReadAsStringAsync(TestContext.Current.CancellationToken)).RootElement;
+        var problem = JsonDocument
+            .Parse(await answer.Content.ReadAsStringAsync(TestContext.Current.CancellationToken))
+            .RootElement;
         Assert.Equal(
             (HttpStatusCode.ServiceUnavailable, "audit-failed", "not-applied", true),
-            (answer.StatusCode, problem.GetProperty("code").GetString(), problem.GetProperty("outcome").GetString(), problem.GetProperty("retryable").GetBoolean()));
+            (
+                answer.StatusCode,
+                problem.GetProperty("code").GetString(),
+                problem.GetProperty("outcome").GetString(),
+                problem.GetProperty("retryable").GetBoolean()
+            )
+        );
         Assert.Contains("No space left", problem.GetProperty("detail").GetString(), StringComparison.Ordinal);
         Assert.Equal(before, node.Store.Applied);
         // Rows are not what administrators do.
         using var value = new StringContent("v");
-        Assert.Equal(HttpStatusCode.Created, (await node.Http.PutAsync("/v1/kv/a", value, TestContext.Current.CancellationToken)).StatusCode);
+        Assert.Equal(
+            HttpStatusCode.Created,
+            (await node.Http.PutAsync("/v1/kv/a", value, TestContext.Current.CancellationToken)).StatusCode
+        );
     }
 
     [Fact]
@@ -99,7 +124,14 @@ public sealed class AuditLogTests : IDisposable
     {
         using var log = new AuditLog(File, 1 << 20, "n1", TimeProvider.System);
         await using var node = await TestNode.LeaderAsync(audit: log);
-        foreach (var body in new[] { "no JSON: secret", $$"""{"columns":{}, "x":"{{new string('s', 20_000)}}"}""", """{ "maxRows" : 5 }""" })
+        foreach (
+            var body in new[]
+            {
+                "no JSON: secret",
+                $$"""{"columns":{}, "x":"{{new string('s', 20_000)}}"}""",
+                """{ "maxRows" : 5 }""",
+            }
+        )
         {
             using var content = new StringContent(body, Encoding.UTF8, "application/json");
             using var answer = await node.Http.PutAsync("/v1/tables/t", content, TestContext.Current.CancellationToken);
@@ -107,14 +139,21 @@ public sealed class AuditLogTests : IDisposable
 
         var requested = Lines().Where(line => line.GetProperty("phase").GetString() == "requested").ToList();
         Assert.Equal(15, requested[0].GetProperty("bodyBytes").GetInt32());
-        Assert.True(requested[1].GetProperty("bodyBytes").GetInt32() > 20_000 && !requested[1].TryGetProperty("body", out _));
+        Assert.True(
+            requested[1].GetProperty("bodyBytes").GetInt32() > 20_000 && !requested[1].TryGetProperty("body", out _)
+        );
         Assert.Equal(5, requested[2].GetProperty("body").GetProperty("maxRows").GetInt32());
         Assert.Equal(
             ["not-applied", "not-applied", "applied"],
-            Lines().Where(line => line.GetProperty("phase").GetString() == "outcome").Select(line => line.GetProperty("outcome").GetString()));
+            Lines()
+                .Where(line => line.GetProperty("phase").GetString() == "outcome")
+                .Select(line => line.GetProperty("outcome").GetString())
+        );
     }
 
-    private static AuditAction Action(string what) => AuditAction.OfUser("test", json => json.WriteString("what", what));
+    private static AuditAction Action(string what) =>
+        AuditAction.OfUser("test", json => json.WriteString("what", what));
 
-    private List<JsonElement> Lines() => [.. System.IO.File.ReadLines(File).Select(line => JsonDocument.Parse(line).RootElement)];
+    private List<JsonElement> Lines() =>
+        [.. System.IO.File.ReadLines(File).Select(line => JsonDocument.Parse(line).RootElement)];
 }

@@ -9,32 +9,38 @@ namespace RaftCluster.Tests.Node.Core.Backups;
 internal static class BackupFiles
 {
     /// <summary>What a full backup of nothing in particular says of itself.</summary>
-    public static BackupHeader Header { get; } = new()
-    {
-        Kind = BackupHeader.Full,
-        Cluster = "raft",
-        ClusterId = "0123456789abcdef",
-        Epoch = 1,
-        Node = "n2",
-        Product = "1.2.3",
-        CreatedAt = new DateTimeOffset(2026, 1, 2, 3, 4, 5, TimeSpan.Zero),
-        Revision = 0,
-        OldestRevision = 0,
-        Index = 0,
-        Term = 0,
-        CurrentTerm = 4,
-        Time = 0,
-        StateHash = new string('0', 32),
-        Members = [new BackupMember("n2", "voter", "http://127.0.0.1:8002", "127.0.0.1:7002")],
-        Files = [new BackupFile("CURRENT", 0)],
-    };
+    public static BackupHeader Header { get; } =
+        new()
+        {
+            Kind = BackupHeader.Full,
+            Cluster = "raft",
+            ClusterId = "0123456789abcdef",
+            Epoch = 1,
+            Node = "n2",
+            Product = "1.2.3",
+            CreatedAt = new DateTimeOffset(2026, 1, 2, 3, 4, 5, TimeSpan.Zero),
+            Revision = 0,
+            OldestRevision = 0,
+            Index = 0,
+            Term = 0,
+            CurrentTerm = 4,
+            Time = 0,
+            StateHash = new string('0', 32),
+            Members = [new BackupMember("n2", "voter", "http://127.0.0.1:8002", "127.0.0.1:7002")],
+            Files = [new BackupFile("CURRENT", 0)],
+        };
 
     /// <summary>Makes a full backup of a store.</summary>
     public static async Task<BackupHeader> FullAsync(RowStore store, string copy, string file, int stateVersion = 0)
     {
         var position = store.Checkpoint(copy);
         ImmutableArray<BackupFile> files =
-            [.. new DirectoryInfo(copy).GetFiles().OrderBy(each => each.Name, StringComparer.Ordinal).Select(each => new BackupFile(each.Name, each.Length))];
+        [
+            .. new DirectoryInfo(copy)
+                .GetFiles()
+                .OrderBy(each => each.Name, StringComparer.Ordinal)
+                .Select(each => new BackupFile(each.Name, each.Length)),
+        ];
         using var view = store.Read();
         var header = Header.At(position, view.OldestRevision) with { Files = files, StateVersion = stateVersion };
         await using var target = File.Create(file);

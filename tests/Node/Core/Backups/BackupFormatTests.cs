@@ -17,14 +17,18 @@ public sealed class BackupFormatTests : IDisposable
     public async Task A_full_backup_has_the_bytes_of_format_1() => Golden.Matches("full-1.hex", await FullAsync());
 
     [Fact]
-    public async Task An_increment_has_the_bytes_of_format_1() => Golden.Matches("increment-1.hex", await IncrementAsync());
+    public async Task An_increment_has_the_bytes_of_format_1() =>
+        Golden.Matches("increment-1.hex", await IncrementAsync());
 
     [Fact]
     public async Task Rows_without_a_leader_have_the_bytes_of_format_3()
     {
         var (written, read) = (new MemoryStream(), new MemoryStream());
         await File.WriteAllTextAsync(
-            _folder.Sub("CURRENT"), "MANIFEST-000004\n", TestContext.Current.CancellationToken);
+            _folder.Sub("CURRENT"),
+            "MANIFEST-000004\n",
+            TestContext.Current.CancellationToken
+        );
         using var writer = new BackupWriter(written);
         using var copies = new BackupReplicas(new Pages([1, 2], [], [3]), file: null);
         var header = copies.AddTo(Header(new BackupFile("CURRENT", 16)));
@@ -35,8 +39,10 @@ public sealed class BackupFormatTests : IDisposable
         using var reader = BackupReader.Open(new MemoryStream(whole), "b");
         reader.ReadFiles(file => file.Name == CopiesFile.Name ? read : Stream.Null);
         Assert.Equal([1, 2, 3], read.ToArray());
-        Assert.All(Enumerable.Range(0, whole.Length),
-            at => Assert.NotNull(Fault([.. whole[..at], (byte)~whole[at], .. whole[(at + 1)..]], full: true)));
+        Assert.All(
+            Enumerable.Range(0, whole.Length),
+            at => Assert.NotNull(Fault([.. whole[..at], (byte)~whole[at], .. whole[(at + 1)..]], full: true))
+        );
     }
 
     [Fact]
@@ -84,15 +90,21 @@ public sealed class BackupFormatTests : IDisposable
     {
         var whole = await FullAsync();
         Assert.Equal("b is not a backup: its header is wrong", Fault([.. "something else"u8], full: true));
-        Assert.Equal("b is of format 4; this version reads 1 to 3",
-            Fault([.. whole[..8], 4, 0, 0, 0, .. whole[12..]], full: true));
-        Assert.Equal($"b is cut short: it ends at byte {whole.Length - 1}, in the checksum of the whole backup", Fault(whole[..^1], full: true));
+        Assert.Equal(
+            "b is of format 4; this version reads 1 to 3",
+            Fault([.. whole[..8], 4, 0, 0, 0, .. whole[12..]], full: true)
+        );
+        Assert.Equal(
+            $"b is cut short: it ends at byte {whole.Length - 1}, in the checksum of the whole backup",
+            Fault(whole[..^1], full: true)
+        );
         var content = whole.AsSpan().IndexOf("MANIFEST-000004\n"u8);
         var changed = whole.ToArray();
         changed[content] ^= 1;
         Assert.Equal(
             $"b is damaged: byte {content}: CURRENT, up to byte {content + 16}, does not have the SHA-256 that follows it",
-            Fault(changed, full: true));
+            Fault(changed, full: true)
+        );
     }
 
     [Theory]
@@ -113,7 +125,10 @@ public sealed class BackupFormatTests : IDisposable
     }
 
     private static BackupHeader Header(params BackupFile[] files) =>
-        BackupFiles.Header.At(new AppliedPosition(9, 3, 8, 0xabcdef, 1_700_000_000_000_000), 2) with { Files = [.. files] };
+        BackupFiles.Header.At(new AppliedPosition(9, 3, 8, 0xabcdef, 1_700_000_000_000_000), 2) with
+        {
+            Files = [.. files],
+        };
 
     private static string? Fault(byte[] bytes, bool full)
     {
@@ -139,13 +154,25 @@ public sealed class BackupFormatTests : IDisposable
 
     private async Task<byte[]> FullAsync()
     {
-        await File.WriteAllTextAsync(_folder.Sub("CURRENT"), "MANIFEST-000004\n", TestContext.Current.CancellationToken);
+        await File.WriteAllTextAsync(
+            _folder.Sub("CURRENT"),
+            "MANIFEST-000004\n",
+            TestContext.Current.CancellationToken
+        );
         await File.WriteAllBytesAsync(
-            _folder.Sub("000012.sst"), [.. Enumerable.Range(0, 100).Select(i => (byte)i)], TestContext.Current.CancellationToken);
+            _folder.Sub("000012.sst"),
+            [.. Enumerable.Range(0, 100).Select(i => (byte)i)],
+            TestContext.Current.CancellationToken
+        );
         var written = new MemoryStream();
         using var writer = new BackupWriter(written);
         var header = Header(new BackupFile("000012.sst", 100), new BackupFile("CURRENT", 16));
-        var hash = await BackupContent.WriteFullAsync(writer, header, _folder.Path, TestContext.Current.CancellationToken);
+        var hash = await BackupContent.WriteFullAsync(
+            writer,
+            header,
+            _folder.Path,
+            TestContext.Current.CancellationToken
+        );
         Assert.Equal(System.Security.Cryptography.SHA256.HashData(written.ToArray()), hash);
         Assert.Equal(written.Length, writer.Written);
         return written.ToArray();
@@ -155,10 +182,20 @@ public sealed class BackupFormatTests : IDisposable
     {
         var encoder = new IncrementEncoder();
         encoder.Add(new RecordedTransaction(7, 2, 8, 1_700_000_000_000_000), 2);
-        encoder.Add(ChangeOperation.Insert, "kv"u8, "a"u8, new Row("a"u8.ToArray(), "one"u8.ToArray(), "text/plain", 7, 7, 1, 5));
+        encoder.Add(
+            ChangeOperation.Insert,
+            "kv"u8,
+            "a"u8,
+            new Row("a"u8.ToArray(), "one"u8.ToArray(), "text/plain", 7, 7, 1, 5)
+        );
         encoder.Add(ChangeOperation.Delete, "users"u8, "ada"u8, null);
         encoder.Add(new RecordedTransaction(8, 3, 9, 1_700_000_000_000_001), 1);
-        encoder.Add(ChangeOperation.Update, "kv"u8, "b"u8, new Row("b"u8.ToArray(), "two"u8.ToArray(), null, 8, 3, 2, 0));
+        encoder.Add(
+            ChangeOperation.Update,
+            "kv"u8,
+            "b"u8,
+            new Row("b"u8.ToArray(), "two"u8.ToArray(), null, 8, 3, 2, 0)
+        );
         encoder.Add(new KeptOutcomeRecord(1_700_000_000_000_001, "key"u8.ToArray(), "record"u8.ToArray()));
         encoder.End(new KeptOutcomeRecord(1_600_000_000_000_000, "first"u8.ToArray(), default));
         var written = new MemoryStream();

@@ -23,7 +23,13 @@ public sealed class BackupSchedulerTests : IDisposable
         await leader.PutAsync("a", "1");
         var time = new Clock();
         await using var keeper = BackupScheduler.Start(
-            follower.Backups, new BackupSchedule(_folder.Path, TimeSpan.FromHours(1), 7, 0), follower.Consensus, null, time, NullLogger.Instance);
+            follower.Backups,
+            new BackupSchedule(_folder.Path, TimeSpan.FromHours(1), 7, 0),
+            follower.Consensus,
+            null,
+            time,
+            NullLogger.Instance
+        );
 
         await PassUntilAsync(time, () => follower.Backups.Report!.Error is not null);
         Assert.Contains("no leader could be confirmed", follower.Backups.Report!.Error, StringComparison.Ordinal);
@@ -32,7 +38,9 @@ public sealed class BackupSchedulerTests : IDisposable
         follower.Consensus.Reconnect();
         await PassUntilAsync(time, () => follower.Backups.Report!.Newest is not null);
         Assert.Equal(
-            (leader.Store.Applied.Revision, null), (follower.Backups.Report!.Newest!.Header.Revision, follower.Backups.Report.Error));
+            (leader.Store.Applied.Revision, null),
+            (follower.Backups.Report!.Newest!.Header.Revision, follower.Backups.Report.Error)
+        );
     }
 
     private static async Task PassUntilAsync(Clock time, Func<bool> holds)

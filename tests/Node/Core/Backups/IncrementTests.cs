@@ -13,22 +13,39 @@ public sealed class IncrementTests : IDisposable
     private const int Term = 3;
 
     private static readonly Gen<Operation> LockOperation = Gen.OneOf(
-        Gen.Select(Gen.OneOf("l", "m"), Gen.OneOf("x", "y", "z"), Gen.Bool, Gen.Bool, (name, owner, queue, guarded) =>
-            (Operation)new Operation.AcquireLock(name, owner, 5_000, queue, guarded ? [new Guard("kv", "jobs/")] : default)),
-        Gen.Select(Gen.OneOf("l", "m"), Gen.OneOf("x", "y", "z"), (name, owner) =>
-            (Operation)new Operation.ReleaseLock(name, owner, 0, Force: false, DropGuard: false)),
-        Gen.Long[1, 40].Array[1, 4].Select(ids => (Operation)new Operation.EndLeases([.. ids], Term)));
+        Gen.Select(
+            Gen.OneOf("l", "m"),
+            Gen.OneOf("x", "y", "z"),
+            Gen.Bool,
+            Gen.Bool,
+            (name, owner, queue, guarded) =>
+                (Operation)
+                    new Operation.AcquireLock(name, owner, 5_000, queue, guarded ? [new Guard("kv", "jobs/")] : default)
+        ),
+        Gen.Select(
+            Gen.OneOf("l", "m"),
+            Gen.OneOf("x", "y", "z"),
+            (name, owner) => (Operation)new Operation.ReleaseLock(name, owner, 0, Force: false, DropGuard: false)
+        ),
+        Gen.Long[1, 40].Array[1, 4].Select(ids => (Operation)new Operation.EndLeases([.. ids], Term))
+    );
 
     private static readonly Gen<byte[]> Encoded = Gen.Select(
         Gen.Frequency(
             (2, Generated.Command.Select(EntryCodec.EncodeTransaction)),
             (3, Generated.Transaction.Select(EntryCodec.EncodeTransaction)),
-            (2, LockOperation.Select(operation => EntryCodec.EncodeTransaction(Transaction.Of(operation))))),
+            (2, LockOperation.Select(operation => EntryCodec.EncodeTransaction(Transaction.Of(operation))))
+        ),
         Gen.Frequency((1, Gen.Const(0)), (1, Gen.Int[1, 40])),
-        (transaction, key) => key == 0
-            ? transaction
-            : EntryCodec.EncodeFramed(
-                new IdempotencyOptions($"key {key}", (UInt128)key, KeepForMs: 1, KeepAtMost: 9), [], transaction));
+        (transaction, key) =>
+            key == 0
+                ? transaction
+                : EntryCodec.EncodeFramed(
+                    new IdempotencyOptions($"key {key}", (UInt128)key, KeepForMs: 1, KeepAtMost: 9),
+                    [],
+                    transaction
+                )
+    );
 
     private readonly TemporaryFolder _folder = new();
 
@@ -37,9 +54,12 @@ public sealed class IncrementTests : IDisposable
     [Fact, Long]
     public void A_copy_and_its_increments_are_equal_to_the_store_in_every_byte() =>
         Gen.Select(Encoded.Array[1, 3].Array[0, 60], Encoded.Array[1, 3].Array[0, 60], Encoded.Array[1, 3].Array[0, 20])
-            .Seeded().Sample(
-                (before, between, after) => Task.Run(() => CompareAsync(before, between, after)).GetAwaiter().GetResult(),
-                iter: 12);
+            .Seeded()
+            .Sample(
+                (before, between, after) =>
+                    Task.Run(() => CompareAsync(before, between, after)).GetAwaiter().GetResult(),
+                iter: 12
+            );
 
     [Fact]
     public async Task An_increment_is_applied_up_to_a_revision_inside_it()
@@ -73,7 +93,9 @@ public sealed class IncrementTests : IDisposable
     {
         using var store = RowStore.Open(_folder.Sub("store"));
         await BackupFiles.FullAsync(store, _folder.Sub("copy"), _folder.Sub("full"));
-        foreach (var length in (int[])[BackupFormat.PieceBytes * 3, 1, BackupFormat.PieceBytes - 60, BackupFormat.PieceBytes])
+        foreach (
+            var length in (int[])[BackupFormat.PieceBytes * 3, 1, BackupFormat.PieceBytes - 60, BackupFormat.PieceBytes]
+        )
         {
             store.Do(Entries.Put($"{length}", new string('x', length)));
         }
@@ -94,27 +116,34 @@ public sealed class IncrementTests : IDisposable
         store.Do(Entries.Put("c"));
         await BackupFiles.IncrementAsync(store, 2, _folder.Sub("gap"));
         BackupFiles.Unpack(_folder.Sub("full"), _folder.Sub("restored"));
-        var gap = Assert.Throws<HistoryMismatchException>(() => BackupFiles.Replay(_folder.Sub("gap"), _folder.Sub("restored")));
+        var gap = Assert.Throws<HistoryMismatchException>(() =>
+            BackupFiles.Replay(_folder.Sub("gap"), _folder.Sub("restored"))
+        );
         Assert.Equal("revision 3 does not follow on revision 1", gap.Message);
 
         using var other = RowStore.Open(_folder.Sub("other"));
         other.Do(Entries.Put("a", "another"));
         other.Do(Entries.Put("b"));
         await BackupFiles.IncrementAsync(other, 1, _folder.Sub("stranger"));
-        var stranger = Assert.Throws<HistoryMismatchException>(() => BackupFiles.Replay(_folder.Sub("stranger"), _folder.Sub("restored")));
+        var stranger = Assert.Throws<HistoryMismatchException>(() =>
+            BackupFiles.Replay(_folder.Sub("stranger"), _folder.Sub("restored"))
+        );
         Assert.Contains("with state hash", stranger.Message, StringComparison.Ordinal);
     }
 
-    private static byte[] Keyed(int number) => EntryCodec.EncodeFramed(
-        new IdempotencyOptions($"key {number:d3}", (UInt128)number, KeepForMs: 60_000, KeepAtMost: 1000),
-        [],
-        EntryCodec.EncodeTransaction(Entries.Put("k", $"v {number}")));
+    private static byte[] Keyed(int number) =>
+        EntryCodec.EncodeFramed(
+            new IdempotencyOptions($"key {number:d3}", (UInt128)number, KeepForMs: 60_000, KeepAtMost: 1000),
+            [],
+            EntryCodec.EncodeTransaction(Entries.Put("k", $"v {number}"))
+        );
 
     private static async Task CompareAsync(byte[][][] before, byte[][][] between, byte[][][] after)
     {
         using var folder = new TemporaryFolder();
         using var store = RowStore.Open(folder.Sub("store"));
-        // An increment does not say when the store's format was raised, and the formats keep versions in different places.
+        // An increment does not say when the store's format was raised, and the formats keep versions in different
+        // places.
         store.DoEncoded(EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfNewestStore, Transaction.Of()));
         for (var i = 0; i < 5; i++)
         {
@@ -146,8 +175,11 @@ public sealed class IncrementTests : IDisposable
         var outcomes = new List<string>();
         foreach (var entry in entries)
         {
-            outcomes.AddRange(store.Apply(store.Applied.Index + 1, Term, Entries.EntryOf(store.Applied.Time + 300, entry))
-                .Select(Entries.Describe));
+            outcomes.AddRange(
+                store
+                    .Apply(store.Applied.Index + 1, Term, Entries.EntryOf(store.Applied.Time + 300, entry))
+                    .Select(Entries.Describe)
+            );
         }
 
         return outcomes;

@@ -17,10 +17,12 @@ public sealed class GatheringTests
         Assert.Equal(milliseconds, Rests(idle: 0, microseconds / 1000.0, microseconds / 1000.0)[^1], precision: 2);
 
     [Fact]
-    public void One_long_pass_delays_nobody_and_two_do() => Assert.Equal([0, 0, 0, 0, 90], Rests(idle: 0, 0, 10, 0, 10, 10));
+    public void One_long_pass_delays_nobody_and_two_do() =>
+        Assert.Equal([0, 0, 0, 0, 90], Rests(idle: 0, 0, 10, 0, 10, 10));
 
     [Fact]
-    public void Passes_that_take_a_tenth_of_the_time_never_rest() => Assert.Equal([0, 0, 0, 0], Rests(idle: 9, 1, 1, 1, 1));
+    public void Passes_that_take_a_tenth_of_the_time_never_rest() =>
+        Assert.Equal([0, 0, 0, 0], Rests(idle: 9, 1, 1, 1, 1));
 
     [Fact]
     public void A_long_idle_time_pays_for_a_short_burst_only()
@@ -35,6 +37,11 @@ public sealed class GatheringTests
     private static double[] Rests(double idle, params double[] passes)
     {
         var rests = new CoalescingDelay();
-        return [.. passes.Select(took => rests.Next(TimeSpan.FromMilliseconds(took), TimeSpan.FromMilliseconds(idle)).TotalMilliseconds)];
+        return
+        [
+            .. passes.Select(took =>
+                rests.Next(TimeSpan.FromMilliseconds(took), TimeSpan.FromMilliseconds(idle)).TotalMilliseconds
+            ),
+        ];
     }
 }

@@ -6,7 +6,8 @@ namespace RaftCluster.Tests.Node.Core.Consistency;
 public sealed class FreshnessTests
 {
     [Fact]
-    public void Staleness_is_unknown_before_the_first_read_index() => Assert.Null(new Freshness(new TestClock()).Staleness);
+    public void Staleness_is_unknown_before_the_first_read_index() =>
+        Assert.Null(new Freshness(new TestClock()).Staleness);
 
     [Fact]
     public void Freshness_counts_from_when_the_newest_proof_began()

@@ -36,9 +36,7 @@ public sealed class LongReadsTests
         await Task.Yield();
         Assert.True(Thread.CurrentThread.IsThreadPoolThread);
 
-        while (!pace.ShouldYield)
-        {
-        }
+        while (!pace.ShouldYield) { }
 
         await pace.YieldAsync(CancellationToken.None);
         Assert.False(Thread.CurrentThread.IsThreadPoolThread);
@@ -54,18 +52,22 @@ public sealed class LongReadsTests
         var steps = new int[8];
 
         // Each waits for all others, without ever giving its thread back by itself: only turns let them meet.
-        await Task.WhenAll(Enumerable.Range(0, steps.Length).Select(async own =>
-        {
-            var pace = new Pace(threads);
-            while (Array.Exists(steps, step => step < 3))
-            {
-                if (pace.ShouldYield)
+        await Task.WhenAll(
+            Enumerable
+                .Range(0, steps.Length)
+                .Select(async own =>
                 {
-                    await pace.YieldAsync(CancellationToken.None);
-                    steps[own]++;
-                }
-            }
-        }));
+                    var pace = new Pace(threads);
+                    while (Array.Exists(steps, step => step < 3))
+                    {
+                        if (pace.ShouldYield)
+                        {
+                            await pace.YieldAsync(CancellationToken.None);
+                            steps[own]++;
+                        }
+                    }
+                })
+        );
 
         Assert.All(steps, step => Assert.True(step >= 3));
     }

@@ -15,7 +15,9 @@ public sealed class ReadGateTests
         pair.Follower.Consensus.IsCutOff = true;
 
         Assert.Equal(
-            ReadGateResult.Open, await pair.Gate.OpenAsync(new ReadFreshness(ReadConsistency.Local, 0, default), _over));
+            ReadGateResult.Open,
+            await pair.Gate.OpenAsync(new ReadFreshness(ReadConsistency.Local, 0, default), _over)
+        );
     }
 
     [Fact]
@@ -27,12 +29,17 @@ public sealed class ReadGateTests
         await pair.Leader.PutAsync("a", "w");
 
         Assert.Equal(
-            ReadGateResult.Open, await pair.Gate.OpenAsync(new ReadFreshness(ReadConsistency.Session, 1, default), _over));
-        Assert.Equal(ReadGateResult.NotCaughtUp,
-            await pair.Gate.OpenAsync(new ReadFreshness(ReadConsistency.Session, 2, default), _over));
+            ReadGateResult.Open,
+            await pair.Gate.OpenAsync(new ReadFreshness(ReadConsistency.Session, 1, default), _over)
+        );
+        Assert.Equal(
+            ReadGateResult.NotCaughtUp,
+            await pair.Gate.OpenAsync(new ReadFreshness(ReadConsistency.Session, 2, default), _over)
+        );
 
-        var waiting = pair.Gate.OpenAsync(
-            new ReadFreshness(ReadConsistency.Session, 2, default), CancellationToken.None).AsTask();
+        var waiting = pair
+            .Gate.OpenAsync(new ReadFreshness(ReadConsistency.Session, 2, default), CancellationToken.None)
+            .AsTask();
         Assert.False(waiting.IsCompleted);
         pair.Follower.Consensus.Reconnect();
         Assert.Equal(ReadGateResult.Open, await waiting);
@@ -55,16 +62,24 @@ public sealed class ReadGateTests
         await pair.Gate.ConfirmAsync(CancellationToken.None);
         pair.Follower.Consensus.IsCutOff = true;
 
-        Assert.Equal(ReadGateResult.Open, await pair.Gate.OpenAsync(
-            new ReadFreshness(ReadConsistency.Bounded, 0, TimeSpan.FromHours(1)), _over));
-        Assert.Equal(ReadGateResult.NoLeader, await pair.Gate.OpenAsync(
-            new ReadFreshness(ReadConsistency.Bounded, 0, TimeSpan.Zero), _over));
+        Assert.Equal(
+            ReadGateResult.Open,
+            await pair.Gate.OpenAsync(new ReadFreshness(ReadConsistency.Bounded, 0, TimeSpan.FromHours(1)), _over)
+        );
+        Assert.Equal(
+            ReadGateResult.NoLeader,
+            await pair.Gate.OpenAsync(new ReadFreshness(ReadConsistency.Bounded, 0, TimeSpan.Zero), _over)
+        );
     }
 
     private static async Task<Pair> PairAsync()
     {
         var (leader, follower) = await TestNode.PairAsync();
-        return new Pair(leader, follower, new ReadGate(follower.Consensus, follower.Store, new Freshness(TimeProvider.System)));
+        return new Pair(
+            leader,
+            follower,
+            new ReadGate(follower.Consensus, follower.Store, new Freshness(TimeProvider.System))
+        );
     }
 
     private sealed record Pair(TestNode Leader, TestNode Follower, ReadGate Gate) : IAsyncDisposable

@@ -5,9 +5,12 @@ namespace RaftCluster.Tests.Node.Core.Consistency;
 
 public sealed class SessionTokenTests
 {
-    private static readonly Gen<SessionToken> _tokens =
-        Gen.Select(Gen.ULong, Gen.Int[1, int.MaxValue], Gen.Long[0, long.MaxValue], (cluster, epoch, revision) =>
-            new SessionToken(cluster, epoch, revision));
+    private static readonly Gen<SessionToken> _tokens = Gen.Select(
+        Gen.ULong,
+        Gen.Int[1, int.MaxValue],
+        Gen.Long[0, long.MaxValue],
+        (cluster, epoch, revision) => new SessionToken(cluster, epoch, revision)
+    );
 
     /// <summary>The format stands: clients keep tokens across upgrades.</summary>
     [Theory]
@@ -24,21 +27,30 @@ public sealed class SessionTokenTests
     }
 
     [Fact]
-    public void Every_token_reads_back() => _tokens.Seeded().Sample(token =>
-        SessionToken.TryParse(token.ToString(), out var read) && read == token && token.ToString().Length == SessionToken.TextLength);
+    public void Every_token_reads_back() =>
+        _tokens
+            .Seeded()
+            .Sample(token =>
+                SessionToken.TryParse(token.ToString(), out var read)
+                && read == token
+                && token.ToString().Length == SessionToken.TextLength
+            );
 
     [Fact]
     public void One_wrong_character_is_noticed_wherever_it_is() =>
-        Gen.Select(_tokens, Gen.Int[0, SessionToken.TextLength - 1], Gen.Char["ABYZabyz0189-_+/= \n%"]).Seeded().Sample((token, at, letter) =>
-        {
-            var text = token.ToString();
-            var damaged = text[..at] + letter + text[(at + 1)..];
-            return damaged == text || !SessionToken.TryParse(damaged, out _);
-        });
+        Gen.Select(_tokens, Gen.Int[0, SessionToken.TextLength - 1], Gen.Char["ABYZabyz0189-_+/= \n%"])
+            .Seeded()
+            .Sample(
+                (token, at, letter) =>
+                {
+                    var text = token.ToString();
+                    var damaged = text[..at] + letter + text[(at + 1)..];
+                    return damaged == text || !SessionToken.TryParse(damaged, out _);
+                }
+            );
 
     [Fact]
-    public void Anything_else_is_no_token() =>
-        Gen.String.Seeded().Sample(text => !SessionToken.TryParse(text, out _));
+    public void Anything_else_is_no_token() => Gen.String.Seeded().Sample(text => !SessionToken.TryParse(text, out _));
 
     [Theory]
     [InlineData("")]

@@ -18,7 +18,11 @@ public sealed class LeaseBookTests
         Advance,
     }
 
-    private static readonly Gen<(Act Act, int Id, int Ticks)> Steps = Gen.Select(Gen.Enum<Act>(), Gen.Int[1, 12], Gen.Int[1, 20]);
+    private static readonly Gen<(Act Act, int Id, int Ticks)> Steps = Gen.Select(
+        Gen.Enum<Act>(),
+        Gen.Int[1, 12],
+        Gen.Int[1, 20]
+    );
 
     [Fact]
     public void Renewal_by_another_site_takes_back_a_proposed_end()
@@ -51,90 +55,106 @@ public sealed class LeaseBookTests
     }
 
     [Fact]
-    public void Book_does_what_a_table_of_deadlines_does() => Steps.Array[1, 200].Seeded().Sample(steps =>
-    {
-        var (book, plain, now, made) = (new LeaseBook(), new Dictionary<long, Plain>(), TimeSpan.Zero, 0L);
-        foreach (var (act, id, ticks) in steps)
-        {
-            var lease = plain.GetValueOrDefault(id);
-            var term = TimeSpan.FromTicks(ticks);
-            switch (act)
+    public void Book_does_what_a_table_of_deadlines_does() =>
+        Steps
+            .Array[1, 200]
+            .Seeded()
+            .Sample(steps =>
             {
-                case Act.Add:
-                    made++;
-                    book.Add(id, lease?.Created ?? made, term, now);
-                    plain.TryAdd(id, new Plain(made, term, now + term));
-                    break;
-                case Act.Remove:
-                    // One that had the id before, and then this one.
-                    Assert.False(book.Remove(id, lease is null ? 1 : lease.Created - 1));
-                    Assert.Equal(lease is not null, book.Remove(id, lease?.Created ?? 1));
-                    plain.Remove(id);
-                    break;
-                case Act.KeepAlive:
-                    // From a moment ago: never takes time away.
-                    var from = now - TimeSpan.FromTicks(ticks / 4);
-                    Assert.Equal(lease is { IsEnding: false }, book.KeepAlive(id, from));
-                    if (lease is { IsEnding: false })
+                var (book, plain, now, made) = (new LeaseBook(), new Dictionary<long, Plain>(), TimeSpan.Zero, 0L);
+                foreach (var (act, id, ticks) in steps)
+                {
+                    var lease = plain.GetValueOrDefault(id);
+                    var term = TimeSpan.FromTicks(ticks);
+                    switch (act)
                     {
-                        lease.Ends = Later(lease.Ends, from + lease.Term);
+                        case Act.Add:
+                            made++;
+                            book.Add(id, lease?.Created ?? made, term, now);
+                            plain.TryAdd(id, new Plain(made, term, now + term));
+                            break;
+                        case Act.Remove:
+                            // One that had the id before, and then this one.
+                            Assert.False(book.Remove(id, lease is null ? 1 : lease.Created - 1));
+                            Assert.Equal(lease is not null, book.Remove(id, lease?.Created ?? 1));
+                            plain.Remove(id);
+                            break;
+                        case Act.KeepAlive:
+                            // From a moment ago: never takes time away.
+                            var from = now - TimeSpan.FromTicks(ticks / 4);
+                            Assert.Equal(lease is { IsEnding: false }, book.KeepAlive(id, from));
+                            if (lease is { IsEnding: false })
+                            {
+                                lease.Ends = Later(lease.Ends, from + lease.Term);
+                            }
+
+                            break;
+                        case Act.Hold:
+                            Assert.Equal(lease is { IsEnding: false }, book.Hold(id));
+                            if (lease is { IsEnding: false })
+                            {
+                                lease.Holds++;
+                            }
+
+                            break;
+                        case Act.LetGo:
+                            book.ReleaseHold(id, now);
+                            if (lease is { Holds: > 0 })
+                            {
+                                lease.Holds--;
+                                lease.Ends = Later(lease.Ends, now + lease.Term);
+                            }
+
+                            break;
+                        case Act.TakeDue:
+                            var due = plain
+                                .Where(entry => entry.Value is { IsEnding: false, Holds: 0 } && entry.Value.Ends <= now)
+                                .ToList();
+                            foreach (
+                                var entry in plain.Values.Where(entry =>
+                                    entry is { IsEnding: false, Holds: > 0 } && entry.Ends <= now
+                                )
+                            )
+                            {
+                                entry.Ends = now + entry.Term;
+                            }
+
+                            Assert.Equal(
+                                due.Select(entry => entry.Key).Order(),
+                                book.TakeDue(now, int.MaxValue).Select(taken => taken.Id).Order()
+                            );
+                            due.ForEach(entry => entry.Value.IsEnding = true);
+                            break;
+                        case Act.PutBack:
+                            book.PutBack([new DueLease(id, lease?.Created ?? 1)], now + term);
+                            if (lease is { IsEnding: true })
+                            {
+                                (lease.IsEnding, lease.Ends) = (false, now + term);
+                            }
+
+                            break;
+                        case Act.Advance:
+                            now += term;
+                            break;
                     }
 
-                    break;
-                case Act.Hold:
-                    Assert.Equal(lease is { IsEnding: false }, book.Hold(id));
-                    if (lease is { IsEnding: false })
+                    Assert.Equal(plain.Count, book.Count);
+                    foreach (var (known, entry) in plain)
                     {
-                        lease.Holds++;
+                        var ends = entry.Holds > 0 ? Later(entry.Ends, now + entry.Term) : entry.Ends;
+                        Assert.Equal((entry.Term, ends, entry.IsEnding), book.Find(known, now));
                     }
 
-                    break;
-                case Act.LetGo:
-                    book.ReleaseHold(id, now);
-                    if (lease is { Holds: > 0 })
+                    // Never too late: whatever can end is looked at in time.
+                    if (
+                        plain.Values.Where(entry => !entry.IsEnding).Select(entry => (TimeSpan?)entry.Ends).Min() is
+                        { } first
+                    )
                     {
-                        lease.Holds--;
-                        lease.Ends = Later(lease.Ends, now + lease.Term);
+                        Assert.True(book.Next <= first);
                     }
-
-                    break;
-                case Act.TakeDue:
-                    var due = plain.Where(entry => entry.Value is { IsEnding: false, Holds: 0 } && entry.Value.Ends <= now).ToList();
-                    foreach (var entry in plain.Values.Where(entry => entry is { IsEnding: false, Holds: > 0 } && entry.Ends <= now))
-                    {
-                        entry.Ends = now + entry.Term;
-                    }
-
-                    Assert.Equal(due.Select(entry => entry.Key).Order(), book.TakeDue(now, int.MaxValue).Select(taken => taken.Id).Order());
-                    due.ForEach(entry => entry.Value.IsEnding = true);
-                    break;
-                case Act.PutBack:
-                    book.PutBack([new DueLease(id, lease?.Created ?? 1)], now + term);
-                    if (lease is { IsEnding: true })
-                    {
-                        (lease.IsEnding, lease.Ends) = (false, now + term);
-                    }
-
-                    break;
-                case Act.Advance:
-                    now += term;
-                    break;
-            }
-
-            Assert.Equal(plain.Count, book.Count);
-            foreach (var (known, entry) in plain)
-            {
-                var ends = entry.Holds > 0 ? Later(entry.Ends, now + entry.Term) : entry.Ends;
-                Assert.Equal((entry.Term, ends, entry.IsEnding), book.Find(known, now));
-            }
-
-            // Never too late: whatever can end is looked at in time.
-            if (plain.Values.Where(entry => !entry.IsEnding).Select(entry => (TimeSpan?)entry.Ends).Min() is { } first)
-            {
-                Assert.True(book.Next <= first);
-            }
-        }
-    });
+                }
+            });
 
     [Fact]
     public void Leases_that_end_early_leave_no_places_behind()

@@ -56,12 +56,20 @@ public sealed partial class LeaseKeeperTests
     }
 
     private static void PutOn(Leader leader, long lease, string key, int length) =>
-        leader.Consensus.Apply(EntryCodec.EncodeTransaction(Transaction.Of(
-            new Operation.Put("kv", Entries.Bytes(key), new byte[length], null, new LeaseChoice(lease, 0)))));
+        leader.Consensus.Apply(
+            EntryCodec.EncodeTransaction(
+                Transaction.Of(
+                    new Operation.Put("kv", Entries.Bytes(key), new byte[length], null, new LeaseChoice(lease, 0))
+                )
+            )
+        );
 
     /// <summary>Leaves a low disk so many bytes beside the half of the reserve that expiry spares.</summary>
-    private static void LeaveOnDisk(Leader leader, long bytes) => leader.Consensus.Room = new DiskAdmission(
-        "n1", leader.Store,
-        _ => new Room(1L << 40, leader.Store.UnflushedBytes + (1L << 29) + bytes, 1L << 30, 0, IsLow: true),
-        static () => null);
+    private static void LeaveOnDisk(Leader leader, long bytes) =>
+        leader.Consensus.Room = new DiskAdmission(
+            "n1",
+            leader.Store,
+            _ => new Room(1L << 40, leader.Store.UnflushedBytes + (1L << 29) + bytes, 1L << 30, 0, IsLow: true),
+            static () => null
+        );
 }

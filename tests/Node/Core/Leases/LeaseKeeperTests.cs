@@ -55,8 +55,10 @@ public sealed partial class LeaseKeeperTests
         Assert.Equal(before + 4, view.Position.Revision);
         Assert.Equal([1], Assert.Single(view.Range("kv", KeyRange.All, before + 4)).Key.ToArray());
 
-        static ReadOnlyMemory<byte> Put(int key, LeaseChoice lease) => EntryCodec.EncodeTransaction(
-            Transaction.Of(new Operation.Put("kv", new[] { (byte)key }, "v"u8.ToArray(), null, lease)));
+        static ReadOnlyMemory<byte> Put(int key, LeaseChoice lease) =>
+            EntryCodec.EncodeTransaction(
+                Transaction.Of(new Operation.Put("kv", new[] { (byte)key }, "v"u8.ToArray(), null, lease))
+            );
     }
 
     [Fact]
@@ -111,7 +113,9 @@ public sealed partial class LeaseKeeperTests
 
         leader.Time.Advance(Term * 2);
 
-        Assert.IsType<LeaseAnswer.NotLeader>(await leader.Keeper.KeepAliveAsync(id, new CancellationToken(canceled: true)));
+        Assert.IsType<LeaseAnswer.NotLeader>(
+            await leader.Keeper.KeepAliveAsync(id, new CancellationToken(canceled: true))
+        );
         Assert.Null(await leader.Keeper.HoldAsync(id, Cancellation));
         Assert.Equal([id], leader.Leases());
     }
@@ -164,8 +168,16 @@ public sealed partial class LeaseKeeperTests
 
         // Somebody revokes it, and somebody chooses its id.
         leader.Consensus.Apply([EntryCodec.EncodeTransaction(Transaction.Of(new Operation.EndLeases([Id], Term: 0)))]);
-        leader.Consensus.Apply([EntryCodec.EncodeTransaction(Transaction.Of(new Operation.GrantLease((long)Term.TotalMilliseconds, null) { Id = Id }))]);
-        leader.Consensus.Apply([EntryCodec.EncodeTransaction(Transaction.Of(new Operation.EndLeases([Id], leader.Consensus.LedTerm) { Created = [1] }))]);
+        leader.Consensus.Apply([
+            EntryCodec.EncodeTransaction(
+                Transaction.Of(new Operation.GrantLease((long)Term.TotalMilliseconds, null) { Id = Id })
+            ),
+        ]);
+        leader.Consensus.Apply([
+            EntryCodec.EncodeTransaction(
+                Transaction.Of(new Operation.EndLeases([Id], leader.Consensus.LedTerm) { Created = [1] })
+            ),
+        ]);
         leader.Consensus.Answer = null;
 
         Assert.Equal([Id], leader.Leases());
@@ -176,7 +188,14 @@ public sealed partial class LeaseKeeperTests
     [Fact]
     public async Task An_end_that_was_certainly_not_proposed_is_taken_back()
     {
-        foreach (var refusal in new Proposal[] { new Proposal.NotLeader(), new Proposal.Overloaded(), new Proposal.TooNew(3, 2) })
+        foreach (
+            var refusal in new Proposal[]
+            {
+                new Proposal.NotLeader(),
+                new Proposal.Overloaded(),
+                new Proposal.TooNew(3, 2),
+            }
+        )
         {
             await using var leader = await Leader.StartAsync();
             var id = await leader.GrantAsync();
@@ -188,8 +207,7 @@ public sealed partial class LeaseKeeperTests
             do
             {
                 answer = await leader.Keeper.KeepAliveAsync(id, Cancellation);
-            }
-            while (answer is LeaseAnswer.Ending);
+            } while (answer is LeaseAnswer.Ending);
 
             Assert.Equal(new LeaseAnswer.Alive(Term, Term), answer);
             leader.Consensus.Answer = null;
@@ -205,7 +223,10 @@ public sealed partial class LeaseKeeperTests
     {
         await using var leader = await Leader.StartAsync();
         var id = await leader.GrantAsync();
-        var (first, second) = (await leader.Keeper.HoldAsync(id, Cancellation), await leader.Keeper.HoldAsync(id, Cancellation));
+        var (first, second) = (
+            await leader.Keeper.HoldAsync(id, Cancellation),
+            await leader.Keeper.HoldAsync(id, Cancellation)
+        );
         leader.Time.Advance(Term * 3);
         first!.Dispose();
         first.Dispose();
@@ -257,8 +278,22 @@ public sealed partial class LeaseKeeperTests
             var lease = new LeaseChoice(await leader.GrantAsync(), 0);
             foreach (var keys in Enumerable.Range(0, count).Chunk(1_000))
             {
-                leader.Consensus.Apply([EntryCodec.EncodeTransaction(Transaction.Of([.. keys.Select(
-                    key => (Operation)new Operation.Put("kv", Encoding.ASCII.GetBytes($"{number}/{key}"), default, null, lease))]))]);
+                leader.Consensus.Apply([
+                    EntryCodec.EncodeTransaction(
+                        Transaction.Of([
+                            .. keys.Select(key =>
+                                (Operation)
+                                    new Operation.Put(
+                                        "kv",
+                                        Encoding.ASCII.GetBytes($"{number}/{key}"),
+                                        default,
+                                        null,
+                                        lease
+                                    )
+                            ),
+                        ])
+                    ),
+                ]);
             }
         }
 
@@ -344,14 +379,22 @@ public sealed partial class LeaseKeeperTests
 
         public async Task<long> GrantAsync(long id = 0)
         {
-            var grant = EntryCodec.EncodeTransaction(Transaction.Of(new Operation.GrantLease((long)Term.TotalMilliseconds, null) { Id = id }));
-            var done = Assert.IsType<Proposal.Done>(await Consensus.ProposeAsync(grant, Durability.Quorum, Cancellation));
-            return Assert.IsType<OperationResult.LeaseGranted>(Assert.IsType<Outcome.Transacted>(done.Outcome).Results[0]).Id;
+            var grant = EntryCodec.EncodeTransaction(
+                Transaction.Of(new Operation.GrantLease((long)Term.TotalMilliseconds, null) { Id = id })
+            );
+            var done = Assert.IsType<Proposal.Done>(
+                await Consensus.ProposeAsync(grant, Durability.Quorum, Cancellation)
+            );
+            return Assert
+                .IsType<OperationResult.LeaseGranted>(Assert.IsType<Outcome.Transacted>(done.Outcome).Results[0])
+                .Id;
         }
 
         public void GrantMany(int count)
         {
-            var grant = EntryCodec.EncodeTransaction(Transaction.Of(new Operation.GrantLease((long)Term.TotalMilliseconds, null)));
+            var grant = EntryCodec.EncodeTransaction(
+                Transaction.Of(new Operation.GrantLease((long)Term.TotalMilliseconds, null))
+            );
             foreach (var chunk in Enumerable.Repeat((ReadOnlyMemory<byte>)grant, count).Chunk(10_000))
             {
                 Consensus.Apply(chunk);

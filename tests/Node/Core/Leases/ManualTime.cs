@@ -1,6 +1,8 @@
 namespace RaftCluster.Tests.Node.Core.Leases;
 
-/// <summary>A clock that goes when it is told to, and fires what is due then, in order, before <see cref="Advance"/> returns.</summary>
+/// <summary>
+/// A clock that goes when it is told to, and fires what is due then, in order, before <see cref="Advance"/> returns.
+/// </summary>
 internal sealed class ManualTime : TimeProvider
 {
     private readonly Lock _lock = new();

@@ -27,16 +27,21 @@ public sealed class UploadTests
 
         Assert.Equal(
             """{"revision":2,"refused":[{"id":"b","code":"conflict","table":"t","key":"x","columns":[]}]}""",
-            applied.Text);
+            applied.Text
+        );
         Assert.Equal(
-            (applied.Text, null, "true"), (replayed.Text, applied["Raft-Replayed"], replayed["Raft-Replayed"]));
+            (applied.Text, null, "true"),
+            (replayed.Text, applied["Raft-Replayed"], replayed["Raft-Replayed"])
+        );
         var hash = Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes(body)))[..32];
         foreach (var other in new[] { Upload(0), Upload(1), Upload(3) })
         {
             var refused = await follower.SendAsync("POST", "/v1/uploads", other);
             Assert.Equal((409, "out-of-step"), (refused.Status, refused.Code));
-            Assert.Equal((1, hash),
-                (refused.Json.GetProperty("number").GetInt32(), refused.Json.GetProperty("hash").GetString()));
+            Assert.Equal(
+                (1, hash),
+                (refused.Json.GetProperty("number").GetInt32(), refused.Json.GetProperty("hash").GetString())
+            );
         }
 
         Assert.Equal(200, (await leader.SendAsync("POST", "/v1/uploads", Upload(2))).Status);
@@ -57,20 +62,29 @@ public sealed class UploadTests
         const string One = """{"n":1}""";
         (string Row, string Code)[] wrong =
         [
-            (Row("r", "null", """{"n":"1"}"""), "malformed"), (Row("r", "null", """{"n":1,"x":1}"""), "malformed"),
-            (Row("r", "null", "{}"), "malformed"), (Row("r", "null", "null"), "malformed"),
+            (Row("r", "null", """{"n":"1"}"""), "malformed"),
+            (Row("r", "null", """{"n":1,"x":1}"""), "malformed"),
+            (Row("r", "null", "{}"), "malformed"),
+            (Row("r", "null", "null"), "malformed"),
             (Row("r", "[]", One), "malformed"),
-            (Row("", "null", One), "malformed"), (Row("half", "null", One), "malformed"),
-            (Row("r", "null", One, "kv"), "malformed"), (Row("r", "null", One, "$devices"), "malformed"),
-            (Row("r", "null", One, "free"), "malformed"), (Row("r", "null", One, "made"), "malformed"),
-            (Row("r", "null", One, ""), "malformed"), (Row("r", "null", One, "none"), "table-absent"),
+            (Row("", "null", One), "malformed"),
+            (Row("half", "null", One), "malformed"),
+            (Row("r", "null", One, "kv"), "malformed"),
+            (Row("r", "null", One, "$devices"), "malformed"),
+            (Row("r", "null", One, "free"), "malformed"),
+            (Row("r", "null", One, "made"), "malformed"),
+            (Row("r", "null", One, ""), "malformed"),
+            (Row("r", "null", One, "none"), "table-absent"),
             (Row("r", "null", $$"""{"n":1,"s":"{{new string('x', 2000)}}"}"""), "too-large"),
             (Row("g1", "null", One), "fenced"),
         ];
         var writes = wrong.Select((one, at) => Write($"{at}", Row("half", "null", One), one.Row));
 
         var answer = await node.SendAsync(
-            "POST", "/v1/uploads", Upload(1, [.. writes, Write("z", Row("z", "null", One))]));
+            "POST",
+            "/v1/uploads",
+            Upload(1, [.. writes, Write("z", Row("z", "null", One))])
+        );
 
         Assert.Equal(wrong.Select(one => one.Code), CodesOf(answer));
         var rows = (await node.GetAsync("/v1/tables/t/rows")).Json.GetProperty("items");
@@ -85,8 +99,10 @@ public sealed class UploadTests
         await node.SendAsync("PUT", "/v1/tables/t/rows/r?ttl=1h", """{"n":1}""");
         var body = $$"""{"writes":[{{Write("a", Row("r", """{"n":1}""", """{"n":3}"""))}}]}""";
 
-        var (first, second) =
-            (await node.SendAsync("POST", "/v1/uploads", body), await node.SendAsync("POST", "/v1/uploads", body));
+        var (first, second) = (
+            await node.SendAsync("POST", "/v1/uploads", body),
+            await node.SendAsync("POST", "/v1/uploads", body)
+        );
 
         var row = await node.GetAsync("/v1/tables/t/rows/r");
         Assert.Equal((first.Text, 3), (second.Text, row.Json.GetProperty("n").GetInt32()));

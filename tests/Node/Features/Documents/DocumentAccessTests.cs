@@ -23,8 +23,13 @@ public sealed class DocumentAccessTests : IAsyncLifetime
     {
         await File.WriteAllTextAsync(_file, Admin);
         Assert.Null(NodeSecurity.Open(null, _file, TimeProvider.System, NullLogger.Instance, out var security));
-        (_leader, _follower) = await TestNode.PairAsync(
-            options => options with { Security = security, AllowedOrigins = [App] });
+        (_leader, _follower) = await TestNode.PairAsync(options =>
+            options with
+            {
+                Security = security,
+                AllowedOrigins = [App],
+            }
+        );
         _leader.Consensus.Clock = _follower.Consensus.Clock = _calendar;
         Assert.Equal(201, (await _leader.SendAsync("PUT", "/v1/tables/notes", "{}", AsAdmin)).Status);
     }
@@ -70,8 +75,10 @@ public sealed class DocumentAccessTests : IAsyncLifetime
     [Fact]
     public async Task Revoked_or_expired_token_closes_its_editors_with_4401()
     {
-        var (one, other) =
-            (await MakeAsync("a", """{"role":"write"}"""), await MakeAsync("b", """{"role":"read","ttl":"1h"}"""));
+        var (one, other) = (
+            await MakeAsync("a", """{"role":"write"}"""),
+            await MakeAsync("b", """{"role":"read","ttl":"1h"}""")
+        );
         using var revoked = await TestEditor.OpenAsync(_follower, token: one);
         using var expired = await TestEditor.OpenAsync(_leader, token: other);
 
@@ -105,7 +112,11 @@ public sealed class DocumentAccessTests : IAsyncLifetime
     [InlineData("POST", "/v3/auth/user/changepw", """{"name":"boss","password":"pw"}""", 200)]
     [InlineData("DELETE", "/v1/tokens/ada", null, 200)]
     public async Task Token_with_an_end_date_makes_none_that_outlasts_it(
-        string method, string path, string? body, int status)
+        string method,
+        string path,
+        string? body,
+        int status
+    )
     {
         await MakeAsync("ada", """{"role":"read"}""");
         var boss = await MakeAsync("boss", """{"role":"admin","ttl":"1h"}""");
@@ -196,8 +207,12 @@ public sealed class DocumentAccessTests : IAsyncLifetime
     [InlineData(false)]
     public async Task Node_without_tokens_lets_in_only_an_allowed_page(bool isAllowed)
     {
-        await using var node = await TestNode.LeaderAsync(
-            options => options with { AllowedOrigins = isAllowed ? [App] : [] });
+        await using var node = await TestNode.LeaderAsync(options =>
+            options with
+            {
+                AllowedOrigins = isAllowed ? [App] : [],
+            }
+        );
 
         var answer = await node.PutAsync("a", "1", $"Origin: {App}", "Sec-Fetch-Site: cross-site");
 

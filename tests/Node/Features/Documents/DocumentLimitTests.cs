@@ -87,10 +87,14 @@ public sealed class DocumentLimitTests : IAsyncLifetime
         using var ada = await TestEditor.OpenAsync(_node);
         await ada.SaveAsync(Updates.Insert(1, 0, 5));
 
-        await _node.SendAsync("POST", "/v1/txn", """
+        await _node.SendAsync(
+            "POST",
+            "/v1/txn",
+            """
             {"then":[{"op":"deleteRange","table":"notes","prefix":"plan#"},
               {"op":"put","table":"notes","key":"plan#removed","value":{}}]}
-            """);
+            """
+        );
 
         Assert.Equal(4410, await ada.ClosedAsync());
         using var copy = await TestEditor.ConnectAsync(_node);

@@ -66,11 +66,13 @@ public sealed class DocumentTests : IAsyncLifetime
             _leader.Self.Url.Authority,
             _follower.Self.Url.Authority,
         ];
-        using var editors = Process.Start(new ProcessStartInfo("node", arguments)
-        {
-            RedirectStandardError = true,
-            Environment = { ["NODE_PATH"] = $"{modules}/node_modules" },
-        })!;
+        using var editors = Process.Start(
+            new ProcessStartInfo("node", arguments)
+            {
+                RedirectStandardError = true,
+                Environment = { ["NODE_PATH"] = $"{modules}/node_modules" },
+            }
+        )!;
 
         var complaints = await editors.StandardError.ReadToEndAsync(TestContext.Current.CancellationToken);
         await editors.WaitForExitAsync(TestContext.Current.CancellationToken);
@@ -154,8 +156,15 @@ public sealed class DocumentTests : IAsyncLifetime
         (string Path, int Code)[] cases =
         [
             ("carts/a", 4409),
-            ("none/a", 4404), ("typed/a", 4409), ("kv/a", 4409), ("$tokens/a", 4409), ("notes/a%23b", 4400),
-            ("notes/", 4400), ("notes", 4400), ($"notes/{new string('n', 701)}", 4400), ("notes/a?colour=1", 4400),
+            ("none/a", 4404),
+            ("typed/a", 4409),
+            ("kv/a", 4409),
+            ("$tokens/a", 4409),
+            ("notes/a%23b", 4400),
+            ("notes/", 4400),
+            ("notes", 4400),
+            ($"notes/{new string('n', 701)}", 4400),
+            ("notes/a?colour=1", 4400),
         ];
         foreach (var (path, code) in cases)
         {
@@ -208,7 +217,10 @@ public sealed class DocumentTests : IAsyncLifetime
         {
             var key = (await _leader.GetAsync(Rows)).Json.GetProperty("items")[0].GetProperty("key").GetString()!;
             await _leader.SendAsync(
-                "PUT", $"{Rows}/plan%23x", $$"""{"updates":["{{Convert.ToBase64String(first)}}"]}""");
+                "PUT",
+                $"{Rows}/plan%23x",
+                $$"""{"updates":["{{Convert.ToBase64String(first)}}"]}"""
+            );
             await _leader.SendAsync("DELETE", $"{Rows}/{Uri.EscapeDataString(key)}");
         });
 
@@ -308,11 +320,12 @@ public sealed class DocumentTests : IAsyncLifetime
         await bob.SaveAsync(Updates.Insert(2, 1));
     }
 
-    private void BeforeNextProposal(Func<Task> happens) => _leader.Consensus.BeforeProposal = () =>
-    {
-        _leader.Consensus.BeforeProposal = null;
-        return happens();
-    };
+    private void BeforeNextProposal(Func<Task> happens) =>
+        _leader.Consensus.BeforeProposal = () =>
+        {
+            _leader.Consensus.BeforeProposal = null;
+            return happens();
+        };
 
     private async Task<long> CountAsync() =>
         (await _leader.GetAsync($"{Rows}?prefix=plan%23&count=true")).Json.GetProperty("count").GetInt64();

@@ -9,7 +9,14 @@ namespace RaftCluster.Tests.Node.Features.Documents;
 internal sealed class RoomModel
 {
     private static readonly Closing[] _refusals =
-        [Closing.Busy, Closing.LeaderChanged, Closing.Busy with { IsForSpace = true }];
+    [
+        Closing.Busy,
+        Closing.LeaderChanged,
+        Closing.Busy with
+        {
+            IsForSpace = true,
+        },
+    ];
 
     private readonly Random _random;
     private readonly Site[] _sites;
@@ -78,7 +85,8 @@ internal sealed class RoomModel
         Assert.All(_people, person => Assert.True(typed.Covers(person.State), "something that nobody typed"));
     }
 
-    private bool IsQuiet() => _people.TrueForAll(person => person.Editor is { IsClosed: false })
+    private bool IsQuiet() =>
+        _people.TrueForAll(person => person.Editor is { IsClosed: false })
         && Array.TrueForAll(_sites, site => site is { Write: null, Room.HasWrites: false, Unlinked.Count: 0 });
 
     private void Type(Person person)
@@ -86,9 +94,10 @@ internal sealed class RoomModel
         var items = person.State.Items.Ranges;
         var range = items.IsEmpty ? default : items[_random.Next(items.Length)];
         var at = range.Start + _random.NextInt64(range.End - range.Start);
-        var update = items.IsEmpty || _random.Next(4) > 0
-            ? Updates.Insert(person.Id, person.Clock++)
-            : Updates.Of([], new ClockRange(range.Client, at, at + 1));
+        var update =
+            items.IsEmpty || _random.Next(4) > 0
+                ? Updates.Insert(person.Id, person.Clock++)
+                : Updates.Of([], new ClockRange(range.Client, at, at + 1));
         person.State.Add(UpdateOutline.Read(update)!);
         person.Up.Enqueue(Messages.OfUpdate(update));
     }

@@ -21,18 +21,21 @@ public abstract class RoomTestBase
         var messages = new List<EditorMessage>();
         while (editor.TryTake(out var next))
         {
-            messages.Add(EditorMessage.Read(
-                next.Message ?? next.Sync!.ToMessage(row => DocumentRow.Read(Rows[row.Id]))));
+            messages.Add(
+                EditorMessage.Read(next.Message ?? next.Sync!.ToMessage(row => DocumentRow.Read(Rows[row.Id])))
+            );
         }
 
         return messages;
     }
 
     private protected List<(long Client, long Clock, bool IsThere)> PresenceAt(Editor editor) =>
-    [
-        .. Got(editor).OfType<EditorMessage.Present>().SelectMany(present => present.States)
-            .Select(state => (state.Client, state.Clock, state.Json is not null)),
-    ];
+        [
+            .. Got(editor)
+                .OfType<EditorMessage.Present>()
+                .SelectMany(present => present.States)
+                .Select(state => (state.Client, state.Clock, state.Json is not null)),
+        ];
 
     private protected Editor Join(Editor? editor = null, bool keepsMessages = false)
     {

@@ -10,19 +10,22 @@ public sealed class RoomTests : RoomTestBase
     public void Model_loses_nothing_that_was_saved_or_seen()
     {
         var folds = 0L;
-        Gen.Select(Gen.Int, Gen.Int[500, 8000], Gen.Bool).Seeded().Sample(
-            (seed, steps, allReturn) =>
-            {
-                var model = new RoomModel(seed);
-                for (var step = 0; step < steps; step++)
+        Gen.Select(Gen.Int, Gen.Int[500, 8000], Gen.Bool)
+            .Seeded()
+            .Sample(
+                (seed, steps, allReturn) =>
                 {
-                    model.Step();
-                }
+                    var model = new RoomModel(seed);
+                    for (var step = 0; step < steps; step++)
+                    {
+                        model.Step();
+                    }
 
-                model.Finish(allReturn);
-                folds += model.Meters.Folds.Count;
-            },
-            iter: 30);
+                    model.Finish(allReturn);
+                    folds += model.Meters.Folds.Count;
+                },
+                iter: 30
+            );
 
         Assert.True(folds >= 10, $"only {folds} folds");
     }

@@ -18,7 +18,12 @@ internal sealed class TestEditor(ClientWebSocket socket) : IDisposable
 
     /// <summary>Opens a socket, and sends nothing yet.</summary>
     public static async Task<TestEditor> ConnectAsync(
-        TestNode node, string path = "notes/plan", string? token = null, string? origin = null, bool http2 = false)
+        TestNode node,
+        string path = "notes/plan",
+        string? token = null,
+        string? origin = null,
+        bool http2 = false
+    )
     {
         var socket = new ClientWebSocket();
         socket.Options.HttpVersion = http2 ? HttpVersion.Version20 : HttpVersion.Version11;
@@ -42,7 +47,12 @@ internal sealed class TestEditor(ClientWebSocket socket) : IDisposable
 
     /// <summary>Opens a document, and reads until it is synced.</summary>
     public static async Task<TestEditor> OpenAsync(
-        TestNode node, string path = "notes/plan", string? token = null, string? origin = null, bool http2 = false)
+        TestNode node,
+        string path = "notes/plan",
+        string? token = null,
+        string? origin = null,
+        bool http2 = false
+    )
     {
         var editor = await ConnectAsync(node, path, token, origin, http2);
         await editor.SendAsync(Messages.OfSyncRequest(editor.State.Items));
@@ -119,8 +129,7 @@ internal sealed class TestEditor(ClientWebSocket socket) : IDisposable
         {
             part = await socket.ReceiveAsync(buffer, _limit.Token);
             whole.Write(buffer, 0, part.Count);
-        }
-        while (!part.EndOfMessage);
+        } while (!part.EndOfMessage);
 
         var message = part.CloseStatus is null ? EditorMessage.Read(whole.ToArray()) : null;
         if (message is EditorMessage.Edit edit)

@@ -13,30 +13,45 @@ public sealed class UpdateMergeTests
     public void Join_has_each_clock_once_that_is_not_known()
     {
         var golden = UpdateOutlineTests.GoldenUpdates();
-        Gen.Select(Gen.Int[0, golden.Length - 1].List[0, 8], Gen.Int[0, 40], Gen.Int[1, 9]).Seeded().Sample(
-            (chosen, start, length) =>
-            {
-                var updates = chosen.ConvertAll(at => golden[at]);
-                var all = UpdateOutline.Union(updates.ConvertAll(update => UpdateOutline.Read(update)!));
-                var clients = all.Items.Ranges.ToArray().Select(range => range.Client);
-                var known = new ClockSet([.. clients.Select(client => new ClockRange(client, start, start + length))]);
+        Gen.Select(Gen.Int[0, golden.Length - 1].List[0, 8], Gen.Int[0, 40], Gen.Int[1, 9])
+            .Seeded()
+            .Sample(
+                (chosen, start, length) =>
+                {
+                    var updates = chosen.ConvertAll(at => golden[at]);
+                    var all = UpdateOutline.Union(updates.ConvertAll(update => UpdateOutline.Read(update)!));
+                    var clients = all.Items.Ranges.ToArray().Select(range => range.Client);
+                    var known = new ClockSet([
+                        .. clients.Select(client => new ClockRange(client, start, start + length)),
+                    ]);
 
-                var joined = UpdateOutline.Read(
-                    UpdateMerge.Join(updates, known).Build(UpdateBuilder.Encode(all.Removals)));
+                    var joined = UpdateOutline.Read(
+                        UpdateMerge.Join(updates, known).Build(UpdateBuilder.Encode(all.Removals))
+                    );
 
-                Assert.NotNull(joined);
-                Assert.Equal(Clocks(all.Items).Except(Clocks(known)), Clocks(joined.Items));
-                Assert.Equal(Clocks(all.Removals), Clocks(joined.Removals));
-            },
-            iter: 500);
+                    Assert.NotNull(joined);
+                    Assert.Equal(Clocks(all.Items).Except(Clocks(known)), Clocks(joined.Items));
+                    Assert.Equal(Clocks(all.Removals), Clocks(joined.Removals));
+                },
+                iter: 500
+            );
     }
 
     [Fact]
     public void Split_of_a_long_text_damages_no_character()
     {
         var text = "a" + string.Concat(Enumerable.Repeat("😀", 1_000_001));
-        var update = new WireWriter().Number(1).Number(1).Number(1).Number(0)
-            .Number(4).Number(1).Bytes("t"u8).Bytes(Encoding.UTF8.GetBytes(text)).Raw(_noRemovals).Written.ToArray();
+        var update = new WireWriter()
+            .Number(1)
+            .Number(1)
+            .Number(1)
+            .Number(0)
+            .Number(4)
+            .Number(1)
+            .Bytes("t"u8)
+            .Bytes(Encoding.UTF8.GetBytes(text))
+            .Raw(_noRemovals)
+            .Written.ToArray();
         var state = new DocumentUpdate(update, UpdateOutline.Read(update)!);
 
         var parts = UpdateMerge.Split(state, state.Outline.Items);
@@ -75,8 +90,11 @@ public sealed class UpdateMergeTests
     }
 
     private static List<(long Client, long Clock)> Clocks(ClockSet set) =>
-    [
-        .. set.Ranges.ToArray().SelectMany(range =>
-            Enumerable.Range(0, (int)(range.End - range.Start)).Select(at => (range.Client, range.Start + at))),
-    ];
+        [
+            .. set
+                .Ranges.ToArray()
+                .SelectMany(range =>
+                    Enumerable.Range(0, (int)(range.End - range.Start)).Select(at => (range.Client, range.Start + at))
+                ),
+        ];
 }

@@ -8,9 +8,12 @@ namespace RaftCluster.Tests.Node.Features.Documents;
 /// <summary>The node finds the same clocks in an update as Yjs does, and survives any bytes.</summary>
 public sealed class UpdateOutlineTests
 {
-    private static readonly Gen<List<ClockRange>> _ranges = Gen
-        .Select(Gen.Long[1, 3], Gen.Long[0, 60], Gen.Long[1, 5], (client, at, n) => new ClockRange(client, at, at + n))
-        .List[0, 25];
+    private static readonly Gen<List<ClockRange>> _ranges = Gen.Select(
+        Gen.Long[1, 3],
+        Gen.Long[0, 60],
+        Gen.Long[1, 5],
+        (client, at, n) => new ClockRange(client, at, at + n)
+    ).List[0, 25];
 
     [Theory]
     [InlineData("yjs13")]
@@ -18,14 +21,17 @@ public sealed class UpdateOutlineTests
     public void Golden_updates_have_the_clocks_that_Yjs_finds(string version)
     {
         Assert.NotEmpty(Golden(version));
-        Assert.All(Golden(version), golden =>
-        {
-            var outline = UpdateOutline.Read(golden.GetProperty("update").GetBytesFromBase64());
+        Assert.All(
+            Golden(version),
+            golden =>
+            {
+                var outline = UpdateOutline.Read(golden.GetProperty("update").GetBytesFromBase64());
 
-            Assert.NotNull(outline);
-            Assert.Equal(Clocks(RangesIn(golden, "items")), Clocks(outline.Items.Ranges.ToArray()));
-            Assert.Equal(Clocks(RangesIn(golden, "removals")), Clocks(outline.Removals.Ranges.ToArray()));
-        });
+                Assert.NotNull(outline);
+                Assert.Equal(Clocks(RangesIn(golden, "items")), Clocks(outline.Items.Ranges.ToArray()));
+                Assert.Equal(Clocks(RangesIn(golden, "removals")), Clocks(outline.Removals.Ranges.ToArray()));
+            }
+        );
     }
 
     [Fact]
@@ -35,7 +41,9 @@ public sealed class UpdateOutlineTests
         {
             Assert.Null(UpdateOutline.Read([.. update, 0]));
             Assert.All(
-                Enumerable.Range(0, update.Length), end => Assert.Null(UpdateOutline.Read(update.AsSpan(0, end))));
+                Enumerable.Range(0, update.Length),
+                end => Assert.Null(UpdateOutline.Read(update.AsSpan(0, end)))
+            );
         }
     }
 
@@ -66,67 +74,89 @@ public sealed class UpdateOutlineTests
     {
         var (sound, damaged) = (0, 0);
         var golden = GoldenUpdates();
-        Gen.Select(Gen.Int[0, golden.Length - 1], Gen.Select(Gen.Int[0, 9999], Gen.Byte).List[1, 3]).Seeded().Sample(
-            (which, changes) =>
-            {
-                var bytes = golden[which].ToArray();
-                changes.ForEach(change => bytes[change.Item1 % bytes.Length] = change.Item2);
-                Assert.NotNull(EditorMessage.Read(bytes));
-                if (UpdateOutline.Read(bytes) is not { } outline)
+        Gen.Select(Gen.Int[0, golden.Length - 1], Gen.Select(Gen.Int[0, 9999], Gen.Byte).List[1, 3])
+            .Seeded()
+            .Sample(
+                (which, changes) =>
                 {
-                    damaged++;
-                    return;
-                }
+                    var bytes = golden[which].ToArray();
+                    changes.ForEach(change => bytes[change.Item1 % bytes.Length] = change.Item2);
+                    Assert.NotNull(EditorMessage.Read(bytes));
+                    if (UpdateOutline.Read(bytes) is not { } outline)
+                    {
+                        damaged++;
+                        return;
+                    }
 
-                sound++;
-                AssertOrdered(outline.Items);
-                AssertOrdered(outline.Removals);
-            },
-            iter: 10_000);
+                    sound++;
+                    AssertOrdered(outline.Items);
+                    AssertOrdered(outline.Removals);
+                },
+                iter: 10_000
+            );
 
         Assert.InRange(sound, 1, damaged);
     }
 
     [Fact]
-    public void Clock_sets_add_and_cover_as_sets_of_clocks_do() => Gen.Select(_ranges, _ranges).Seeded().Sample(
-        (some, others) =>
-        {
-            var (set, other) = (new ClockSet([.. some]), new ClockSet([.. others]));
-            Assert.Equal(Clocks(some).IsSupersetOf(Clocks(others)), set.Covers(other));
+    public void Clock_sets_add_and_cover_as_sets_of_clocks_do() =>
+        Gen.Select(_ranges, _ranges)
+            .Seeded()
+            .Sample(
+                (some, others) =>
+                {
+                    var (set, other) = (new ClockSet([.. some]), new ClockSet([.. others]));
+                    Assert.Equal(Clocks(some).IsSupersetOf(Clocks(others)), set.Covers(other));
 
-            set.Add(other);
+                    set.Add(other);
 
-            AssertOrdered(set);
-            Assert.True(set.Covers(other));
-            Assert.Equal(Clocks([.. some, .. others]), Clocks(set.Ranges.ToArray()));
-        },
-        iter: 500);
+                    AssertOrdered(set);
+                    Assert.True(set.Covers(other));
+                    Assert.Equal(Clocks([.. some, .. others]), Clocks(set.Ranges.ToArray()));
+                },
+                iter: 500
+            );
 
     private static void AssertOrdered(ClockSet set)
     {
         var ranges = set.Ranges.ToArray();
         Assert.True(Array.TrueForAll(ranges, range => range.Start < range.End));
-        Assert.True(ranges.Zip(ranges.Skip(1)).All(pair =>
-            (pair.First.Client, pair.First.End).CompareTo((pair.Second.Client, pair.Second.Start)) < 0));
+        Assert.True(
+            ranges
+                .Zip(ranges.Skip(1))
+                .All(pair => (pair.First.Client, pair.First.End).CompareTo((pair.Second.Client, pair.Second.Start)) < 0)
+        );
     }
 
     private static SortedSet<(long, long)> Clocks(IEnumerable<ClockRange> ranges) =>
-    [
-        .. ranges.SelectMany(range =>
-            Enumerable.Range(0, (int)(range.End - range.Start)).Select(at => (range.Client, range.Start + at))),
-    ];
+        [
+            .. ranges.SelectMany(range =>
+                Enumerable.Range(0, (int)(range.End - range.Start)).Select(at => (range.Client, range.Start + at))
+            ),
+        ];
 
     private static IEnumerable<ClockRange> RangesIn(JsonElement golden, string name) =>
-        golden.GetProperty(name).EnumerateArray().Select(range =>
-            new ClockRange(range[0].GetInt64(), range[1].GetInt64(), range[1].GetInt64() + range[2].GetInt64()));
+        golden
+            .GetProperty(name)
+            .EnumerateArray()
+            .Select(range => new ClockRange(
+                range[0].GetInt64(),
+                range[1].GetInt64(),
+                range[1].GetInt64() + range[2].GetInt64()
+            ));
 
     internal static byte[][] GoldenUpdates() =>
-        [.. Golden("yjs13").Concat(Golden("yjs14")).Select(
-            golden => golden.GetProperty("update").GetBytesFromBase64())];
+        [
+            .. Golden("yjs13")
+                .Concat(Golden("yjs14"))
+                .Select(golden => golden.GetProperty("update").GetBytesFromBase64()),
+        ];
 
     private static List<JsonElement> Golden(string version) =>
-    [
-        .. File.ReadLines(Path.Combine(Repository.Root, "tests/Node/Features/Documents/golden", $"{version}.ndjson"))
-            .Select(line => JsonElement.Parse(line)),
-    ];
+        [
+            .. File.ReadLines(
+                    Path.Combine(Repository.Root, "tests/Node/Features/Documents/golden", $"{version}.ndjson")
+                )
+                .Select(line => JsonElement.Parse(line)),
+        ];
 }

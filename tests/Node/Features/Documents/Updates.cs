@@ -42,14 +42,34 @@ internal static class Updates
     public static byte[] Insert(long client, long clock, long length = 1) => Of([new(client, clock, clock + length)]);
 
     /// <summary>An update that inserts one binary value, which can't be cut.</summary>
-    public static byte[] Binary(long client, int bytes) => new WireWriter()
-        .Number(1).Number(1).Number(client).Number(0).Number(3).Number(1).Bytes("t"u8).Bytes(new byte[bytes])
-        .Number(0).Written.ToArray();
+    public static byte[] Binary(long client, int bytes) =>
+        new WireWriter()
+            .Number(1)
+            .Number(1)
+            .Number(client)
+            .Number(0)
+            .Number(3)
+            .Number(1)
+            .Bytes("t"u8)
+            .Bytes(new byte[bytes])
+            .Number(0)
+            .Written.ToArray();
 
     /// <summary>The state of a client whose first clocks are all deleted, and collected by Yjs.</summary>
-    public static byte[] Collected(long client, long length) => new WireWriter()
-        .Number(1).Number(1).Number(client).Number(0).Number(0).Number(length)
-        .Number(1).Number(client).Number(1).Number(0).Number(length).Written.ToArray();
+    public static byte[] Collected(long client, long length) =>
+        new WireWriter()
+            .Number(1)
+            .Number(1)
+            .Number(client)
+            .Number(0)
+            .Number(0)
+            .Number(length)
+            .Number(1)
+            .Number(client)
+            .Number(1)
+            .Number(0)
+            .Number(length)
+            .Written.ToArray();
 
     public static byte[] Answer(byte[] update) => new WireWriter().Number(0).Number(1).EndWith(update);
 
@@ -68,7 +88,8 @@ internal static class Updates
     public static byte[] Beyond(this UpdateOutline state, ClockSet vector)
     {
         var known = vector.Ranges.ToArray().ToDictionary(range => range.Client, range => range.End);
-        var items = state.Items.Ranges.ToArray()
+        var items = state
+            .Items.Ranges.ToArray()
             .Select(range => range with { Start = Math.Max(range.Start, known.GetValueOrDefault(range.Client)) })
             .Where(range => range.Start < range.End);
         return Of(items, state.Removals.Ranges.ToArray());

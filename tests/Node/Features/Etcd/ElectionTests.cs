@@ -52,7 +52,11 @@ public sealed class ElectionTests : IAsyncLifetime
         }
 
         await KeysAsync("jobs/ff");
-        await Eventually.HoldsAsync("one lease is left", _limit, async () => (await CallAsync("lease/leases", new { })).GetProperty("leases").GetArrayLength() == 1);
+        await Eventually.HoldsAsync(
+            "one lease is left",
+            _limit,
+            async () => (await CallAsync("lease/leases", new { })).GetProperty("leases").GetArrayLength() == 1
+        );
     }
 
     [Fact]
@@ -72,24 +76,57 @@ public sealed class ElectionTests : IAsyncLifetime
     [Fact]
     public async Task An_election_is_won_in_turn_and_observed()
     {
-        Assert.Contains("election: no leader", await (await _node.Http.PostAsJsonAsync("/v3/election/leader", new { name = Of("e") })).Content.ReadAsStringAsync(), StringComparison.Ordinal);
-        using var request = new HttpRequestMessage(HttpMethod.Post, "/v3/election/observe") { Content = JsonContent.Create(new { name = Of("e") }) };
+        Assert.Contains(
+            "election: no leader",
+            await (
+                await _node.Http.PostAsJsonAsync("/v3/election/leader", new { name = Of("e") })
+            ).Content.ReadAsStringAsync(),
+            StringComparison.Ordinal
+        );
+        using var request = new HttpRequestMessage(HttpMethod.Post, "/v3/election/observe")
+        {
+            Content = JsonContent.Create(new { name = Of("e") }),
+        };
         var observing = _node.Http.SendAsync(request, HttpCompletionOption.ResponseHeadersRead);
 
-        var won = (await CallAsync("election/campaign", new { name = Of("e"), lease = await LeaseAsync(1), value = Of("me") })).GetProperty("leader");
+        var won = (
+            await CallAsync(
+                "election/campaign",
+                new
+                {
+                    name = Of("e"),
+                    lease = await LeaseAsync(1),
+                    value = Of("me"),
+                }
+            )
+        ).GetProperty("leader");
         using var observed = await observing.WaitAsync(_limit);
         using var lines = new StreamReader(await observed.Content.ReadAsStreamAsync());
         Assert.Equal("me", await NextAsync(lines));
-        var next = CallAsync("election/campaign", new { name = Of("e"), lease = await LeaseAsync(2), value = Of("other") });
+        var next = CallAsync(
+            "election/campaign",
+            new
+            {
+                name = Of("e"),
+                lease = await LeaseAsync(2),
+                value = Of("other"),
+            }
+        );
         await KeysAsync("e/1", "e/2");
         await CallAsync("election/proclaim", new { leader = won, value = Of("still me") });
         Assert.Equal("still me", await NextAsync(lines));
-        Assert.Equal("still me", TextOf((await CallAsync("election/leader", new { name = Of("e") })).GetProperty("kv"), "value"));
+        Assert.Equal(
+            "still me",
+            TextOf((await CallAsync("election/leader", new { name = Of("e") })).GetProperty("kv"), "value")
+        );
 
         await CallAsync("election/resign", new { leader = won });
         await next.WaitAsync(_limit);
         Assert.Equal("other", await NextAsync(lines));
-        var late = await _node.Http.PostAsJsonAsync("/v3/election/proclaim", new { leader = won, value = Of("too late") });
+        var late = await _node.Http.PostAsJsonAsync(
+            "/v3/election/proclaim",
+            new { leader = won, value = Of("too late") }
+        );
         Assert.Contains("election: not leader", await late.Content.ReadAsStringAsync(), StringComparison.Ordinal);
     }
 
@@ -133,7 +170,8 @@ public sealed class ElectionTests : IAsyncLifetime
 
     private static string Of(string text) => Convert.ToBase64String(Encoding.UTF8.GetBytes(text));
 
-    private static string TextOf(JsonElement json, string member) => Encoding.UTF8.GetString(json.GetProperty(member).GetBytesFromBase64());
+    private static string TextOf(JsonElement json, string member) =>
+        Encoding.UTF8.GetString(json.GetProperty(member).GetBytesFromBase64());
 
     private static async Task<string> NextAsync(StreamReader lines)
     {
@@ -166,7 +204,11 @@ public sealed class ElectionTests : IAsyncLifetime
     }
 
     private Task KeysAsync(params string[] expected) =>
-        Eventually.HoldsAsync(string.Join(" and ", expected), _limit, async () => (await ListAsync()).SequenceEqual(expected));
+        Eventually.HoldsAsync(
+            string.Join(" and ", expected),
+            _limit,
+            async () => (await ListAsync()).SequenceEqual(expected)
+        );
 
     private async Task<string[]> ListAsync() =>
         (await CallAsync("kv/range", new { key = "AA==", range_end = "AA==" })).TryGetProperty("kvs", out var rows)

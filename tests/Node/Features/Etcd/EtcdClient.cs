@@ -13,17 +13,16 @@ namespace RaftCluster.Tests.Node.Features.Etcd;
 internal sealed class EtcdClient(HttpClient http, params (string Name, string Value)[] metadata)
 {
     public EtcdClient(TestNode node, params (string Name, string Value)[] metadata)
-        : this(node.Http2, metadata)
-    {
-    }
+        : this(node.Http2, metadata) { }
 
     /// <summary>Speaks HTTP/2 to a server.</summary>
-    public static HttpClient Connect(Uri server) => new()
-    {
-        BaseAddress = server,
-        DefaultRequestVersion = HttpVersion.Version20,
-        DefaultVersionPolicy = HttpVersionPolicy.RequestVersionExact,
-    };
+    public static HttpClient Connect(Uri server) =>
+        new()
+        {
+            BaseAddress = server,
+            DefaultRequestVersion = HttpVersion.Version20,
+            DefaultVersionPolicy = HttpVersionPolicy.RequestVersionExact,
+        };
 
     /// <summary>Calls a method with one request and one answer.</summary>
     public async Task<T> CallAsync<T>(string method, IMessage request)
@@ -35,7 +34,8 @@ internal sealed class EtcdClient(HttpClient http, params (string Name, string Va
     }
 
     /// <summary>Calls a method that refuses.</summary>
-    public async Task<EtcdStatus> FailAsync(string method, IMessage request) => (await TryAsync<RaftCluster.Node.Features.Etcd.Messages.PutResponse>(method, request)).Status;
+    public async Task<EtcdStatus> FailAsync(string method, IMessage request) =>
+        (await TryAsync<RaftCluster.Node.Features.Etcd.Messages.PutResponse>(method, request)).Status;
 
     /// <summary>Sends a body as it is.</summary>
     public async Task<(byte[] Message, EtcdStatus Status)> SendAsync(string method, byte[] body)
@@ -97,7 +97,8 @@ internal sealed class EtcdClient(HttpClient http, params (string Name, string Va
 }
 
 /// <summary>A stream of both directions.</summary>
-internal sealed class EtcdTestStream(StreamContentOfMessages content, Stream output, Task<HttpResponseMessage> answer) : IAsyncDisposable
+internal sealed class EtcdTestStream(StreamContentOfMessages content, Stream output, Task<HttpResponseMessage> answer)
+    : IAsyncDisposable
 {
     private Stream? _input;
 

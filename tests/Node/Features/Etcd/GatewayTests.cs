@@ -70,7 +70,12 @@ public sealed class GatewayTests
         await Assert.ThrowsAsync<WebSocketException>(() => ConnectAsync(node, "watch", Admin, "https://other.example"));
     }
 
-    private static async Task<WebSocket> ConnectAsync(GuardedNode node, string path, string token, string? origin = null)
+    private static async Task<WebSocket> ConnectAsync(
+        GuardedNode node,
+        string path,
+        string token,
+        string? origin = null
+    )
     {
         var socket = new ClientWebSocket();
         socket.Options.AddSubProtocol("Bearer");
@@ -96,8 +101,7 @@ public sealed class GatewayTests
         {
             part = await socket.ReceiveAsync(buffer.AsMemory(length), Cancellation);
             length += part.Count;
-        }
-        while (!part.EndOfMessage);
+        } while (!part.EndOfMessage);
 
         return JsonDocument.Parse(buffer.AsMemory(0, length)).RootElement;
     }

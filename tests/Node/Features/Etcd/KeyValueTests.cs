@@ -28,7 +28,10 @@ public sealed class KeyValueTests : IAsyncLifetime
 
         var read = await RangeAsync(new RangeRequest { Key = Text("a") });
         var row = Assert.Single(read.Kvs);
-        Assert.Equal(("two", 1, 2, 2, 0), (row.Value.ToStringUtf8(), row.CreateRevision, row.ModRevision, row.Version, row.Lease));
+        Assert.Equal(
+            ("two", 1, 2, 2, 0),
+            (row.Value.ToStringUtf8(), row.CreateRevision, row.ModRevision, row.Version, row.Lease)
+        );
         Assert.Equal((1, false, 2), (read.Count, read.More, read.Header.Revision));
     }
 
@@ -41,32 +44,104 @@ public sealed class KeyValueTests : IAsyncLifetime
         }
 
         Assert.Equal("a b c d", await KeysAsync(new RangeRequest()));
-        Assert.Equal("d c", await KeysAsync(new RangeRequest { SortOrder = RangeRequest.Types.SortOrder.Descend, Limit = 2 }));
-        Assert.Equal("b d c a", await KeysAsync(new RangeRequest
-        {
-            SortOrder = RangeRequest.Types.SortOrder.Descend,
-            SortTarget = RangeRequest.Types.SortTarget.Mod,
-        }));
+        Assert.Equal(
+            "d c",
+            await KeysAsync(new RangeRequest { SortOrder = RangeRequest.Types.SortOrder.Descend, Limit = 2 })
+        );
+        Assert.Equal(
+            "b d c a",
+            await KeysAsync(
+                new RangeRequest
+                {
+                    SortOrder = RangeRequest.Types.SortOrder.Descend,
+                    SortTarget = RangeRequest.Types.SortTarget.Mod,
+                }
+            )
+        );
         Assert.Equal("d a c b", await KeysAsync(new RangeRequest { SortTarget = RangeRequest.Types.SortTarget.Value }));
-        Assert.Equal("b c", await KeysAsync(new RangeRequest { MinCreateRevision = 1, MaxCreateRevision = 3, MinModRevision = 3 }));
+        Assert.Equal(
+            "b c",
+            await KeysAsync(
+                new RangeRequest
+                {
+                    MinCreateRevision = 1,
+                    MaxCreateRevision = 3,
+                    MinModRevision = 3,
+                }
+            )
+        );
         Assert.Equal("a b c", await KeysAsync(new RangeRequest { Revision = 3 }));
 
-        var page = await RangeAsync(new RangeRequest { Key = Text("a"), RangeEnd = Text("d"), Limit = 1, KeysOnly = true });
+        var page = await RangeAsync(
+            new RangeRequest
+            {
+                Key = Text("a"),
+                RangeEnd = Text("d"),
+                Limit = 1,
+                KeysOnly = true,
+            }
+        );
         Assert.Equal((3, true, 1, true), (page.Count, page.More, page.Kvs.Count, page.Kvs[0].Value.IsEmpty));
-        var counted = await RangeAsync(new RangeRequest { Key = Text("b"), RangeEnd = Zero, CountOnly = true });
+        var counted = await RangeAsync(
+            new RangeRequest
+            {
+                Key = Text("b"),
+                RangeEnd = Zero,
+                CountOnly = true,
+            }
+        );
         Assert.Equal((3, 0), (counted.Count, counted.Kvs.Count));
     }
 
     [Fact]
     public async Task Put_and_delete_return_the_previous_value()
     {
-        Assert.Null((await _client.CallAsync<PutResponse>("KV/Put", new PutRequest { Key = Text("a"), Value = Text("1"), PrevKv = true })).PrevKv);
-        var put = await _client.CallAsync<PutResponse>("KV/Put", new PutRequest { Key = Text("a"), Value = Text("2"), PrevKv = true });
+        Assert.Null(
+            (
+                await _client.CallAsync<PutResponse>(
+                    "KV/Put",
+                    new PutRequest
+                    {
+                        Key = Text("a"),
+                        Value = Text("1"),
+                        PrevKv = true,
+                    }
+                )
+            ).PrevKv
+        );
+        var put = await _client.CallAsync<PutResponse>(
+            "KV/Put",
+            new PutRequest
+            {
+                Key = Text("a"),
+                Value = Text("2"),
+                PrevKv = true,
+            }
+        );
         Assert.Equal("1", put.PrevKv.Value.ToStringUtf8());
         await PutAsync("b", "3");
-        var deleted = await _client.CallAsync<DeleteRangeResponse>("KV/DeleteRange", new DeleteRangeRequest { Key = Text("a"), RangeEnd = Zero, PrevKv = true });
-        Assert.Equal((2, "2 3"), (deleted.Deleted, string.Join(' ', deleted.PrevKvs.Select(row => row.Value.ToStringUtf8()))));
-        Assert.Equal(0, (await _client.CallAsync<DeleteRangeResponse>("KV/DeleteRange", new DeleteRangeRequest { Key = Text("a") })).Deleted);
+        var deleted = await _client.CallAsync<DeleteRangeResponse>(
+            "KV/DeleteRange",
+            new DeleteRangeRequest
+            {
+                Key = Text("a"),
+                RangeEnd = Zero,
+                PrevKv = true,
+            }
+        );
+        Assert.Equal(
+            (2, "2 3"),
+            (deleted.Deleted, string.Join(' ', deleted.PrevKvs.Select(row => row.Value.ToStringUtf8())))
+        );
+        Assert.Equal(
+            0,
+            (
+                await _client.CallAsync<DeleteRangeResponse>(
+                    "KV/DeleteRange",
+                    new DeleteRangeRequest { Key = Text("a") }
+                )
+            ).Deleted
+        );
     }
 
     [Fact]
@@ -88,9 +163,26 @@ public sealed class KeyValueTests : IAsyncLifetime
         {
             Compare =
             {
-                new Compare { Key = Text("a"), Target = Target.Value, Value = Text("1") },
-                new Compare { Key = Text("b"), Target = Target.Create, CreateRevision = 0 },
-                new Compare { Key = Text("a"), RangeEnd = Zero, Target = Target.Mod, ModRevision = 0, Result = Result.Greater },
+                new Compare
+                {
+                    Key = Text("a"),
+                    Target = Target.Value,
+                    Value = Text("1"),
+                },
+                new Compare
+                {
+                    Key = Text("b"),
+                    Target = Target.Create,
+                    CreateRevision = 0,
+                },
+                new Compare
+                {
+                    Key = Text("a"),
+                    RangeEnd = Zero,
+                    Target = Target.Mod,
+                    ModRevision = 0,
+                    Result = Result.Greater,
+                },
             },
             Success =
             {
@@ -100,8 +192,28 @@ public sealed class KeyValueTests : IAsyncLifetime
                     RequestTxn = new TxnRequest
                     {
                         // b is not there yet, as far as comparisons go.
-                        Compare = { new Compare { Key = Text("b"), Target = Target.Version, Version = 0 } },
-                        Success = { Put("c", "3"), new RequestOp { RequestRange = new RangeRequest { Key = Text("a"), RangeEnd = Zero, Limit = 2 } } },
+                        Compare =
+                        {
+                            new Compare
+                            {
+                                Key = Text("b"),
+                                Target = Target.Version,
+                                Version = 0,
+                            },
+                        },
+                        Success =
+                        {
+                            Put("c", "3"),
+                            new RequestOp
+                            {
+                                RequestRange = new RangeRequest
+                                {
+                                    Key = Text("a"),
+                                    RangeEnd = Zero,
+                                    Limit = 2,
+                                },
+                            },
+                        },
                         Failure = { Put("c", "wrong") },
                     },
                 },
@@ -111,7 +223,10 @@ public sealed class KeyValueTests : IAsyncLifetime
         Assert.True(done.Succeeded);
         var inner = done.Responses[1].ResponseTxn;
         Assert.True(inner.Succeeded);
-        Assert.Equal((3, true, 2), (inner.Responses[1].ResponseRange.Count, inner.Responses[1].ResponseRange.More, done.Header.Revision));
+        Assert.Equal(
+            (3, true, 2),
+            (inner.Responses[1].ResponseRange.Count, inner.Responses[1].ResponseRange.More, done.Header.Revision)
+        );
         Assert.False((await TransactAsync(request)).Succeeded);
         Assert.Equal("a b c", await KeysAsync(new RangeRequest()));
     }
@@ -119,20 +234,39 @@ public sealed class KeyValueTests : IAsyncLifetime
     [Fact]
     public async Task A_value_of_a_key_that_is_not_there_is_not_another_value()
     {
-        var compare = new Compare { Key = Text("a"), Target = Target.Value, Value = Text("1"), Result = Result.NotEqual };
+        var compare = new Compare
+        {
+            Key = Text("a"),
+            Target = Target.Value,
+            Value = Text("1"),
+            Result = Result.NotEqual,
+        };
         // Read from a view, and decided by the log: both say the same.
         Assert.False((await TransactAsync(new TxnRequest { Compare = { compare } })).Succeeded);
-        Assert.False((await TransactAsync(new TxnRequest { Compare = { compare }, Success = { Put("b", "1") } })).Succeeded);
+        Assert.False(
+            (await TransactAsync(new TxnRequest { Compare = { compare }, Success = { Put("b", "1") } })).Succeeded
+        );
     }
 
     [Fact]
     public async Task A_comparison_of_a_range_that_ends_before_it_begins_finds_no_row()
     {
         await PutAsync("b", "1");
-        var compare = new Compare { Key = Text("b"), RangeEnd = Text("a"), Target = Target.Version, Version = 0, Result = Result.Greater };
-        Assert.False((await TransactAsync(new TxnRequest { Compare = { compare }, Success = { Put("c", "1") } })).Succeeded);
+        var compare = new Compare
+        {
+            Key = Text("b"),
+            RangeEnd = Text("a"),
+            Target = Target.Version,
+            Version = 0,
+            Result = Result.Greater,
+        };
+        Assert.False(
+            (await TransactAsync(new TxnRequest { Compare = { compare }, Success = { Put("c", "1") } })).Succeeded
+        );
         compare.Result = Result.Equal;
-        Assert.True((await TransactAsync(new TxnRequest { Compare = { compare }, Success = { Put("c", "1") } })).Succeeded);
+        Assert.True(
+            (await TransactAsync(new TxnRequest { Compare = { compare }, Success = { Put("c", "1") } })).Succeeded
+        );
     }
 
     [Fact]
@@ -155,11 +289,25 @@ public sealed class KeyValueTests : IAsyncLifetime
     {
         Assert.Equal(EtcdStatus.EmptyKey, await _client.FailAsync("KV/Range", new RangeRequest()));
         Assert.Equal(EtcdStatus.EmptyKey, await _client.FailAsync("KV/Put", new PutRequest()));
-        Assert.Equal(EtcdStatus.FutureRevision, await _client.FailAsync("KV/Range", new RangeRequest { Key = Text("a"), Revision = 9 }));
-        Assert.Equal(EtcdStatus.DuplicateKey, await _client.FailAsync("KV/Txn", new TxnRequest { Success = { Put("a", "1"), Put("a", "2") } }));
-        Assert.Equal(EtcdStatus.TooManyOperations, await _client.FailAsync(
-            "KV/Txn", new TxnRequest { Success = { Enumerable.Range(0, 129).Select(number => Put($"k{number}", "")) } }));
-        Assert.Equal(EtcdStatus.LeaseNotFound, await _client.FailAsync("KV/Put", new PutRequest { Key = Text("a"), Lease = 77 }));
+        Assert.Equal(
+            EtcdStatus.FutureRevision,
+            await _client.FailAsync("KV/Range", new RangeRequest { Key = Text("a"), Revision = 9 })
+        );
+        Assert.Equal(
+            EtcdStatus.DuplicateKey,
+            await _client.FailAsync("KV/Txn", new TxnRequest { Success = { Put("a", "1"), Put("a", "2") } })
+        );
+        Assert.Equal(
+            EtcdStatus.TooManyOperations,
+            await _client.FailAsync(
+                "KV/Txn",
+                new TxnRequest { Success = { Enumerable.Range(0, 129).Select(number => Put($"k{number}", "")) } }
+            )
+        );
+        Assert.Equal(
+            EtcdStatus.LeaseNotFound,
+            await _client.FailAsync("KV/Put", new PutRequest { Key = Text("a"), Lease = 77 })
+        );
         Assert.Equal(StatusCode.Unimplemented, (await _client.FailAsync("KV/Nothing", new PutRequest())).Code);
     }
 
@@ -172,10 +320,22 @@ public sealed class KeyValueTests : IAsyncLifetime
         }
 
         await _client.CallAsync<CompactionResponse>("KV/Compact", new CompactionRequest { Revision = 3 });
-        Assert.Equal(EtcdStatus.Compacted, await _client.FailAsync("KV/Compact", new CompactionRequest { Revision = 3 }));
-        Assert.Equal(EtcdStatus.Compacted, await _client.FailAsync("KV/Range", new RangeRequest { Key = Text("a"), Revision = 2 }));
-        Assert.Equal("2", (await RangeAsync(new RangeRequest { Key = Text("a"), Revision = 3 })).Kvs[0].Value.ToStringUtf8());
-        Assert.Equal(EtcdStatus.FutureRevision, await _client.FailAsync("KV/Compact", new CompactionRequest { Revision = 99 }));
+        Assert.Equal(
+            EtcdStatus.Compacted,
+            await _client.FailAsync("KV/Compact", new CompactionRequest { Revision = 3 })
+        );
+        Assert.Equal(
+            EtcdStatus.Compacted,
+            await _client.FailAsync("KV/Range", new RangeRequest { Key = Text("a"), Revision = 2 })
+        );
+        Assert.Equal(
+            "2",
+            (await RangeAsync(new RangeRequest { Key = Text("a"), Revision = 3 })).Kvs[0].Value.ToStringUtf8()
+        );
+        Assert.Equal(
+            EtcdStatus.FutureRevision,
+            await _client.FailAsync("KV/Compact", new CompactionRequest { Revision = 99 })
+        );
     }
 
     [Fact]
@@ -187,7 +347,10 @@ public sealed class KeyValueTests : IAsyncLifetime
         Assert.Equal("MQ==", read.Json.GetProperty("kvs")[0].GetProperty("value").GetString());
         Assert.False(read.Json.TryGetProperty("more", out _));
         var wrong = await _node.SendAsync("POST", "/v3/kv/range", "{}");
-        Assert.Equal((400, 3, EtcdStatus.EmptyKey.Text), (wrong.Status, wrong.Json.GetProperty("code").GetInt32(), wrong.Json.GetProperty("error").GetString()));
+        Assert.Equal(
+            (400, 3, EtcdStatus.EmptyKey.Text),
+            (wrong.Status, wrong.Json.GetProperty("code").GetInt32(), wrong.Json.GetProperty("error").GetString())
+        );
         Assert.Equal(400, (await _node.SendAsync("POST", "/v3/kv/range", "{")).Status);
         Assert.Equal(404, (await _node.SendAsync("POST", "/v3/nothing", "{}")).Status);
         Assert.Equal("true", (await _node.GetAsync("/health")).Json.GetProperty("health").GetString());
@@ -216,11 +379,17 @@ public sealed class KeyValueTests : IAsyncLifetime
 
     private static ByteString Text(string text) => ByteString.CopyFromUtf8(text);
 
-    private static RequestOp Put(string key, string value) => new() { RequestPut = new PutRequest { Key = Text(key), Value = Text(value) } };
+    private static RequestOp Put(string key, string value) =>
+        new()
+        {
+            RequestPut = new PutRequest { Key = Text(key), Value = Text(value) },
+        };
 
-    private Task<PutResponse> PutAsync(string key, string value) => _client.CallAsync<PutResponse>("KV/Put", new PutRequest { Key = Text(key), Value = Text(value) });
+    private Task<PutResponse> PutAsync(string key, string value) =>
+        _client.CallAsync<PutResponse>("KV/Put", new PutRequest { Key = Text(key), Value = Text(value) });
 
-    private Task<RangeResponse> RangeAsync(RangeRequest request) => _client.CallAsync<RangeResponse>("KV/Range", request);
+    private Task<RangeResponse> RangeAsync(RangeRequest request) =>
+        _client.CallAsync<RangeResponse>("KV/Range", request);
 
     private Task<TxnResponse> TransactAsync(TxnRequest request) => _client.CallAsync<TxnResponse>("KV/Txn", request);
 

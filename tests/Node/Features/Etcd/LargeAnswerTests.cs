@@ -43,9 +43,13 @@ public sealed class LargeAnswerTests : IAsyncLifetime
         var answer = await _client.CallAsync<TxnResponse>("KV/Txn", Txn(keys, count));
 
         Assert.Equal(
-            [(6, 6L), (0, 6L)], answer.Responses.Select(one => (one.ResponseRange.Kvs.Count, one.ResponseRange.Count)));
+            [(6, 6L), (0, 6L)],
+            answer.Responses.Select(one => (one.ResponseRange.Kvs.Count, one.ResponseRange.Count))
+        );
         Assert.Equal(
-            answer.Responses[0].ResponseRange.Kvs, (await _client.CallAsync<RangeResponse>("KV/Range", keys)).Kvs);
+            answer.Responses[0].ResponseRange.Kvs,
+            (await _client.CallAsync<RangeResponse>("KV/Range", keys)).Kvs
+        );
     }
 
     [Fact]
@@ -109,7 +113,9 @@ public sealed class LargeAnswerTests : IAsyncLifetime
         Assert.Equal(EtcdStatus.TooManyRequests, await _client.FailAsync("KV/Txn", Txn(Range("a", "b"))));
         Assert.Equal(EtcdStatus.TooManyRequests, await _client.FailAsync("KV/Txn", Txn(Range("a", "b"), Put("c"))));
         Assert.Equal(
-            EtcdStatus.TooManyRequests, await _client.FailAsync("KV/DeleteRange", Delete("a", "b", before: true)));
+            EtcdStatus.TooManyRequests,
+            await _client.FailAsync("KV/DeleteRange", Delete("a", "b", before: true))
+        );
         Assert.Equal(6, _node.Store.Applied.Revision);
     }
 
@@ -119,8 +125,10 @@ public sealed class LargeAnswerTests : IAsyncLifetime
         var answer = await _client.CallAsync<DeleteRangeResponse>("KV/DeleteRange", Delete("a", "b", before: true));
 
         Assert.Equal((6, 7), (answer.Deleted, answer.Header.Revision));
-        Assert.Equal(Enumerable.Range(1, 6).Select(at => ((long)at, MiB)),
-            answer.PrevKvs.Select(row => (row.ModRevision, row.Value.Length)));
+        Assert.Equal(
+            Enumerable.Range(1, 6).Select(at => ((long)at, MiB)),
+            answer.PrevKvs.Select(row => (row.ModRevision, row.Value.Length))
+        );
     }
 
     [Fact]
@@ -129,13 +137,17 @@ public sealed class LargeAnswerTests : IAsyncLifetime
         var overwrite = new PutRequest(Put("a0")) { PrevKv = true };
 
         var answer = await _client.CallAsync<TxnResponse>(
-            "KV/Txn", Txn(Range("a", "b"), overwrite, Txn(Delete("a1", before: true)), Range("a", "b")));
+            "KV/Txn",
+            Txn(Range("a", "b"), overwrite, Txn(Delete("a1", before: true)), Range("a", "b"))
+        );
 
         var (first, last) = (answer.Responses[0].ResponseRange, answer.Responses[3].ResponseRange);
         Assert.Equal((6, 6, MiB), (first.Header.Revision, first.Count, first.Kvs[0].Value.Length));
         Assert.Equal(MiB, answer.Responses[1].ResponsePut.PrevKv.Value.Length);
         Assert.Equal(
-            2, Assert.Single(answer.Responses[2].ResponseTxn.Responses[0].ResponseDeleteRange.PrevKvs).ModRevision);
+            2,
+            Assert.Single(answer.Responses[2].ResponseTxn.Responses[0].ResponseDeleteRange.PrevKvs).ModRevision
+        );
         Assert.Equal((7, 5, 1), (last.Header.Revision, last.Count, last.Kvs[0].Value.Length));
     }
 
@@ -154,7 +166,14 @@ public sealed class LargeAnswerTests : IAsyncLifetime
     {
         using var others = Pool.Leave(4 * MiB);
         await using var watch = await _client.WatchAsync(
-            new WatchCreateRequest { Key = Text("a"), RangeEnd = Text("b"), PrevKv = true, Fragment = true });
+            new WatchCreateRequest
+            {
+                Key = Text("a"),
+                RangeEnd = Text("b"),
+                PrevKv = true,
+                Fragment = true,
+            }
+        );
         await _client.CallAsync<DeleteRangeResponse>("KV/DeleteRange", Delete("a", "b"));
 
         for (var at = 0; at < 6; at++)
@@ -169,7 +188,13 @@ public sealed class LargeAnswerTests : IAsyncLifetime
     {
         using var others = Pool.Leave(4 * MiB);
         await using var watch = await _client.WatchAsync(
-            new WatchCreateRequest { Key = Text("a"), RangeEnd = Text("b"), PrevKv = true });
+            new WatchCreateRequest
+            {
+                Key = Text("a"),
+                RangeEnd = Text("b"),
+                PrevKv = true,
+            }
+        );
         await watch.SendAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Text("c") } });
         var other = (await watch.ReadAsync<WatchResponse>()).WatchId;
         await _client.CallAsync<DeleteRangeResponse>("KV/DeleteRange", Delete("a", "b"));

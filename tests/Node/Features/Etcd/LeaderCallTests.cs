@@ -37,7 +37,9 @@ public sealed class LeaderCallTests : IAsyncLifetime
         Assert.Equal((5, 7), (removed.Deleted, removed.Header.Revision));
         Assert.True(read.Responses[0].ResponseRange.Kvs.Equals(removed.PrevKvs));
         Assert.Equal(
-            EtcdStatus.LeaseNotFound, await client.FailAsync("KV/Put", new PutRequest(Put("a")) { Lease = 99 }));
+            EtcdStatus.LeaseNotFound,
+            await client.FailAsync("KV/Put", new PutRequest(Put("a")) { Lease = 99 })
+        );
     }
 
     [Fact]
@@ -48,12 +50,16 @@ public sealed class LeaderCallTests : IAsyncLifetime
         await _leader.StopAsync();
 
         var kept = client.CallAsync<LeaseKeepAliveResponse>(
-            "Lease/LeaseKeepAlive", new LeaseKeepAliveRequest { ID = lease.ID });
+            "Lease/LeaseKeepAlive",
+            new LeaseKeepAliveRequest { ID = lease.ID }
+        );
         var left = client.CallAsync<LeaseTimeToLiveResponse>(
-            "Lease/LeaseTimeToLive", new LeaseTimeToLiveRequest { ID = lease.ID });
-        await Assert.ThrowsAsync<TimeoutException>(
-            () => Task.WhenAny(kept, left).WaitAsync(
-                TimeSpan.FromMilliseconds(300), TestContext.Current.CancellationToken));
+            "Lease/LeaseTimeToLive",
+            new LeaseTimeToLiveRequest { ID = lease.ID }
+        );
+        await Assert.ThrowsAsync<TimeoutException>(() =>
+            Task.WhenAny(kept, left).WaitAsync(TimeSpan.FromMilliseconds(300), TestContext.Current.CancellationToken)
+        );
         _leader.Consensus.IsCutOff = true;
         _follower.Consensus.Lead();
 
@@ -67,8 +73,11 @@ public sealed class LeaderCallTests : IAsyncLifetime
         _follower.Consensus.LoseLeader();
         await Eventually.HoldsAsync(
             "the node was without a leader for longer than an election",
-            () => (_follower.Services.Freshness.Staleness ?? DateTimeOffset.UtcNow - _follower.Diagnosis.StartedAt)
-                .TotalSeconds > 3);
+            () =>
+                (
+                    _follower.Services.Freshness.Staleness ?? DateTimeOffset.UtcNow - _follower.Diagnosis.StartedAt
+                ).TotalSeconds > 3
+        );
 
         // A call that waited would end at its deadline, with another status.
         var client = new EtcdClient(_follower, ("hasleader", "true"), ("grpc-timeout", "2S"));

@@ -29,14 +29,34 @@ public sealed class LeaseTests
             Assert.Equal((999, 0), await ReadAsync(stream));
         }
 
-        var left = await client.CallAsync<LeaseTimeToLiveResponse>("Lease/LeaseTimeToLive", new LeaseTimeToLiveRequest { ID = lease.ID, Keys = true });
+        var left = await client.CallAsync<LeaseTimeToLiveResponse>(
+            "Lease/LeaseTimeToLive",
+            new LeaseTimeToLiveRequest { ID = lease.ID, Keys = true }
+        );
         Assert.Equal((60, "a"), (left.GrantedTTL, Assert.Single(left.Keys).ToStringUtf8()));
-        Assert.Equal(lease.ID, Assert.Single((await client.CallAsync<LeaseLeasesResponse>("Lease/LeaseLeases", new LeaseLeasesRequest())).Leases).ID);
+        Assert.Equal(
+            lease.ID,
+            Assert
+                .Single(
+                    (await client.CallAsync<LeaseLeasesResponse>("Lease/LeaseLeases", new LeaseLeasesRequest())).Leases
+                )
+                .ID
+        );
         await client.CallAsync<LeaseRevokeResponse>("Lease/LeaseRevoke", new LeaseRevokeRequest { ID = lease.ID });
         Assert.Empty((await client.CallAsync<RangeResponse>("KV/Range", new RangeRequest { Key = key })).Kvs);
-        Assert.Equal(EtcdStatus.LeaseNotFound, await client.FailAsync("Lease/LeaseRevoke", new LeaseRevokeRequest { ID = lease.ID }));
-        Assert.Equal(-1, (await client.CallAsync<LeaseTimeToLiveResponse>(
-            "Lease/LeaseTimeToLive", new LeaseTimeToLiveRequest { ID = lease.ID })).TTL);
+        Assert.Equal(
+            EtcdStatus.LeaseNotFound,
+            await client.FailAsync("Lease/LeaseRevoke", new LeaseRevokeRequest { ID = lease.ID })
+        );
+        Assert.Equal(
+            -1,
+            (
+                await client.CallAsync<LeaseTimeToLiveResponse>(
+                    "Lease/LeaseTimeToLive",
+                    new LeaseTimeToLiveRequest { ID = lease.ID }
+                )
+            ).TTL
+        );
     }
 
     [Fact]
@@ -60,7 +80,9 @@ public sealed class LeaseTests
         var (id, other) = (await GrantAsync(new EtcdClient(old), id: 0), await GrantAsync(new EtcdClient(next), id: 0));
 
         var left = await new EtcdClient(next).CallAsync<LeaseTimeToLiveResponse>(
-            "Lease/LeaseTimeToLive", new LeaseTimeToLiveRequest { ID = id });
+            "Lease/LeaseTimeToLive",
+            new LeaseTimeToLiveRequest { ID = id }
+        );
 
         Assert.Equal(-1, left.TTL);
         Assert.All(new[] { id, other }, each => Assert.InRange(each, 1, (1L << 53) - 1));
@@ -81,14 +103,30 @@ public sealed class LeaseTests
         var all = chosen.ToList();
         while (all.Count < 10)
         {
-            var granted = await node.SendAsync("POST", "/v1/leases", """{"ttl":"60s"}""", "Content-Type: application/json");
+            var granted = await node.SendAsync(
+                "POST",
+                "/v1/leases",
+                """{"ttl":"60s"}""",
+                "Content-Type: application/json"
+            );
             all.Add(granted.Json.GetProperty("id").GetInt64());
         }
 
-        Assert.Equal(all, (await client.CallAsync<LeaseLeasesResponse>("Lease/LeaseLeases", new LeaseLeasesRequest())).Leases.Select(lease => lease.ID));
+        Assert.Equal(
+            all,
+            (await client.CallAsync<LeaseLeasesResponse>("Lease/LeaseLeases", new LeaseLeasesRequest())).Leases.Select(
+                lease => lease.ID
+            )
+        );
         Assert.Equal(10, all.Distinct().Count());
-        Assert.Equal(EtcdStatus.LeaseExists, await client.FailAsync("Lease/LeaseGrant", new LeaseGrantRequest { ID = 7, TTL = 60 }));
-        Assert.Equal(StatusCode.InvalidArgument, (await client.FailAsync("Lease/LeaseGrant", new LeaseGrantRequest { ID = -7, TTL = 60 })).Code);
+        Assert.Equal(
+            EtcdStatus.LeaseExists,
+            await client.FailAsync("Lease/LeaseGrant", new LeaseGrantRequest { ID = 7, TTL = 60 })
+        );
+        Assert.Equal(
+            StatusCode.InvalidArgument,
+            (await client.FailAsync("Lease/LeaseGrant", new LeaseGrantRequest { ID = -7, TTL = 60 })).Code
+        );
 
         // A row with a time to live has a lease of its own, whatever its revision is.
         var next = node.Store.Applied.Revision + 2;
@@ -96,7 +134,14 @@ public sealed class LeaseTests
         using var put = await node.Http.PutAsync("/v1/kv/own?ttl=60s", new StringContent("v"));
         Assert.Equal(next, node.Store.Applied.Revision);
         await client.CallAsync<LeaseRevokeResponse>("Lease/LeaseRevoke", new LeaseRevokeRequest { ID = next });
-        Assert.Single((await client.CallAsync<RangeResponse>("KV/Range", new RangeRequest { Key = ByteString.CopyFromUtf8("own") })).Kvs);
+        Assert.Single(
+            (
+                await client.CallAsync<RangeResponse>(
+                    "KV/Range",
+                    new RangeRequest { Key = ByteString.CopyFromUtf8("own") }
+                )
+            ).Kvs
+        );
         Assert.Equal(next, await GrantAsync(client, next));
     }
 
@@ -105,10 +150,19 @@ public sealed class LeaseTests
     {
         await using var node = await TestNode.LeaderAsync();
         var client = new EtcdClient(node);
-        var lease = await client.CallAsync<LeaseGrantResponse>("Lease/LeaseGrant", new LeaseGrantRequest { TTL = EtcdLimits.MaxLease });
-        var left = await client.CallAsync<LeaseTimeToLiveResponse>("Lease/LeaseTimeToLive", new LeaseTimeToLiveRequest { ID = lease.ID });
+        var lease = await client.CallAsync<LeaseGrantResponse>(
+            "Lease/LeaseGrant",
+            new LeaseGrantRequest { TTL = EtcdLimits.MaxLease }
+        );
+        var left = await client.CallAsync<LeaseTimeToLiveResponse>(
+            "Lease/LeaseTimeToLive",
+            new LeaseTimeToLiveRequest { ID = lease.ID }
+        );
         Assert.Equal((EtcdLimits.MaxLease, EtcdLimits.MaxLease), (lease.TTL, left.GrantedTTL));
-        Assert.Equal(EtcdStatus.TooLongLease, await client.FailAsync("Lease/LeaseGrant", new LeaseGrantRequest { TTL = EtcdLimits.MaxLease + 1 }));
+        Assert.Equal(
+            EtcdStatus.TooLongLease,
+            await client.FailAsync("Lease/LeaseGrant", new LeaseGrantRequest { TTL = EtcdLimits.MaxLease + 1 })
+        );
     }
 
     [Fact]
@@ -116,16 +170,21 @@ public sealed class LeaseTests
     {
         await using var node = await TestNode.LeaderAsync();
         var client = new EtcdClient(node);
-        node.Consensus.Answer =
-            transaction => EntryCodec.FormatOf(transaction.Span) > 3 ? new Proposal.TooNew(4, 3) : null;
+        node.Consensus.Answer = transaction =>
+            EntryCodec.FormatOf(transaction.Span) > 3 ? new Proposal.TooNew(4, 3) : null;
 
         var refusal = await client.FailAsync("Lease/LeaseGrant", new LeaseGrantRequest { ID = 5, TTL = 60 });
-        Assert.Equal((StatusCode.Unimplemented, true), (refusal.Code, refusal.Text.Contains("when all members run this version", StringComparison.Ordinal)));
+        Assert.Equal(
+            (StatusCode.Unimplemented, true),
+            (refusal.Code, refusal.Text.Contains("when all members run this version", StringComparison.Ordinal))
+        );
         Assert.InRange(await GrantAsync(client, id: 0), 1, 4);
     }
 
     private static async Task<long> GrantAsync(EtcdClient client, long id) =>
-        (await client.CallAsync<LeaseGrantResponse>("Lease/LeaseGrant", new LeaseGrantRequest { ID = id, TTL = 60 })).ID;
+        (
+            await client.CallAsync<LeaseGrantResponse>("Lease/LeaseGrant", new LeaseGrantRequest { ID = id, TTL = 60 })
+        ).ID;
 
     private static async Task<(long Id, long Ttl)> ReadAsync(EtcdTestStream stream)
     {

@@ -18,16 +18,36 @@ internal sealed class RealEtcd : IAsyncDisposable
         var peers = $"http://127.0.0.1:{peer}";
         string[] words =
         [
-            "--name", "default", "--data-dir", data ?? _own.Path, "--log-level", "error",
-            "--listen-client-urls", Url, "--advertise-client-urls", Url,
-            "--listen-peer-urls", peers, "--initial-advertise-peer-urls", peers, "--initial-cluster", $"default={peers}",
+            "--name",
+            "default",
+            "--data-dir",
+            data ?? _own.Path,
+            "--log-level",
+            "error",
+            "--listen-client-urls",
+            Url,
+            "--advertise-client-urls",
+            Url,
+            "--listen-peer-urls",
+            peers,
+            "--initial-advertise-peer-urls",
+            peers,
+            "--initial-cluster",
+            $"default={peers}",
         ];
-        _process = Process.Start(new ProcessStartInfo(Path.Combine(programs, "etcd"), [.. words, .. options]) { RedirectStandardError = true })!;
+        _process = Process.Start(
+            new ProcessStartInfo(Path.Combine(programs, "etcd"), [.. words, .. options])
+            {
+                RedirectStandardError = true,
+            }
+        )!;
         _said = _process.StandardError.ReadToEndAsync();
         Http = EtcdClient.Connect(new Uri(Url));
     }
 
-    /// <summary>Where the programs of each version are: Debian's own, and those of a later Debian beside them.</summary>
+    /// <summary>
+    /// Where the programs of each version are: Debian's own, and those of a later Debian beside them.
+    /// </summary>
     public static TheoryData<string> Versions { get; } = new("/usr/bin", "/opt/etcd35/usr/bin");
 
     /// <summary>Where the programs of the newest version that is installed are.</summary>
@@ -49,30 +69,42 @@ internal sealed class RealEtcd : IAsyncDisposable
         var ports = FreePorts.Find(2);
         var server = new RealEtcd(programs, data, ports[0], ports[1], options);
         using var http = new HttpClient();
-        await Eventually.HoldsAsync("etcd leads", _bound, async () =>
-        {
-            try
+        await Eventually.HoldsAsync(
+            "etcd leads",
+            _bound,
+            async () =>
             {
-                using var answer = await http.GetAsync($"{server.Url}/health");
-                return answer.IsSuccessStatusCode;
-            }
-            catch (HttpRequestException) when (!server._process.HasExited)
-            {
-                return false;
-            }
-        }, () => server._process.HasExited ? server._said.Result : "it does not");
+                try
+                {
+                    using var answer = await http.GetAsync($"{server.Url}/health");
+                    return answer.IsSuccessStatusCode;
+                }
+                catch (HttpRequestException) when (!server._process.HasExited)
+                {
+                    return false;
+                }
+            },
+            () => server._process.HasExited ? server._said.Result : "it does not"
+        );
         return server;
     }
 
     /// <summary>Skips the test where a version is not installed.</summary>
     public static void Need(string programs) =>
-        Assert.SkipUnless(File.Exists(Path.Combine(programs, "etcd")) && File.Exists(Path.Combine(programs, "etcdctl")), $"needs etcd and etcdctl in {programs}");
+        Assert.SkipUnless(
+            File.Exists(Path.Combine(programs, "etcd")) && File.Exists(Path.Combine(programs, "etcdctl")),
+            $"needs etcd and etcdctl in {programs}"
+        );
 
     /// <summary>Runs one of its tools to the end, which must be a good one.</summary>
     /// <returns>What it printed.</returns>
     public static async Task<string> RunAsync(string programs, string tool, params string[] words)
     {
-        var start = new ProcessStartInfo(Path.Combine(programs, tool), words) { RedirectStandardOutput = true, RedirectStandardError = true };
+        var start = new ProcessStartInfo(Path.Combine(programs, tool), words)
+        {
+            RedirectStandardOutput = true,
+            RedirectStandardError = true,
+        };
         start.Environment["ETCDCTL_API"] = "3";
         using var process = Process.Start(start)!;
         var (output, error) = (process.StandardOutput.ReadToEndAsync(), process.StandardError.ReadToEndAsync());

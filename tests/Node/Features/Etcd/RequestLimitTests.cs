@@ -42,7 +42,10 @@ public sealed class RequestLimitTests
         Assert.Equal(
             EtcdStatus.RequestTooLarge,
             await client.FailAsync(
-                "KV/Txn", new TxnRequest(Txn(Put("a"))) { Compare = { new Compare { Key = Text(key) } } }));
+                "KV/Txn",
+                new TxnRequest(Txn(Put("a"))) { Compare = { new Compare { Key = Text(key) } } }
+            )
+        );
     }
 
     [Fact]
@@ -66,12 +69,18 @@ public sealed class RequestLimitTests
         var client = new EtcdClient(node, ("grpc-encoding", "gzip"));
 
         Assert.Equal(
-            EtcdStatus.Ok, (await client.SendAsync("KV/Put", Compressed(Put("a", 5000).ToByteArray()))).Status);
+            EtcdStatus.Ok,
+            (await client.SendAsync("KV/Put", Compressed(Put("a", 5000).ToByteArray()))).Status
+        );
         Assert.Equal(5000, (await client.CallAsync<RangeResponse>("KV/Range", Range("a"))).Kvs[0].Value.Length);
-        Assert.Equal(StatusCode.ResourceExhausted,
-            (await client.SendAsync("KV/Put", Compressed(new byte[3 << 20]))).Status.Code);
-        Assert.Equal(StatusCode.ResourceExhausted,
-            (await client.SendAsync("Auth/Authenticate", Compressed(new byte[100_000]))).Status.Code);
+        Assert.Equal(
+            StatusCode.ResourceExhausted,
+            (await client.SendAsync("KV/Put", Compressed(new byte[3 << 20]))).Status.Code
+        );
+        Assert.Equal(
+            StatusCode.ResourceExhausted,
+            (await client.SendAsync("Auth/Authenticate", Compressed(new byte[100_000]))).Status.Code
+        );
         Assert.Equal(StatusCode.Internal, (await client.SendAsync("KV/Put", [1, 0, 0, 0, 3, 1, 2, 3])).Status.Code);
     }
 
@@ -81,7 +90,10 @@ public sealed class RequestLimitTests
         await using var node = await TestNode.LeaderAsync();
 
         var put = await node.SendAsync(
-            "POST", "/v3/kv/txn", """{"success":[{"requestPut":{"key":"-_8=","value":"YQ"}}]}""");
+            "POST",
+            "/v3/kv/txn",
+            """{"success":[{"requestPut":{"key":"-_8=","value":"YQ"}}]}"""
+        );
         var read = await node.SendAsync("POST", "/v3/kv/range", """{"key":"+/8","sort_order":"ASCEND"}""");
 
         Assert.Equal(200, put.Status);

@@ -14,21 +14,29 @@ internal static class Requests
     public static RangeRequest Range(string key, string end = "") => new() { Key = Text(key), RangeEnd = Text(end) };
 
     public static DeleteRangeRequest Delete(string key, string end = "", bool before = false) =>
-        new() { Key = Text(key), RangeEnd = Text(end), PrevKv = before };
-
-    public static TxnRequest Txn(params IEnumerable<IMessage> operations) => new()
-    {
-        Success =
+        new()
         {
-            operations.Select(operation => operation switch
+            Key = Text(key),
+            RangeEnd = Text(end),
+            PrevKv = before,
+        };
+
+    public static TxnRequest Txn(params IEnumerable<IMessage> operations) =>
+        new()
+        {
+            Success =
             {
-                PutRequest put => new RequestOp { RequestPut = put },
-                RangeRequest range => new RequestOp { RequestRange = range },
-                DeleteRangeRequest delete => new RequestOp { RequestDeleteRange = delete },
-                _ => new RequestOp { RequestTxn = (TxnRequest)operation },
-            }),
-        },
-    };
+                operations.Select(operation =>
+                    operation switch
+                    {
+                        PutRequest put => new RequestOp { RequestPut = put },
+                        RangeRequest range => new RequestOp { RequestRange = range },
+                        DeleteRangeRequest delete => new RequestOp { RequestDeleteRange = delete },
+                        _ => new RequestOp { RequestTxn = (TxnRequest)operation },
+                    }
+                ),
+            },
+        };
 
     /// <summary>Puts the keys a0, a1 and so on.</summary>
     public static async Task FillAsync(this EtcdClient client, int count, int length)

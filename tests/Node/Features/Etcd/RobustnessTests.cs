@@ -29,9 +29,11 @@ public sealed class RobustnessTests : IAsyncLifetime
     public async Task A_watch_at_the_compacted_revision_gets_the_delete_of_that_revision()
     {
         _ = await PutAsync("a");
-        var deleted =
-            (await _client.CallAsync<DeleteRangeResponse>("KV/DeleteRange", new DeleteRangeRequest { Key = Text("a") }))
-                .Header.Revision;
+        var deleted = (
+            await _client.CallAsync<DeleteRangeResponse>("KV/DeleteRange", new DeleteRangeRequest { Key = Text("a") })
+        )
+            .Header
+            .Revision;
         await CompactAsync(deleted);
         var again = await PutAsync("a");
 
@@ -46,11 +48,14 @@ public sealed class RobustnessTests : IAsyncLifetime
         await WatchAsync(first);
         var both = new TxnRequest { Success = { Put("a"), Put("b") } };
         var answers = await Task.WhenAll(
-            Enumerable.Range(0, 20).Select(_ => _client.CallAsync<TxnResponse>("KV/Txn", both)));
+            Enumerable.Range(0, 20).Select(_ => _client.CallAsync<TxnResponse>("KV/Txn", both))
+        );
 
         var revisions = answers.Select(answer => answer.Header.Revision).Order().ToList();
-        Assert.Equal(revisions.SelectMany(revision => new[] { $"Put a {revision}", $"Put b {revision}" }),
-            await EventsAsync(revisions[^1]));
+        Assert.Equal(
+            revisions.SelectMany(revision => new[] { $"Put a {revision}", $"Put b {revision}" }),
+            await EventsAsync(revisions[^1])
+        );
     }
 
     [Fact]
@@ -70,9 +75,14 @@ public sealed class RobustnessTests : IAsyncLifetime
         var newest = await PutAsync("a");
         await CompactAsync(newest);
 
-        var read = new RequestOp { RequestRange = new RangeRequest { Key = Text("a"), Revision = old } };
+        var read = new RequestOp
+        {
+            RequestRange = new RangeRequest { Key = Text("a"), Revision = old },
+        };
         Assert.Equal(
-            EtcdStatus.Compacted, await _client.FailAsync("KV/Txn", new TxnRequest { Success = { Put("b"), read } }));
+            EtcdStatus.Compacted,
+            await _client.FailAsync("KV/Txn", new TxnRequest { Success = { Put("b"), read } })
+        );
         await WatchAsync(newest + 1);
         var next = await PutAsync("c");
         Assert.Equal([$"Put c {newest + 1}"], await EventsAsync(next));
@@ -103,9 +113,14 @@ public sealed class RobustnessTests : IAsyncLifetime
     private static RequestOp Put(string key) => new() { RequestPut = new PutRequest { Key = Text(key) } };
 
     private async Task<long> PutAsync(string key, int length = 1) =>
-        (await _client.CallAsync<PutResponse>(
-            "KV/Put", new PutRequest { Key = Text(key), Value = ByteString.CopyFrom(new byte[length]) }))
-            .Header.Revision;
+        (
+            await _client.CallAsync<PutResponse>(
+                "KV/Put",
+                new PutRequest { Key = Text(key), Value = ByteString.CopyFrom(new byte[length]) }
+            )
+        )
+            .Header
+            .Revision;
 
     private async Task CompactAsync(long revision)
     {
@@ -115,10 +130,17 @@ public sealed class RobustnessTests : IAsyncLifetime
 
     private async Task WatchAsync(long start)
     {
-        await _stream.SendAsync(new WatchRequest
-        {
-            CreateRequest = new WatchCreateRequest { Key = Text("a"), RangeEnd = Text("z"), StartRevision = start },
-        });
+        await _stream.SendAsync(
+            new WatchRequest
+            {
+                CreateRequest = new WatchCreateRequest
+                {
+                    Key = Text("a"),
+                    RangeEnd = Text("z"),
+                    StartRevision = start,
+                },
+            }
+        );
         Assert.True((await _stream.ReadAsync<WatchResponse>()).Created);
     }
 
@@ -132,8 +154,8 @@ public sealed class RobustnessTests : IAsyncLifetime
             Assert.False(answer.Canceled);
             Assert.All(answer.Events, change => Assert.True(change.Kv.ModRevision > reached));
             events.AddRange(
-                answer.Events.Select(
-                    change => $"{change.Type} {change.Kv.Key.ToStringUtf8()} {change.Kv.ModRevision}"));
+                answer.Events.Select(change => $"{change.Type} {change.Kv.Key.ToStringUtf8()} {change.Kv.ModRevision}")
+            );
             reached = answer.Events.Count > 0 ? answer.Events[^1].Kv.ModRevision : answer.Header.Revision;
         }
 

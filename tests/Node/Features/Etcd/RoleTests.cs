@@ -27,13 +27,15 @@ public sealed class RoleTests : IAsyncLifetime
     public async ValueTask InitializeAsync()
     {
         await File.WriteAllTextAsync(_file, Admin);
-        _node = await TestNode.LeaderAsync(options => options with
-        {
-            Security = NodeSecurity.None with
+        _node = await TestNode.LeaderAsync(options =>
+            options with
             {
-                Admins = AdminTokens.Open(_file, TimeProvider.System, NullLogger.Instance),
-            },
-        });
+                Security = NodeSecurity.None with
+                {
+                    Admins = AdminTokens.Open(_file, TimeProvider.System, NullLogger.Instance),
+                },
+            }
+        );
         (_root, _ann) = (new EtcdClient(_node, ("token", Admin)), new EtcdClient(_node, ("token", $"ann.{Secret}")));
         await DoAsync("UserAdd", new AuthUserAddRequest { Name = "ann", Password = Secret });
     }
@@ -76,25 +78,34 @@ public sealed class RoleTests : IAsyncLifetime
         ];
         foreach (var (method, request, isAllowed) in cases)
         {
-            Assert.Equal((request, isAllowed ? EtcdStatus.Ok : EtcdStatus.PermissionDenied),
-                (request, (await _ann.AskAsync(method, request)).Status));
+            Assert.Equal(
+                (request, isAllowed ? EtcdStatus.Ok : EtcdStatus.PermissionDenied),
+                (request, (await _ann.AskAsync(method, request)).Status)
+            );
         }
 
-        foreach (var (verb, target, body, status) in ((string, string, string?, int)[])
-        [
-            ("GET", "/v1/kv/d", null, 404),
-            ("GET", "/v1/kv?prefix=d", null, 200),
-            ("GET", "/v1/kv/w1", null, 403),
-            ("PUT", "/v1/kv/b", "1", 200),
-            ("PUT", "/v1/kv/d", "1", 403),
-            ("POST", "/v1/txn", """{"then":[{"op":"get","key":"d"},{"op":"delete","key":"b"}]}""", 200),
-            ("POST", "/v1/txn", """{"then":[{"op":"delete","key":"d"}]}""", 403),
-            ("POST", "/v1/txn", """{"then":[{"op":"get","key":"w1"}]}""", 403),
-            ("GET", "/v1/tables/$tokens/rows", null, 403),
-        ])
+        foreach (
+            var (verb, target, body, status) in ((string, string, string?, int)[])
+                [
+                    ("GET", "/v1/kv/d", null, 404),
+                    ("GET", "/v1/kv?prefix=d", null, 200),
+                    ("GET", "/v1/kv/w1", null, 403),
+                    ("PUT", "/v1/kv/b", "1", 200),
+                    ("PUT", "/v1/kv/d", "1", 403),
+                    ("POST", "/v1/txn", """{"then":[{"op":"get","key":"d"},{"op":"delete","key":"b"}]}""", 200),
+                    ("POST", "/v1/txn", """{"then":[{"op":"delete","key":"d"}]}""", 403),
+                    ("POST", "/v1/txn", """{"then":[{"op":"get","key":"w1"}]}""", 403),
+                    ("GET", "/v1/tables/$tokens/rows", null, 403),
+                ]
+        )
         {
             var answer = await _node.SendAsync(
-                verb, target, body, Bearer, body is null ? "Accept: */*" : "Content-Type: application/json");
+                verb,
+                target,
+                body,
+                Bearer,
+                body is null ? "Accept: */*" : "Content-Type: application/json"
+            );
             Assert.Equal((target, body, status), (target, body, answer.Status));
         }
     }
@@ -114,8 +125,10 @@ public sealed class RoleTests : IAsyncLifetime
 
         Assert.Equal(EtcdStatus.PermissionDenied, await _ann.FailAsync("KV/Put", Put("a")));
         Assert.True((await watch.ReadAsync<WatchResponse>()).Canceled);
-        Assert.Equal(["monitor"],
-            (await _ann.CallAsync<AuthUserGetResponse>("Auth/UserGet", new AuthUserGetRequest { Name = "ann" })).Roles);
+        Assert.Equal(
+            ["monitor"],
+            (await _ann.CallAsync<AuthUserGetResponse>("Auth/UserGet", new AuthUserGetRequest { Name = "ann" })).Roles
+        );
     }
 
     [Theory]
@@ -130,9 +143,11 @@ public sealed class RoleTests : IAsyncLifetime
         observer.EndSending();
         Assert.Equal(Text("e/1"), (await observer.ReadAsync<LeaderResponse>()).Kv.Key);
 
-        await (deletesUser
-            ? DoAsync("UserDelete", new AuthUserDeleteRequest { Name = "ann" })
-            : DoAsync("RoleDelete", new AuthRoleDeleteRequest { Role = "app" }));
+        await (
+            deletesUser
+                ? DoAsync("UserDelete", new AuthUserDeleteRequest { Name = "ann" })
+                : DoAsync("RoleDelete", new AuthRoleDeleteRequest { Role = "app" })
+        );
         await _root.CallAsync<PutResponse>("KV/Put", Put("e/1"));
 
         await Assert.ThrowsAsync<EndOfStreamException>(observer.ReadAsync<LeaderResponse>);
@@ -150,20 +165,26 @@ public sealed class RoleTests : IAsyncLifetime
         await DoAsync("UserAdd", new AuthUserAddRequest { Name = "bob", Password = "1" });
         await _root.CallAsync<PutResponse>("KV/Put", Put("a"));
 
-        foreach (var (target, body, otherwise) in ((string, string?, int)[])
-        [
-            ("/v1/tables/$tokens/rows", null, 200),
-            ("/v1/tables/$tokens/rows/bob", null, 200),
-            ("/v1/txn", """{"then":[{"op":"get","table":"$tokens","key":"bob"}]}""", 403),
-            ("/v1/changes?table=$tokens&from=1&wait=0s", null, 200),
-            ("/v1/changes?from=1&wait=0s", null, 200),
-            ("/v1/changes?from=0&wait=0s", null, 200),
-            ("/v1/changes?from=1&wait=0s&format=debezium&table=$tokens", null, 200),
-        ])
+        foreach (
+            var (target, body, otherwise) in ((string, string?, int)[])
+                [
+                    ("/v1/tables/$tokens/rows", null, 200),
+                    ("/v1/tables/$tokens/rows/bob", null, 200),
+                    ("/v1/txn", """{"then":[{"op":"get","table":"$tokens","key":"bob"}]}""", 403),
+                    ("/v1/changes?table=$tokens&from=1&wait=0s", null, 200),
+                    ("/v1/changes?from=1&wait=0s", null, 200),
+                    ("/v1/changes?from=0&wait=0s", null, 200),
+                    ("/v1/changes?from=1&wait=0s&format=debezium&table=$tokens", null, 200),
+                ]
+        )
         {
             var answer = await _node.SendAsync(
-                body is null ? "GET" : "POST", target, body, Bearer,
-                body is null ? Json : "Content-Type: application/json");
+                body is null ? "GET" : "POST",
+                target,
+                body,
+                Bearer,
+                body is null ? Json : "Content-Type: application/json"
+            );
             var hasHash = answer.Text.Contains("salt", StringComparison.Ordinal);
             var isFeed = target.StartsWith("/v1/changes", StringComparison.Ordinal);
             Assert.Equal((target, sees ? 200 : otherwise, sees && !isFeed), (target, answer.Status, hasHash));
@@ -184,27 +205,46 @@ public sealed class RoleTests : IAsyncLifetime
         Assert.Equal(EtcdStatus.PermissionDenied, await _ann.FailAsync("KV/Put", Put("b")));
         var token = (await _node.GetAsync("/v1/tokens/ann", $"Authorization: Bearer {Admin}")).Json;
         Assert.Equal(
-            ("monitor", "admin"), (token.GetProperty("role").GetString(), token.GetProperty("roles")[0].GetString()));
+            ("monitor", "admin"),
+            (token.GetProperty("role").GetString(), token.GetProperty("roles")[0].GetString())
+        );
     }
 
     [Fact]
     public async Task Permissions_are_replaced_revoked_and_refused_as_in_etcd()
     {
         await GiveAsync(
-            "app", (Kind.Read, "b", "\0"), (Kind.Read, "a", ""), (Kind.Write, "a", ""), (Kind.Read, "c", "d"));
-        var revoke = new AuthRoleRevokePermissionRequest { Role = "app", Key = Text("c"), RangeEnd = Text("d") };
+            "app",
+            (Kind.Read, "b", "\0"),
+            (Kind.Read, "a", ""),
+            (Kind.Write, "a", ""),
+            (Kind.Read, "c", "d")
+        );
+        var revoke = new AuthRoleRevokePermissionRequest
+        {
+            Role = "app",
+            Key = Text("c"),
+            RangeEnd = Text("d"),
+        };
         await DoAsync("RoleRevokePermission", revoke);
 
         Assert.Equal(
             [Grant("", Kind.Write, "a", "").Perm, Grant("", Kind.Read, "b", "\0").Perm],
-            (await _root.CallAsync<AuthRoleGetResponse>("Auth/RoleGet", new AuthRoleGetRequest { Role = "app" })).Perm);
+            (await _root.CallAsync<AuthRoleGetResponse>("Auth/RoleGet", new AuthRoleGetRequest { Role = "app" })).Perm
+        );
         Assert.Equal(EtcdStatus.PermissionNotGranted, await _root.FailAsync("Auth/RoleRevokePermission", revoke));
-        Assert.Equal(EtcdStatus.InvalidManagement,
-            await _root.FailAsync("Auth/RoleGrantPermission", Grant("app", Kind.Read, "b", "a")));
         Assert.Equal(
-            EtcdStatus.RoleNotFound, await _root.FailAsync("Auth/RoleGrantPermission", Grant("", Kind.Read, "a", "")));
+            EtcdStatus.InvalidManagement,
+            await _root.FailAsync("Auth/RoleGrantPermission", Grant("app", Kind.Read, "b", "a"))
+        );
         Assert.Equal(
-            EtcdStatus.RoleExists, await _root.FailAsync("Auth/RoleAdd", new AuthRoleAddRequest { Name = "app" }));
+            EtcdStatus.RoleNotFound,
+            await _root.FailAsync("Auth/RoleGrantPermission", Grant("", Kind.Read, "a", ""))
+        );
+        Assert.Equal(
+            EtcdStatus.RoleExists,
+            await _root.FailAsync("Auth/RoleAdd", new AuthRoleAddRequest { Name = "app" })
+        );
         Assert.Equal(EtcdStatus.RoleEmpty, await _root.FailAsync("Auth/RoleAdd", new AuthRoleAddRequest()));
     }
 
@@ -224,15 +264,18 @@ public sealed class RoleTests : IAsyncLifetime
     public async Task A_lease_is_for_those_who_may_write_all_its_keys()
     {
         await GiveAsync("app", (Kind.Write, "a", "b"));
-        var lease = (await _ann.CallAsync<LeaseGrantResponse>("Lease/LeaseGrant", new LeaseGrantRequest { TTL = 600 }))
-            .ID;
+        var lease = (
+            await _ann.CallAsync<LeaseGrantResponse>("Lease/LeaseGrant", new LeaseGrantRequest { TTL = 600 })
+        ).ID;
         await _ann.CallAsync<PutResponse>("KV/Put", new PutRequest(Put("a")) { Lease = lease });
         await _ann.CallAsync<LeaseKeepAliveResponse>("Lease/LeaseKeepAlive", new LeaseKeepAliveRequest { ID = lease });
 
         await _root.CallAsync<PutResponse>("KV/Put", new PutRequest(Put("b")) { Lease = lease });
 
-        Assert.Equal(EtcdStatus.PermissionDenied,
-            await _ann.FailAsync("Lease/LeaseRevoke", new LeaseRevokeRequest { ID = lease }));
+        Assert.Equal(
+            EtcdStatus.PermissionDenied,
+            await _ann.FailAsync("Lease/LeaseRevoke", new LeaseRevokeRequest { ID = lease })
+        );
     }
 
     [Theory]
@@ -243,18 +286,27 @@ public sealed class RoleTests : IAsyncLifetime
         await DoAsync("UserChangePassword", new AuthUserChangePasswordRequest { Name = "ann", Password = password });
         var (nobody, look) = (new EtcdClient(_node), new AuthUserGetRequest { Name = "ann" });
 
-        var token =
-            (await nobody.CallAsync<AuthenticateResponse>(
-                "Auth/Authenticate", new AuthenticateRequest { Name = "ann", Password = password })).Token;
+        var token = (
+            await nobody.CallAsync<AuthenticateResponse>(
+                "Auth/Authenticate",
+                new AuthenticateRequest { Name = "ann", Password = password }
+            )
+        ).Token;
 
         await new EtcdClient(_node, ("token", token)).CallAsync<AuthUserGetResponse>("Auth/UserGet", look);
         Assert.Equal(
-            EtcdStatus.InvalidToken, await new EtcdClient(_node, ("token", "ann.123")).FailAsync("Auth/UserGet", look));
-        Assert.Equal(EtcdStatus.AuthenticationFailed,
-            await nobody.FailAsync("Auth/Authenticate", new AuthenticateRequest { Name = "ann", Password = "124" }));
+            EtcdStatus.InvalidToken,
+            await new EtcdClient(_node, ("token", "ann.123")).FailAsync("Auth/UserGet", look)
+        );
+        Assert.Equal(
+            EtcdStatus.AuthenticationFailed,
+            await nobody.FailAsync("Auth/Authenticate", new AuthenticateRequest { Name = "ann", Password = "124" })
+        );
         await DoAsync("UserChangePassword", new AuthUserChangePasswordRequest { Name = "ann", Password = Secret });
         Assert.Equal(
-            EtcdStatus.InvalidToken, await new EtcdClient(_node, ("token", token)).FailAsync("Auth/UserGet", look));
+            EtcdStatus.InvalidToken,
+            await new EtcdClient(_node, ("token", token)).FailAsync("Auth/UserGet", look)
+        );
     }
 
     [Fact]
@@ -283,19 +335,29 @@ public sealed class RoleTests : IAsyncLifetime
         var random = new Random(1);
         for (var sample = 0; sample < 500; sample++)
         {
-            var permissions = Enumerable.Range(0, random.Next(5)).Select(_ =>
-            {
-                var (start, kind) = ((byte)random.Next(1, 7), random.Next(3));
-                return new KeyPermission(
-                    [start], random.Next(5) == 0 ? [] : [(byte)(start + random.Next(1, 3))], kind != 0, kind != 1);
-            }).ToList();
+            var permissions = Enumerable
+                .Range(0, random.Next(5))
+                .Select(_ =>
+                {
+                    var (start, kind) = ((byte)random.Next(1, 7), random.Next(3));
+                    return new KeyPermission(
+                        [start],
+                        random.Next(5) == 0 ? [] : [(byte)(start + random.Next(1, 3))],
+                        kind != 0,
+                        kind != 1
+                    );
+                })
+                .ToList();
             var own = new Caller("ann", (Right)random.Next((int)Right.Monitor, (int)Right.Admin), []);
             own = random.Next(3) > 0 ? own.LimitedTo(own.Right, [new Scope("kv", "\u0003")]) : own;
             var joined = RoleRights.Join(own, permissions);
             var (first, count) = (random.Next(1, 8), random.Next(1, 4));
             var keys = Enumerable.Range(first, count).Select(key => new[] { (byte)key }).ToList();
-            bool May(bool writes) => keys.All(key => own.Require(TouchedKeys.Row("kv", key, writes)) is null
-                || permissions.Any(one => (writes ? one.Writes : one.Reads) && one.Keys.Contains(key)));
+            bool May(bool writes) =>
+                keys.All(key =>
+                    own.Require(TouchedKeys.Row("kv", key, writes)) is null
+                    || permissions.Any(one => (writes ? one.Writes : one.Reads) && one.Keys.Contains(key))
+                );
             var range = TouchedKeys.Rows("kv", new KeyRange(keys[0], new[] { (byte)(first + count) }), writes: true);
 
             Assert.Equal(May(writes: false), joined.Require(range with { Writes = false }) is null);
@@ -305,7 +367,16 @@ public sealed class RoleTests : IAsyncLifetime
     }
 
     private static AuthRoleGrantPermissionRequest Grant(string role, Kind kind, string key, string end) =>
-        new() { Name = role, Perm = new Permission { PermType = kind, Key = Text(key), RangeEnd = Text(end) } };
+        new()
+        {
+            Name = role,
+            Perm = new Permission
+            {
+                PermType = kind,
+                Key = Text(key),
+                RangeEnd = Text(end),
+            },
+        };
 
     private async Task DoAsync(string method, IMessage request) =>
         Assert.Equal(EtcdStatus.Ok, (await _root.AskAsync($"Auth/{method}", request)).Status);

@@ -51,10 +51,14 @@ public sealed class UpkeepTests
         Assert.Equal((503, NoSpace), await HealthAsync(follower));
         Assert.Equal((503, NoSpace), await HealthAsync(leader));
         Assert.Equal([(id, AlarmType.Nospace)], await AlarmsAsync(client, new AlarmRequest()));
-        Assert.Equal($"memberID:{id} alarm:NOSPACE ",
-            Assert.Single((await client.CallAsync<StatusResponse>("Maintenance/Status", new StatusRequest())).Errors));
-        Assert.Equal((200, 200),
-            ((await follower.GetAsync("/health?exclude=NOSPACE")).Status, (await follower.GetAsync("/readyz")).Status));
+        Assert.Equal(
+            $"memberID:{id} alarm:NOSPACE ",
+            Assert.Single((await client.CallAsync<StatusResponse>("Maintenance/Status", new StatusRequest())).Errors)
+        );
+        Assert.Equal(
+            (200, 200),
+            ((await follower.GetAsync("/health?exclude=NOSPACE")).Status, (await follower.GetAsync("/readyz")).Status)
+        );
 
         var disarm = new AlarmRequest
         {
@@ -68,7 +72,9 @@ public sealed class UpkeepTests
         Assert.Equal(EtcdStatus.NoSpace, await client.FailAsync("KV/Put", Put("b")));
         Assert.Equal((503, NoSpace), await HealthAsync(follower));
         _ = await client.CallAsync<DeleteRangeResponse>(
-            "KV/DeleteRange", new DeleteRangeRequest { Key = ByteString.CopyFromUtf8("a") });
+            "KV/DeleteRange",
+            new DeleteRangeRequest { Key = ByteString.CopyFromUtf8("a") }
+        );
         Assert.Empty(await AlarmsAsync(client, new AlarmRequest()));
     }
 
@@ -77,7 +83,10 @@ public sealed class UpkeepTests
     {
         var members = TestNode.Members(2);
         await using var leader = await TestNode.StartAsync(
-            members[0], members, volume: new TestVolume(100L << 30, 1 << 20));
+            members[0],
+            members,
+            volume: new TestVolume(100L << 30, 1 << 20)
+        );
         await using var follower = await TestNode.StartAsync(members[1], members);
         leader.Consensus.Lead();
         follower.Consensus.Follow(leader.Consensus, leader.Self);
@@ -85,8 +94,10 @@ public sealed class UpkeepTests
         Assert.Equal((503, NoSpace), await HealthAsync(follower));
         var disarm = new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Deactivate, Alarm = AlarmType.Nospace };
         Assert.Empty(await AlarmsAsync(new EtcdClient(follower), disarm));
-        Assert.Equal([(EtcdHeaders.IdOf(leader.Self.Id), AlarmType.Nospace)],
-            await AlarmsAsync(new EtcdClient(follower), new AlarmRequest()));
+        Assert.Equal(
+            [(EtcdHeaders.IdOf(leader.Self.Id), AlarmType.Nospace)],
+            await AlarmsAsync(new EtcdClient(follower), new AlarmRequest())
+        );
     }
 
     [Theory]
@@ -94,11 +105,14 @@ public sealed class UpkeepTests
     [InlineData("3.6.5", "3.6.5")]
     public async Task The_version_is_the_newest_whose_behaviour_nodes_have_or_as_set(string? set, string told)
     {
-        await using var node = await TestNode.LeaderAsync(
-            options => set is null ? options : options with { EtcdVersion = new Version(set) });
+        await using var node = await TestNode.LeaderAsync(options =>
+            set is null ? options : options with { EtcdVersion = new Version(set) }
+        );
         Assert.Equal(told, (await node.GetAsync("/version")).Json.GetProperty("etcdserver").GetString());
-        Assert.Equal(told,
-            (await new EtcdClient(node).CallAsync<StatusResponse>("Maintenance/Status", new StatusRequest())).Version);
+        Assert.Equal(
+            told,
+            (await new EtcdClient(node).CallAsync<StatusResponse>("Maintenance/Status", new StatusRequest())).Version
+        );
     }
 
     [Fact]
@@ -132,8 +146,10 @@ public sealed class UpkeepTests
     {
         await using var node = await TestNode.LeaderAsync();
         node.Consensus.AnswerToChange = _ => new MembershipAnswer.Unknown("it must not come so far");
-        Assert.Equal(EtcdStatus.BadMemberUrls,
-            await new EtcdClient(node).FailAsync("Cluster/MemberAdd", new MemberAddRequest { PeerURLs = { url } }));
+        Assert.Equal(
+            EtcdStatus.BadMemberUrls,
+            await new EtcdClient(node).FailAsync("Cluster/MemberAdd", new MemberAddRequest { PeerURLs = { url } })
+        );
     }
 
     private static PutRequest Put(string key) =>
@@ -146,6 +162,9 @@ public sealed class UpkeepTests
     }
 
     private static async Task<List<(ulong, AlarmType)>> AlarmsAsync(EtcdClient client, AlarmRequest request) =>
-        [.. (await client.CallAsync<AlarmResponse>("Maintenance/Alarm", request)).Alarms.Select(
-            alarm => (alarm.MemberID, alarm.Alarm))];
+        [
+            .. (await client.CallAsync<AlarmResponse>("Maintenance/Alarm", request)).Alarms.Select(alarm =>
+                (alarm.MemberID, alarm.Alarm)
+            ),
+        ];
 }

@@ -17,9 +17,11 @@ public sealed class WatchProgressTests
             var client = new EtcdClient(leader);
             await client.CallAsync<PutResponse>("KV/Put", Put("busy"));
             await using var busy = await new EtcdClient(follower).WatchAsync(
-                new WatchCreateRequest { Key = Text("busy"), PrevKv = true });
+                new WatchCreateRequest { Key = Text("busy"), PrevKv = true }
+            );
             await using var idle = await new EtcdClient(follower).WatchAsync(
-                new WatchCreateRequest { Key = Text("idle") });
+                new WatchCreateRequest { Key = Text("idle") }
+            );
             Assert.Equal((1, 1), (await ProgressAsync(busy), await ProgressAsync(idle)));
 
             follower.Consensus.IsCutOff = true;
@@ -41,17 +43,20 @@ public sealed class WatchProgressTests
             follower.Store.SweepHistory(long.MaxValue, TestContext.Current.CancellationToken);
             turns.ForEach(turn => turn.Dispose());
 
-            for (var next = 2L; next <= 301;)
+            for (var next = 2L; next <= 301; )
             {
                 var answer = await busy.ReadAsync<WatchResponse>();
                 Assert.False(answer.Canceled);
-                Assert.All(answer.Events,
-                    change => Assert.Equal((next - 1, next++), (change.PrevKv.ModRevision, change.Kv.ModRevision)));
+                Assert.All(
+                    answer.Events,
+                    change => Assert.Equal((next - 1, next++), (change.PrevKv.ModRevision, change.Kv.ModRevision))
+                );
             }
 
             Assert.Equal(301, await ProgressAsync(idle));
             await using var late = await new EtcdClient(follower).WatchAsync(
-                new WatchCreateRequest { Key = Text("busy"), StartRevision = 2 });
+                new WatchCreateRequest { Key = Text("busy"), StartRevision = 2 }
+            );
             Assert.Equal(301, (await late.ReadAsync<WatchResponse>()).CompactRevision);
         }
     }
@@ -59,15 +64,29 @@ public sealed class WatchProgressTests
     [Fact]
     public async Task No_progress_is_told_before_a_watchs_start()
     {
-        await using var node = await TestNode.LeaderAsync(
-            options => options with { FeedProgress = TimeSpan.FromMilliseconds(20) });
+        await using var node = await TestNode.LeaderAsync(options =>
+            options with
+            {
+                FeedProgress = TimeSpan.FromMilliseconds(20),
+            }
+        );
         var client = new EtcdClient(node);
         await client.FillAsync(2, 1);
         await using var stream = await client.WatchAsync(
-            new WatchCreateRequest { Key = Text("f"), StartRevision = 6, ProgressNotify = true });
+            new WatchCreateRequest
+            {
+                Key = Text("f"),
+                StartRevision = 6,
+                ProgressNotify = true,
+            }
+        );
         await stream.SendAsync(new WatchRequest { ProgressRequest = new WatchProgressRequest() });
         await stream.SendAsync(
-            new WatchRequest { CreateRequest = new WatchCreateRequest { Key = Text("g"), ProgressNotify = true } });
+            new WatchRequest
+            {
+                CreateRequest = new WatchCreateRequest { Key = Text("g"), ProgressNotify = true },
+            }
+        );
 
         // The second watch hears its progress three times, and the first nothing meanwhile.
         for (var count = 0; count < 4; count++)

@@ -27,7 +27,15 @@ public sealed class WatchTests : IAsyncLifetime
     {
         await _node.PutAsync("a/1", "one");
         await _node.PutAsync("b", "not watched");
-        var id = await WatchAsync(new WatchCreateRequest { Key = Text("a/"), RangeEnd = Text("a0"), StartRevision = 1, PrevKv = true });
+        var id = await WatchAsync(
+            new WatchCreateRequest
+            {
+                Key = Text("a/"),
+                RangeEnd = Text("a0"),
+                StartRevision = 1,
+                PrevKv = true,
+            }
+        );
         Assert.Equal("PUT a/1 one @1", await NextAsync(id));
         await _node.PutAsync("a/1", "two");
         Assert.Equal("PUT a/1 two @3 before one", await NextAsync(id));
@@ -39,7 +47,9 @@ public sealed class WatchTests : IAsyncLifetime
     public async Task Several_watches_of_a_stream_get_what_is_theirs()
     {
         var one = await WatchAsync(new WatchCreateRequest { Key = Text("a") });
-        var other = await WatchAsync(new WatchCreateRequest { Key = Text("b"), Filters = { WatchCreateRequest.Types.FilterType.Noput } });
+        var other = await WatchAsync(
+            new WatchCreateRequest { Key = Text("b"), Filters = { WatchCreateRequest.Types.FilterType.Noput } }
+        );
         Assert.NotEqual(one, other);
         await _node.PutAsync("ab", "not a");
         await _node.PutAsync("b", "filtered");

@@ -68,7 +68,8 @@ public sealed class FailingKeyTests : IAsyncLifetime
         await _node.SubscribeAsync("""{"table":"t","by":"c"}""");
         for (var first = 0; first < Count; first += 1000)
         {
-            var puts = Enumerable.Range(first, 1000)
+            var puts = Enumerable
+                .Range(first, 1000)
                 .Select(at => $$$"""{"op":"put","table":"t","key":"{{{at:D5}}}","value":{"c":"bad"}}""");
             await _node.ExpectAsync(200, "POST", "/v1/txn?wait=2m", $$"""{"then":[{{string.Join(',', puts)}}]}""");
         }
@@ -98,6 +99,10 @@ public sealed class FailingKeyTests : IAsyncLifetime
     {
         await _node.StatusAsync();
         await _node.ExpectAsync(
-            200, "POST", "/v1/compact", $$"""{"revision":{{_node.Store.Applied.Revision}},"force":true}""");
+            200,
+            "POST",
+            "/v1/compact",
+            $$"""{"revision":{{_node.Store.Applied.Revision}},"force":true}"""
+        );
     }
 }

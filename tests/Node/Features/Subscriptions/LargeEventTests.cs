@@ -141,15 +141,27 @@ public sealed class LargeEventTests
         others.Resize(others.Pool.Maximum);
         using var leaves = new CancellationTokenSource();
         var waiting = follower.Http.PostAsync(
-            new Uri($"{TestWorker.Path}/take?wait=10m", UriKind.Relative), content: null, leaves.Token);
-        await Eventually.HoldsAsync("a take that waits", Patience, () => Task.FromResult(
-            keeper.TryFind("s", out var found) && found!.Change(static ledger => ledger.LastClaim) > 0));
+            new Uri($"{TestWorker.Path}/take?wait=10m", UriKind.Relative),
+            content: null,
+            leaves.Token
+        );
+        await Eventually.HoldsAsync(
+            "a take that waits",
+            Patience,
+            () =>
+                Task.FromResult(
+                    keeper.TryFind("s", out var found) && found!.Change(static ledger => ledger.LastClaim) > 0
+                )
+        );
 
         await leaves.CancelAsync();
 
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => waiting);
-        await Eventually.HoldsAsync("the end of the take", Patience, async () =>
-            (await leader.GetAsync("/metrics")).Text.Contains(TakeThatLeft, StringComparison.Ordinal));
+        await Eventually.HoldsAsync(
+            "the end of the take",
+            Patience,
+            async () => (await leader.GetAsync("/metrics")).Text.Contains(TakeThatLeft, StringComparison.Ordinal)
+        );
         others.Dispose();
         Assert.Equal("1", Assert.Single((await leader.TakeAsync()).Events).Text("attempt"));
     }
@@ -172,7 +184,8 @@ public sealed class LargeEventTests
 
         Assert.All(
             [listed.GetProperty("event"), .. await node.DrainAsync(1)],
-            one => Assert.Equal(Long, one.GetProperty("after").Text("value")));
+            one => Assert.Equal(Long, one.GetProperty("after").Text("value"))
+        );
         await TakeAllAsync(others);
     }
 
@@ -189,8 +202,9 @@ public sealed class LargeEventTests
 
         public string? Reject(PushTarget target) => null;
 
-        public Task PushAsync(IDeliveries deliveries, CancellationToken stopped) => Interlocked.Increment(ref _calls) == 1
-            ? Task.FromException(new InsufficientMemoryException())
-            : then.PushAsync(deliveries, stopped);
+        public Task PushAsync(IDeliveries deliveries, CancellationToken stopped) =>
+            Interlocked.Increment(ref _calls) == 1
+                ? Task.FromException(new InsufficientMemoryException())
+                : then.PushAsync(deliveries, stopped);
     }
 }

@@ -40,7 +40,8 @@ public sealed class ShownRowTests : IAsyncLifetime
         Assert.Equal(Shown, (await ChangesAsync("from=0&table=users"))[0].Text("after"));
         Assert.Equal(
             """{"key":"u1",""" + Shown[1..],
-            (await EventsAsync("from=0&table=users&format=debezium"))[0].Text("after"));
+            (await EventsAsync("from=0&table=users&format=debezium"))[0].Text("after")
+        );
     }
 
     [Theory]
@@ -116,8 +117,11 @@ public sealed class ShownRowTests : IAsyncLifetime
     }
 
     private async Task<JsonElement[]> EventsAsync(string query) =>
-        [.. (await _node.GetAsync($"/v1/changes?{query}", "Accept: application/json")).Json
-            .GetProperty("events").EnumerateArray()];
+        [
+            .. (await _node.GetAsync($"/v1/changes?{query}", "Accept: application/json"))
+                .Json.GetProperty("events")
+                .EnumerateArray(),
+        ];
 
     private async Task<JsonElement[]> ChangesAsync(string query) =>
         [.. (await EventsAsync(query)).SelectMany(one => one.GetProperty("changes").EnumerateArray())];

@@ -84,7 +84,9 @@ public sealed class SubscriptionAccessTests : IDisposable
 
         var secrets = (await pusher.NextAsync()).Secrets;
         Assert.Equal(
-            (next, made.Json.Text("secret")), (PushSecrets.FormatKey(secrets.Key), PushSecrets.FormatKey(secrets.FormerKey!)));
+            (next, made.Json.Text("secret")),
+            (PushSecrets.FormatKey(secrets.Key), PushSecrets.FormatKey(secrets.FormerKey!))
+        );
         Assert.Equal([new("X-Key", "opensesame")], secrets.Headers);
         string[] places =
         [
@@ -98,7 +100,8 @@ public sealed class SubscriptionAccessTests : IDisposable
         Assert.All(places[2..5], place => Assert.Contains("a.example", place, StringComparison.Ordinal));
         Assert.All(
             (string[])["opensesame", next[6..], made.Json.Text("secret")[6..]],
-            secret => Assert.DoesNotContain(places, place => place.Contains(secret, StringComparison.Ordinal)));
+            secret => Assert.DoesNotContain(places, place => place.Contains(secret, StringComparison.Ordinal))
+        );
     }
 
     private static List<string> Dump(ReadOnlyMemory<byte> transaction)
@@ -109,7 +112,8 @@ public sealed class SubscriptionAccessTests : IDisposable
         [
             .. read.Transaction!.Then.Select(operation =>
                 operation.Describe()
-                    + Encoding.UTF8.GetString(RaftCluster.Node.Core.Tables.JsonText.Write(operation.Describe))),
+                + Encoding.UTF8.GetString(RaftCluster.Node.Core.Tables.JsonText.Write(operation.Describe))
+            ),
         ];
     }
 }

@@ -76,15 +76,21 @@ public sealed class SubscriptionCrossingTests : IDisposable
         using (var store = RowStore.Open(_folder.Path))
         {
             var define = new Operation.Put(
-                SystemTables.Subscriptions, "s"u8.ToArray(), new SubscriptionDefinition().ToJson(), null);
+                SystemTables.Subscriptions,
+                "s"u8.ToArray(),
+                new SubscriptionDefinition().ToJson(),
+                null
+            );
             Apply(store, define);
             var before = store.Applied;
             var progress = new SubscriptionProgress(7, new EventPlace(2, 0)).ToArray();
 
             Assert.IsType<Outcome.Failed>(
-                Apply(store, new Operation.SaveProgress("s", ProgressPart.Position, progress, 2, 1)));
+                Apply(store, new Operation.SaveProgress("s", ProgressPart.Position, progress, 2, 1))
+            );
             Assert.IsType<Outcome.Failed>(
-                Apply(store, new Operation.SaveProgress("s", ProgressPart.Position, progress, 3, 9)));
+                Apply(store, new Operation.SaveProgress("s", ProgressPart.Position, progress, 3, 9))
+            );
             Assert.Equal(StoreFormat.WithFormer, FormatOf(store));
             Apply(store, new Operation.SaveProgress("s", ProgressPart.Position, progress, 3, 1));
 
@@ -96,11 +102,16 @@ public sealed class SubscriptionCrossingTests : IDisposable
         using var rows = again.Read();
         Assert.Equal(
             "0101000000000000000100000000000000" + "01" + "0700000000000000" + "0200000000000000" + new string('0', 68),
-            Convert.ToHexString(rows.ProgressOf("s", ProgressPart.Position)!.ToArray()));
+            Convert.ToHexString(rows.ProgressOf("s", ProgressPart.Position)!.ToArray())
+        );
     }
 
-    private static Outcome Apply(RowStore store, Operation operation) => store.Apply(
-        store.Applied.Index + 1, 3, Entries.EntryOf(1, EntryCodec.EncodeTransaction(Transaction.Of(operation))))[0];
+    private static Outcome Apply(RowStore store, Operation operation) =>
+        store.Apply(
+            store.Applied.Index + 1,
+            3,
+            Entries.EntryOf(1, EntryCodec.EncodeTransaction(Transaction.Of(operation)))
+        )[0];
 
     private byte FormatOf(RowStore store)
     {

@@ -17,9 +17,14 @@ public sealed class SubscriptionOwnerTests : IAsyncLifetime
     /// <summary>Each request that can end work, the one that removes the subscription last.</summary>
     private static readonly (string Verb, string Path, string? Body)[] _uses =
     [
-        ("POST", "/take", null), ("POST", "/pause", null), ("POST", "/resume", null), ("DELETE", "/dead", null),
-        ("POST", "/replay", """{"dead":true}"""), ("POST", "/replay", """{"from":"now"}"""),
-        ("PUT", "", """{"table":"kv","prefix":"app/x"}"""), ("DELETE", "", null),
+        ("POST", "/take", null),
+        ("POST", "/pause", null),
+        ("POST", "/resume", null),
+        ("DELETE", "/dead", null),
+        ("POST", "/replay", """{"dead":true}"""),
+        ("POST", "/replay", """{"from":"now"}"""),
+        ("PUT", "", """{"table":"kv","prefix":"app/x"}"""),
+        ("DELETE", "", null),
     ];
 
     private readonly TemporaryFolder _folder = new();
@@ -152,10 +157,12 @@ public sealed class SubscriptionOwnerTests : IAsyncLifetime
         await _node.ExpectAsync(201, "PUT", One, Queue, await TokenAsync("another", "read"));
     }
 
-    private Task AwaitAsync(string path, string part) => Eventually.HoldsAsync(
-        $"{path} with {part}",
-        TimeSpan.FromMinutes(1),
-        async () => (await _node.GetAsync(path, Admin)).Text.Contains(part, StringComparison.Ordinal));
+    private Task AwaitAsync(string path, string part) =>
+        Eventually.HoldsAsync(
+            $"{path} with {part}",
+            TimeSpan.FromMinutes(1),
+            async () => (await _node.GetAsync(path, Admin)).Text.Contains(part, StringComparison.Ordinal)
+        );
 
     private async Task<Taken> TakeAsync(string path) =>
         new((await _node.ExpectAsync(200, "POST", $"{path}/take?wait=1m", null, _reader)).Json);

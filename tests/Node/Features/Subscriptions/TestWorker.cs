@@ -10,10 +10,20 @@ internal static class TestWorker
     public const string Path = "/v1/subscriptions/s";
 
     public static async Task<Answer> ExpectAsync(
-        this TestNode node, int status, string verb, string target, string? body = null, params string[] headers)
+        this TestNode node,
+        int status,
+        string verb,
+        string target,
+        string? body = null,
+        params string[] headers
+    )
     {
         var answer = await node.SendAsync(
-            verb, target, body, body is null ? headers : ["Content-Type: application/json", .. headers]);
+            verb,
+            target,
+            body,
+            body is null ? headers : ["Content-Type: application/json", .. headers]
+        );
         Assert.True(answer.Status == status, $"{verb} {target} {body}: {answer.Status} {answer.Text}");
         return answer;
     }
@@ -40,7 +50,8 @@ internal static class TestWorker
         EndToEnd.Cluster.Eventually.HoldsAsync(
             $"a status whose {member} is {value}",
             TimeSpan.FromMinutes(1),
-            async () => (await node.StatusAsync()).Text(member) == value);
+            async () => (await node.StatusAsync()).Text(member) == value
+        );
 
     /// <summary>Waits for the events of a push's next request.</summary>
     public static async ValueTask<Delivery> NextAsync(this IDeliveries deliveries, CancellationToken cancellation)
@@ -73,15 +84,23 @@ internal static class TestWorker
     public static async Task TakesNothingAsync(this TestNode node) =>
         Assert.Empty(new Taken((await node.ExpectAsync(200, "POST", $"{Path}/take")).Json).Events);
 
-    public static Task<Answer> SettleAsync(this TestNode node, Taken taken, int status = 200) => node.ExpectAsync(
-        status, "POST", $"{Path}/settle",
-        $$"""{"claim":{{taken.Claim}},"done":["{{string.Join("\",\"", taken.Ids)}}"]}""");
+    public static Task<Answer> SettleAsync(this TestNode node, Taken taken, int status = 200) =>
+        node.ExpectAsync(
+            status,
+            "POST",
+            $"{Path}/settle",
+            $$"""{"claim":{{taken.Claim}},"done":["{{string.Join("\",\"", taken.Ids)}}"]}"""
+        );
 
     public static Task<Answer> FailAsync(this TestNode node, Taken taken, string after = "0s")
     {
         var again = taken.Ids.Select(id => $$"""{"id":"{{id}}","after":"{{after}}","why":"no paper"}""");
         return node.ExpectAsync(
-            200, "POST", $"{Path}/settle", $$"""{"claim":{{taken.Claim}},"again":[{{string.Join(',', again)}}]}""");
+            200,
+            "POST",
+            $"{Path}/settle",
+            $$"""{"claim":{{taken.Claim}},"again":[{{string.Join(',', again)}}]}"""
+        );
     }
 
     /// <summary>Takes and settles so many events.</summary>

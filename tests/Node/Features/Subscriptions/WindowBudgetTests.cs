@@ -52,17 +52,23 @@ public sealed class WindowBudgetTests
             Open = [.. Enumerable.Range(1, Count).Select(at => new OpenEvent(new(at, 0), 1, 0, 0, 0, IsLetter: false))],
         };
 
-        var windows = Enumerable.Range(0, SubscriptionManager.MaxSubscriptions).Select(_ => Window(saved, true)).ToList();
+        var windows = Enumerable
+            .Range(0, SubscriptionManager.MaxSubscriptions)
+            .Select(_ => Window(saved, true))
+            .ToList();
         windows.ForEach(window => Fill(window, keyLength, last: Count));
 
         Assert.InRange(_pool.Used, 0, 2 * _pool.Maximum);
         Assert.Contains(windows, window => window.HasForgotten);
-        Assert.All(windows, window =>
-        {
-            var progress = window.ToProgress(1, new HashSet<PendingEvent>(), keepsEnding: false);
-            Assert.Equal((true, progress.Reached.Revision - 1), (window.IsLoaded, progress.Open.Length + 0L));
-            Assert.NotEqual(0, window.Lanes.Ready);
-        });
+        Assert.All(
+            windows,
+            window =>
+            {
+                var progress = window.ToProgress(1, new HashSet<PendingEvent>(), keepsEnding: false);
+                Assert.Equal((true, progress.Reached.Revision - 1), (window.IsLoaded, progress.Open.Length + 0L));
+                Assert.NotEqual(0, window.Lanes.Ready);
+            }
+        );
     }
 
     [Theory]
@@ -89,7 +95,10 @@ public sealed class WindowBudgetTests
             var isHealed = done.Count >= lanes.Count(lane => lane != 0);
             var (claim, events) = ledger.Claim(10);
             var verdicts = events.ConvertAll(one => new Verdict(
-                one.Place, IsDone: (isHealed || one.Facts!.Lane != 0) && random.Next(10) > 0, TimeSpan.Zero));
+                one.Place,
+                IsDone: (isHealed || one.Facts!.Lane != 0) && random.Next(10) > 0,
+                TimeSpan.Zero
+            ));
             Assert.Null(ledger.Settle(claim, verdicts, out _));
             done.AddRange(verdicts.Where(one => one.IsDone).Select(one => one.Place.Revision));
             events.ForEach(one => one.Attempts = Math.Min(one.Attempts, 1));

@@ -22,7 +22,9 @@ public sealed class WorkerTests
 
         var one = Assert.Single(taken.Events);
         Assert.Equal(
-            ($"{revision}-0-0000", "insert jobs/a", "30s"), (one.Text("id"), Show(one), taken.Json.Text("until")));
+            ($"{revision}-0-0000", "insert jobs/a", "30s"),
+            (one.Text("id"), Show(one), taken.Json.Text("until"))
+        );
         Assert.Equal(("", "2"), (one.Text("before"), one.GetProperty("after").Text("value")));
         await node.TakesNothingAsync();
         await node.SettleAsync(taken);
@@ -157,7 +159,8 @@ public sealed class WorkerTests
         var (op, offset) = isDelete ? ("delete", 1) : ("snapshot", 0);
         Assert.Equal(
             Enumerable.Range(0, Rows).Select(at => $"{op} k/b{at:D4} {revision}-{at + offset}-0000"),
-            events.Select(one => $"{Show(one)} {one.Text("id")}").Order(StringComparer.Ordinal));
+            events.Select(one => $"{Show(one)} {one.Text("id")}").Order(StringComparer.Ordinal)
+        );
         await follower.TakesNothingAsync();
     }
 
@@ -189,13 +192,20 @@ public sealed class WorkerTests
         await RefusedAsync(409, """{"claim":1,"done":["99-0-0000"]}""", "does not hold");
         await RefusedAsync(400, """{"claim":1,"done":["2-0-ffff"]}""", "before a restore");
         await node.ExpectAsync(
-            200, "POST", $"{TestWorker.Path}/settle", $$"""{"claim":1,"release":["{{one.Ids[0]}}"]}""");
+            200,
+            "POST",
+            $"{TestWorker.Path}/settle",
+            $$"""{"claim":1,"release":["{{one.Ids[0]}}"]}"""
+        );
         await node.ExpectAsync(409, "POST", $"{TestWorker.Path}/extend", """{"claim":1}""");
         Assert.Equal("1", Assert.Single((await node.TakeAsync()).Events).Text("attempt"));
 
-        async Task RefusedAsync(int status, string body, string words) => Assert.Contains(
-            words, (await node.ExpectAsync(status, "POST", $"{TestWorker.Path}/settle", body)).Text,
-            StringComparison.Ordinal);
+        async Task RefusedAsync(int status, string body, string words) =>
+            Assert.Contains(
+                words,
+                (await node.ExpectAsync(status, "POST", $"{TestWorker.Path}/settle", body)).Text,
+                StringComparison.Ordinal
+            );
     }
 
     [Theory]

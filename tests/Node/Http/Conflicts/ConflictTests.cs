@@ -9,7 +9,9 @@ using RaftCluster.Tests.Node.Platform.Budgets;
 
 namespace RaftCluster.Tests.Node.Http.Conflicts;
 
-/// <summary>Conflicts of shared tables and of those without a leader are read and resolved by the same requests.</summary>
+/// <summary>
+/// Conflicts of shared tables and of those without a leader are read and resolved by the same requests.
+/// </summary>
 public sealed class ConflictTests
 {
     private const string Row = "/v1/tables/t/rows/1";
@@ -23,13 +25,21 @@ public sealed class ConflictTests
         await using var node = await TestNode.LeaderAsync();
         await ConflictAsync(node, isShared, "record");
 
-        var item = Assert.Single((await node.GetAsync("/v1/conflicts?table=t")).Json.GetProperty("items").EnumerateArray());
+        var item = Assert.Single(
+            (await node.GetAsync("/v1/conflicts?table=t")).Json.GetProperty("items").EnumerateArray()
+        );
         var versions = item.GetProperty("versions").EnumerateArray().ToList();
         Assert.Equal(("1", 2), (item.GetProperty("key").GetString(), versions.Count));
         Assert.All(versions, version => Assert.Equal("open", version.GetProperty("state").GetString()));
         Assert.Equal(2, versions.Select(version => version.GetProperty("id").GetString()).Distinct().Count());
-        Assert.Equal(["""{"n":2}""", """{"n":1}"""], versions.Select(version => version.GetProperty("value").GetRawText()));
-        Assert.All(versions, version => Assert.True(version.GetProperty("site").ValueKind is not System.Text.Json.JsonValueKind.Number));
+        Assert.Equal(
+            ["""{"n":2}""", """{"n":1}"""],
+            versions.Select(version => version.GetProperty("value").GetRawText())
+        );
+        Assert.All(
+            versions,
+            version => Assert.True(version.GetProperty("site").ValueKind is not System.Text.Json.JsonValueKind.Number)
+        );
 
         var read = await node.GetAsync(Row);
         Assert.Equal(("1", """{"n":2}"""), (read["Raft-Conflicts"], read.Text));
@@ -37,11 +47,23 @@ public sealed class ConflictTests
         Assert.Equal(item.GetProperty("versions").GetRawText(), all.GetProperty("versions").GetRawText());
         Assert.Equal(item.GetProperty("context").GetString(), all.GetProperty("context").GetString());
         Assert.Equal("malformed", (await node.SendAsync("PUT", Row, """{"n":3}""", "Raft-Resolve: AQAA")).Code);
-        Assert.Equal(200, (await node.SendAsync("PUT", Row, """{"n":3}""", $"Raft-Resolve: {all.GetProperty("context").GetString()}")).Status);
+        Assert.Equal(
+            200,
+            (
+                await node.SendAsync(
+                    "PUT",
+                    Row,
+                    """{"n":3}""",
+                    $"Raft-Resolve: {all.GetProperty("context").GetString()}"
+                )
+            ).Status
+        );
 
         Assert.Empty((await node.GetAsync("/v1/conflicts?table=t")).Json.GetProperty("items").EnumerateArray());
         Assert.Equal("""{"n":3}""", (await node.GetAsync(Row)).Text);
-        var now = Assert.Single((await node.GetAsync($"{Row}?conflicts=true")).Json.GetProperty("versions").EnumerateArray());
+        var now = Assert.Single(
+            (await node.GetAsync($"{Row}?conflicts=true")).Json.GetProperty("versions").EnumerateArray()
+        );
         Assert.Equal("current", now.GetProperty("state").GetString());
     }
 
@@ -56,7 +78,12 @@ public sealed class ConflictTests
         await using var node = await TestNode.LeaderAsync();
         await ConflictAsync(node, isShared: true, "prompt");
 
-        var refused = await node.SendAsync(verb, target, body, verb == "PATCH" ? "Content-Type: application/merge-patch+json" : "Accept: */*");
+        var refused = await node.SendAsync(
+            verb,
+            target,
+            body,
+            verb == "PATCH" ? "Content-Type: application/merge-patch+json" : "Accept: */*"
+        );
         Assert.Equal((409, "conflict-open", "not-applied"), (refused.Status, refused.Code, refused.Outcome));
         Assert.Equal("1", (await node.GetAsync(Row))["Raft-Conflicts"]);
     }
@@ -69,8 +96,13 @@ public sealed class ConflictTests
         await MergeAsync(node, "2", """{"n":1}""", time: 1);
 
         var first = (await node.GetAsync("/v1/conflicts?table=t&limit=1")).Json;
-        var lost = Assert.Single(Assert.Single(first.GetProperty("items").EnumerateArray()).GetProperty("versions").EnumerateArray());
-        Assert.Equal(("lost", """{"n":1}"""), (lost.GetProperty("state").GetString(), lost.GetProperty("value").GetRawText()));
+        var lost = Assert.Single(
+            Assert.Single(first.GetProperty("items").EnumerateArray()).GetProperty("versions").EnumerateArray()
+        );
+        Assert.Equal(
+            ("lost", """{"n":1}"""),
+            (lost.GetProperty("state").GetString(), lost.GetProperty("value").GetRawText())
+        );
         Assert.Equal("2", first.GetProperty("next").GetString());
         var second = (await node.GetAsync("/v1/conflicts?table=t&start=2")).Json;
         Assert.Equal("2", Assert.Single(second.GetProperty("items").EnumerateArray()).GetProperty("key").GetString());
@@ -136,7 +168,9 @@ public sealed class ConflictTests
         Assert.Equal(200, (await waiting).Status);
     }
 
-    /// <summary>Has two writers, who don't know of each other, write the row: first <c>{"n":1}</c>, then <c>{"n":2}</c>.</summary>
+    /// <summary>
+    /// Has two writers, who don't know of each other, write the row: first <c>{"n":1}</c>, then <c>{"n":2}</c>.
+    /// </summary>
     private static async Task ConflictAsync(TestNode node, bool isShared, string rule)
     {
         if (isShared)
@@ -145,7 +179,10 @@ public sealed class ConflictTests
         }
 
         var kind = isShared ? "\"sites\":[\"eu\",\"us\"]" : "\"leaderless\":{}";
-        Assert.Equal(201, (await node.SendAsync("PUT", "/v1/tables/t", $$"""{{{kind}},"conflicts":"{{rule}}"}""")).Status);
+        Assert.Equal(
+            201,
+            (await node.SendAsync("PUT", "/v1/tables/t", $$"""{{{kind}},"conflicts":"{{rule}}"}""")).Status
+        );
         if (isShared)
         {
             await node.SendAsync("PUT", "/v1/tables/t/rows/2", """{"n":2}""");
@@ -163,9 +200,15 @@ public sealed class ConflictTests
     {
         var version = new RowVersion(Stamp.At(time, OtherSite), IsDelete: false, Encoding.UTF8.GetBytes(value));
         var record = new SharedRecord(Encoding.UTF8.GetBytes(key), RowVersions.Of(VersionVector.Empty, [version]));
-        Assert.IsType<Proposal.Done>(await node.Consensus.ProposeAsync(
-            EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfLeaderless, Transaction.Of(new Operation.MergeRow("t", record.ToArray()))),
-            Durability.Quorum,
-            TestContext.Current.CancellationToken));
+        Assert.IsType<Proposal.Done>(
+            await node.Consensus.ProposeAsync(
+                EntryCodec.EncodeTransactionWithFormat(
+                    EntryFormats.OfLeaderless,
+                    Transaction.Of(new Operation.MergeRow("t", record.ToArray()))
+                ),
+                Durability.Quorum,
+                TestContext.Current.CancellationToken
+            )
+        );
     }
 }

@@ -5,7 +5,9 @@ using RaftCluster.Node.Http.Listening;
 
 namespace RaftCluster.Tests.Node.Http.Listening;
 
-/// <summary>An address in the place of the server's name becomes the name, and all else arrives as it was sent.</summary>
+/// <summary>
+/// An address in the place of the server's name becomes the name, and all else arrives as it was sent.
+/// </summary>
 public sealed class AuthorityReaderTests
 {
     private static readonly byte[] _preface = Encoding.ASCII.GetBytes("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n");
@@ -25,13 +27,20 @@ public sealed class AuthorityReaderTests
     public async Task A_stream_arrives_in_whatever_pieces_it_comes(string sent, string expected)
     {
         byte[] Stream(string authority) =>
-        [
-            .. _preface, .. _settings, .. Frame(type: 1, flags: 4, [.. _before, .. Bytes(authority), 0xbe]), .. _data,
-            .. Frame(type: 1, flags: 4, [.. _before, .. Bytes(authority)]), .. _data,
-        ];
+            [
+                .. _preface,
+                .. _settings,
+                .. Frame(type: 1, flags: 4, [.. _before, .. Bytes(authority), 0xbe]),
+                .. _data,
+                .. Frame(type: 1, flags: 4, [.. _before, .. Bytes(authority)]),
+                .. _data,
+            ];
         foreach (var size in new[] { 1, 7, 10_000 })
         {
-            Assert.Equal(Convert.ToHexString(Stream(expected)), Convert.ToHexString(await PassAsync(Stream(sent), size)));
+            Assert.Equal(
+                Convert.ToHexString(Stream(expected)),
+                Convert.ToHexString(await PassAsync(Stream(sent), size))
+            );
         }
     }
 
@@ -56,12 +65,17 @@ public sealed class AuthorityReaderTests
     [Fact]
     public void An_address_is_read_from_its_code()
     {
-        Assert.Equal("http://127.0.0.1:23901", AuthorityField.Find(Bytes("8386 41 90 9d29aee30c044eae05c0b86e0997c01f"))?.Value);
+        Assert.Equal(
+            "http://127.0.0.1:23901",
+            AuthorityField.Find(Bytes("8386 41 90 9d29aee30c044eae05c0b86e0997c01f"))?.Value
+        );
         Assert.Equal("www.example.com", AuthorityField.Find(Bytes("828684 41 8c f1e3c2e5f23a6ba0ab90f4ff"))?.Value);
         Assert.Null(AuthorityField.Find(Bytes("828684 41 8c f1e3")));
         Assert.Null(AuthorityField.Find(Bytes("828684")));
         Assert.Equal(
-            "http://[::1]:8001", AuthorityField.Find(Bytes("8386 41 8f 9d29aee30c7feee5c0fff2e3c0007f"))?.Value);
+            "http://[::1]:8001",
+            AuthorityField.Find(Bytes("8386 41 8f 9d29aee30c7feee5c0fff2e3c0007f"))?.Value
+        );
     }
 
     private static async Task<byte[]> PassAsync(byte[] sent, int size)
@@ -84,8 +98,7 @@ public sealed class AuthorityReaderTests
         {
             last = await reader.ReadAsync();
             Copy(last);
-        }
-        while (!last.IsCompleted);
+        } while (!last.IsCompleted);
         return arrived.WrittenSpan.ToArray();
 
         void Copy(ReadResult read)
@@ -99,7 +112,8 @@ public sealed class AuthorityReaderTests
         }
     }
 
-    private static byte[] Frame(byte type, byte flags, byte[] payload) => [0, 0, (byte)payload.Length, type, flags, 0, 0, 0, 1, .. payload];
+    private static byte[] Frame(byte type, byte flags, byte[] payload) =>
+        [0, 0, (byte)payload.Length, type, flags, 0, 0, 0, 1, .. payload];
 
     private static byte[] Bytes(string hex) => Convert.FromHexString(hex.Replace(" ", "", StringComparison.Ordinal));
 }

@@ -3,12 +3,15 @@ using RaftCluster.Node.Consensus.Log;
 namespace RaftCluster.Tests.Node.Log.Simulation;
 
 /// <summary>
-/// Does things to a log and keeps every state it was in, entry by entry, since the last one that was reported as synced.
-/// After a crash the log must be in one of them.
+/// Does things to a log and keeps every state it was in, entry by entry, since the last one that was reported as
+/// synced. After a crash the log must be in one of them.
 /// </summary>
 internal sealed class LogHistory
 {
-    private readonly List<LogEntry[]> _states = [[]];
+    private readonly List<LogEntry[]> _states =
+    [
+        [],
+    ];
     private long _dropped = 1;
 
     public LogEntry[] Last => _states[^1];
@@ -55,7 +58,9 @@ internal sealed class LogHistory
         log.DropBefore(before);
     }
 
-    /// <summary>A snapshot takes the place of everything up to an index; what was before it can't be read any more.</summary>
+    /// <summary>
+    /// A snapshot takes the place of everything up to an index; what was before it can't be read any more.
+    /// </summary>
     public async Task BeginAnew(SegmentedLog log, int index, long term)
     {
         _states.Add([.. Enumerable.Range(1, index).Select(i => Make(i, term, 0))]);
@@ -70,7 +75,10 @@ internal sealed class LogHistory
         Assert.InRange(log.FirstIndex, 1, _dropped);
         Assert.Equal(log.LastIndex, log.SyncedIndex);
         var state = _states.FindLast(state => IsIn(log, state));
-        Assert.True(state is not null, $"the log is in none of the {_states.Count} states it may be in: {log.FirstIndex} to {log.LastIndex}");
+        Assert.True(
+            state is not null,
+            $"the log is in none of the {_states.Count} states it may be in: {log.FirstIndex} to {log.LastIndex}"
+        );
         _states.Clear();
         _states.Add(state);
     }
@@ -87,7 +95,10 @@ internal sealed class LogHistory
 
     private static bool IsIn(SegmentedLog log, LogEntry[] state)
     {
-        if (log.LastIndex != state.Length || (log.FirstIndex > 1 && log.TermAt(log.FirstIndex - 1) != state[log.FirstIndex - 2].Term))
+        if (
+            log.LastIndex != state.Length
+            || (log.FirstIndex > 1 && log.TermAt(log.FirstIndex - 1) != state[log.FirstIndex - 2].Term)
+        )
         {
             return false;
         }
@@ -98,8 +109,13 @@ internal sealed class LogHistory
         for (var i = 0; i < held.Length; i++)
         {
             var (expected, actual) = (held[i], read[i]);
-            if (expected.Term != actual.Term || expected.Index != actual.Index || expected.Kind != actual.Kind
-                || log.TermAt(actual.Index) != actual.Term || !expected.Payload.Span.SequenceEqual(actual.Payload.Span))
+            if (
+                expected.Term != actual.Term
+                || expected.Index != actual.Index
+                || expected.Kind != actual.Kind
+                || log.TermAt(actual.Index) != actual.Term
+                || !expected.Payload.Span.SequenceEqual(actual.Payload.Span)
+            )
             {
                 return false;
             }

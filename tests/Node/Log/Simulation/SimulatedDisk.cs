@@ -28,8 +28,9 @@ internal sealed class SimulatedDisk : IDisk
     public bool IsFull { get; init; }
 
     /// <summary>
-    /// Whether names reach the disk in the order in which they were changed, and at the latest with the next sync of any file,
-    /// as the journals of ext4 and XFS have it. Otherwise any of those that were not synced with their folder do.
+    /// Whether names reach the disk in the order in which they were changed, and at the latest with the next sync of
+    /// any file, as the journals of ext4 and XFS have it. Otherwise any of those that were not synced with their folder
+    /// do.
     /// </summary>
     public bool KeepsNamesInOrder { get; init; }
 
@@ -56,16 +57,18 @@ internal sealed class SimulatedDisk : IDisk
     public bool HasFailed => Look(() => _failed);
 
     /// <summary>The machine starts again after a power loss.</summary>
-    public SimulatedDisk AfterCrash(Survival survival, int seed = 0)
-        => Look(() =>
+    public SimulatedDisk AfterCrash(Survival survival, int seed = 0) =>
+        Look(() =>
         {
             var random = new Random(seed);
             var names = new Dictionary<string, SimulatedFile>(_durable);
             var inOrder = KeepsNamesInOrder ? random.Next(_unsyncedNames.Count + 1) : 0;
             foreach (var (at, change) in _unsyncedNames.Index())
             {
-                if (survival == Survival.Everything
-                    || (survival != Survival.Nothing && (KeepsNamesInOrder ? at < inOrder : random.Next(2) == 0)))
+                if (
+                    survival == Survival.Everything
+                    || (survival != Survival.Nothing && (KeepsNamesInOrder ? at < inOrder : random.Next(2) == 0))
+                )
                 {
                     change(names);
                 }
@@ -80,7 +83,9 @@ internal sealed class SimulatedDisk : IDisk
             return disk;
         });
 
-    /// <summary>The different disks that these ways of a power loss leave. With little unsynced, most ways leave the same bytes.</summary>
+    /// <summary>
+    /// The different disks that these ways of a power loss leave. With little unsynced, most ways leave the same bytes.
+    /// </summary>
     public List<(SimulatedDisk Disk, string Way)> AfterCrashes(IEnumerable<(Survival Survival, int Seed)> ways)
     {
         var different = new List<(SimulatedDisk Disk, string Way)>();
@@ -96,12 +101,17 @@ internal sealed class SimulatedDisk : IDisk
         return different;
     }
 
-    /// <summary>The process starts again on a machine that went on: what the system holds in memory is still there.</summary>
-    public SimulatedDisk AfterProcessEnd()
-        => Look(() =>
+    /// <summary>
+    /// The process starts again on a machine that went on: what the system holds in memory is still there.
+    /// </summary>
+    public SimulatedDisk AfterProcessEnd() =>
+        Look(() =>
         {
             var disk = new SimulatedDisk();
-            var clones = _seen.Values.Concat(_durable.Values).Distinct().ToDictionary(file => file, file => file.Clone());
+            var clones = _seen
+                .Values.Concat(_durable.Values)
+                .Distinct()
+                .ToDictionary(file => file, file => file.Clone());
             foreach (var (name, file) in _seen)
             {
                 disk._seen[name] = clones[file];
@@ -132,28 +142,38 @@ internal sealed class SimulatedDisk : IDisk
     /// <summary>The bytes of a file, to look at or to damage.</summary>
     public byte[] BytesOf(string path) => Look(() => _seen[path].Seen);
 
-    public IReadOnlyList<string> List(string folder)
-        => Look(() => _seen.Keys.Where(path => Path.GetDirectoryName(path) == folder).Select(path => Path.GetFileName(path)).ToList());
+    public IReadOnlyList<string> List(string folder) =>
+        Look(() =>
+            _seen
+                .Keys.Where(path => Path.GetDirectoryName(path) == folder)
+                .Select(path => Path.GetFileName(path))
+                .ToList()
+        );
 
-    public IReadOnlyList<string> ListFolders(string folder)
-        => Look(() => _seen.Keys
-            .Select(path => Path.GetDirectoryName(path)!)
-            .Where(path => Path.GetDirectoryName(path) == folder)
-            .Select(path => Path.GetFileName(path))
-            .Distinct()
-            .ToList());
+    public IReadOnlyList<string> ListFolders(string folder) =>
+        Look(() =>
+            _seen
+                .Keys.Select(path => Path.GetDirectoryName(path)!)
+                .Where(path => Path.GetDirectoryName(path) == folder)
+                .Select(path => Path.GetFileName(path))
+                .Distinct()
+                .ToList()
+        );
 
-    public void DeleteFolder(string folder) => ChangeNames("deleting", folder, names =>
-    {
-        foreach (var path in names.Keys.Where(path => Path.GetDirectoryName(path) == folder).ToList())
-        {
-            names.Remove(path);
-        }
-    });
+    public void DeleteFolder(string folder) =>
+        ChangeNames(
+            "deleting",
+            folder,
+            names =>
+            {
+                foreach (var path in names.Keys.Where(path => Path.GetDirectoryName(path) == folder).ToList())
+                {
+                    names.Remove(path);
+                }
+            }
+        );
 
-    public void CreateFolder(string folder)
-    {
-    }
+    public void CreateFolder(string folder) { }
 
     public IDiskFile Open(string path, DiskOpen openMode)
     {
@@ -176,11 +196,15 @@ internal sealed class SimulatedDisk : IDisk
     public void Rename(string from, string to)
     {
         var file = Look(() => _seen[from]);
-        ChangeNames("renaming", from, names =>
-        {
-            names.Remove(from);
-            names[to] = file;
-        });
+        ChangeNames(
+            "renaming",
+            from,
+            names =>
+            {
+                names.Remove(from);
+                names[to] = file;
+            }
+        );
     }
 
     /// <summary>Gives a file a second name.</summary>
@@ -191,14 +215,21 @@ internal sealed class SimulatedDisk : IDisk
     }
 
     /// <summary>Renames a folder with all that is in it.</summary>
-    public void RenameFolder(string from, string to) => ChangeNames("renaming", from, names =>
-    {
-        foreach (var path in names.Keys.Where(path => path.StartsWith(from + "/", StringComparison.Ordinal)).ToList())
-        {
-            names.Remove(path, out var file);
-            names[to + path[from.Length..]] = file!;
-        }
-    });
+    public void RenameFolder(string from, string to) =>
+        ChangeNames(
+            "renaming",
+            from,
+            names =>
+            {
+                foreach (
+                    var path in names.Keys.Where(path => path.StartsWith(from + "/", StringComparison.Ordinal)).ToList()
+                )
+                {
+                    names.Remove(path, out var file);
+                    names[to + path[from.Length..]] = file!;
+                }
+            }
+        );
 
     public void Delete(string path) => ChangeNames("deleting", path, names => names.Remove(path));
 
@@ -250,8 +281,11 @@ internal sealed class SimulatedDisk : IDisk
         }
     }
 
-    private bool ShowsTheSameAs(SimulatedDisk other) => _seen.Count == other._seen.Count
-        && _seen.All(file => other._seen.TryGetValue(file.Key, out var theirs) && file.Value.Seen.AsSpan().SequenceEqual(theirs.Seen));
+    private bool ShowsTheSameAs(SimulatedDisk other) =>
+        _seen.Count == other._seen.Count
+        && _seen.All(file =>
+            other._seen.TryGetValue(file.Key, out var theirs) && file.Value.Seen.AsSpan().SequenceEqual(theirs.Seen)
+        );
 
     private void SyncNames()
     {
@@ -264,12 +298,16 @@ internal sealed class SimulatedDisk : IDisk
         _unsyncedNames.Clear();
     }
 
-    private void ChangeNames(string operation, string path, Action<Dictionary<string, SimulatedFile>> change)
-        => Change(operation, path, () =>
-        {
-            change(_seen);
-            _unsyncedNames.Add(change);
-        });
+    private void ChangeNames(string operation, string path, Action<Dictionary<string, SimulatedFile>> change) =>
+        Change(
+            operation,
+            path,
+            () =>
+            {
+                change(_seen);
+                _unsyncedNames.Add(change);
+            }
+        );
 
     private bool Count(string operation, string path)
     {

@@ -2,7 +2,9 @@ using RaftCluster.Node.Consensus.Log.Disk;
 
 namespace RaftCluster.Tests.Node.Log.Simulation;
 
-/// <summary>A file's content twice: as programs see it, and as it is on the disk. Sectors that differ are dirty.</summary>
+/// <summary>
+/// A file's content twice: as programs see it, and as it is on the disk. Sectors that differ are dirty.
+/// </summary>
 internal sealed class SimulatedFile
 {
     public const int SectorBytes = 512;
@@ -57,14 +59,19 @@ internal sealed class SimulatedFile
             _ => random.Next(2) == 0 ? _durable.Length : Seen.Length,
         };
         var half = _dirty.Count / 2;
-        var survivors = _dirty.Where((_, position) => survival switch
-        {
-            Survival.Nothing => false,
-            Survival.Everything => true,
-            Survival.EarlierSectors => position <= half,
-            Survival.LaterSectors => position >= half,
-            _ => random.Next(2) == 0,
-        }).ToHashSet();
+        var survivors = _dirty
+            .Where(
+                (_, position) =>
+                    survival switch
+                    {
+                        Survival.Nothing => false,
+                        Survival.Everything => true,
+                        Survival.EarlierSectors => position <= half,
+                        Survival.LaterSectors => position >= half,
+                        _ => random.Next(2) == 0,
+                    }
+            )
+            .ToHashSet();
         var content = Merge(length, survivors.Contains);
         return new SimulatedFile { Seen = content, _durable = (byte[])content.Clone() };
     }
@@ -118,11 +125,11 @@ internal enum Survival
 internal sealed class PowerLostException : Exception
 {
     public PowerLostException()
-        : base("power lost")
-    {
-    }
+        : base("power lost") { }
 
-    /// <summary>The log prints each of many thousand losses, and a stack trace is slow to make. The disk's trace names the call.</summary>
+    /// <summary>
+    /// The log prints each of many thousand losses, and a stack trace is slow to make. The disk's trace names the call.
+    /// </summary>
     public override string ToString() => Message;
 }
 

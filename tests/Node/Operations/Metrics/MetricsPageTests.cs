@@ -25,24 +25,38 @@ public sealed class MetricsPageTests
         Assert.Equal(0, scrape["raftcluster_health_check{check=\"store\"}"]);
         Assert.Equal(1, scrape["raftcluster_health_check{check=\"running\"}"]);
 
-        static (double?, double?) Leaders(Scrape scrape) => (scrape["raftcluster_has_leader"], scrape["raftcluster_is_leader"]);
+        static (double?, double?) Leaders(Scrape scrape) =>
+            (scrape["raftcluster_has_leader"], scrape["raftcluster_is_leader"]);
     }
 
     [Fact]
     public async Task Series_that_a_node_no_longer_knows_is_left_out()
     {
         await using var node = await TestNode.LeaderAsync();
-        node.Consensus.Figures = new ConsensusFigures { Lags = [new FollowerLag("n2", 5, 100, TimeSpan.FromSeconds(2))], VotersInContact = 2 };
+        node.Consensus.Figures = new ConsensusFigures
+        {
+            Lags = [new FollowerLag("n2", 5, 100, TimeSpan.FromSeconds(2))],
+            VotersInContact = 2,
+        };
         var scrape = await Scrape.OfAsync(node);
         Assert.Equal(
             (5, 100, 2, 2),
-            (scrape["raftcluster_follower_lag_entries{peer=\"n2\"}"], scrape["raftcluster_follower_lag_bytes{peer=\"n2\"}"],
-                scrape["raftcluster_follower_lag_seconds{peer=\"n2\"}"], scrape["raftcluster_voters_in_contact"]));
+            (
+                scrape["raftcluster_follower_lag_entries{peer=\"n2\"}"],
+                scrape["raftcluster_follower_lag_bytes{peer=\"n2\"}"],
+                scrape["raftcluster_follower_lag_seconds{peer=\"n2\"}"],
+                scrape["raftcluster_voters_in_contact"]
+            )
+        );
 
         node.Consensus.Figures = ConsensusFigures.None;
 
-        Assert.DoesNotContain((await Scrape.OfAsync(node)).Series, series =>
-            series.StartsWith("raftcluster_follower_lag", StringComparison.Ordinal) || series == "raftcluster_voters_in_contact");
+        Assert.DoesNotContain(
+            (await Scrape.OfAsync(node)).Series,
+            series =>
+                series.StartsWith("raftcluster_follower_lag", StringComparison.Ordinal)
+                || series == "raftcluster_voters_in_contact"
+        );
     }
 
     [Fact]
@@ -62,7 +76,10 @@ public sealed class MetricsPageTests
         Assert.Equal(1, Requests("/v1/kv/{key}", "GET", 404));
         Assert.Equal(1, Requests("/v1/kv/{key}", "other", 405));
         Assert.Equal(1, Requests("other", "other", 404));
-        Assert.Equal(3, scrape["raftcluster_http_request_duration_seconds_count{route=\"/v1/kv/{key}\",method=\"PUT\"}"]);
+        Assert.Equal(
+            3,
+            scrape["raftcluster_http_request_duration_seconds_count{route=\"/v1/kv/{key}\",method=\"PUT\"}"]
+        );
         Assert.Equal(1, scrape["raftcluster_http_requests_in_flight"]);
 
         double? Requests(string route, string method, int code) =>
@@ -84,7 +101,15 @@ public sealed class MetricsPageTests
         await follower.GetAsync("/v1/kv/a", "Raft-Wait: 50ms", "Raft-Fallback: fail");
 
         var scrape = await Scrape.OfAsync(follower);
-        Assert.Equal((1, 1, 1, 1), (Passed("linearizable", "open"), Passed("session", "open"), Passed("bounded", "open"), Passed("local", "open")));
+        Assert.Equal(
+            (1, 1, 1, 1),
+            (
+                Passed("linearizable", "open"),
+                Passed("session", "open"),
+                Passed("bounded", "open"),
+                Passed("local", "open")
+            )
+        );
         Assert.Equal(1, Passed("linearizable", "no_leader"));
         Assert.Equal(2, scrape["raftcluster_read_gate_wait_seconds_count{consistency=\"linearizable\"}"]);
         Assert.Equal((0, 1, 1), (Served("linearizable"), Served("bounded"), Served("local")));
@@ -118,7 +143,10 @@ public sealed class MetricsPageTests
 
         var scrape = await Scrape.OfAsync(node);
         Assert.Equal((0, 0, 1), (Readers("rows"), Readers("behind"), Readers("end")));
-        Assert.Equal((0, 0), (scrape["raftcluster_feed_reader_lag_revisions"], scrape["raftcluster_feed_reader_lag_seconds"]));
+        Assert.Equal(
+            (0, 0),
+            (scrape["raftcluster_feed_reader_lag_revisions"], scrape["raftcluster_feed_reader_lag_seconds"])
+        );
 
         double? Readers(string state) => scrape[$"raftcluster_feed_readers{{state=\"{state}\"}}"];
     }
@@ -134,7 +162,13 @@ public sealed class MetricsPageTests
         var scrape = await Scrape.OfAsync(node);
         Assert.Equal(
             (2, 1, 2, 77),
-            (scrape["raftcluster_leases"], scrape["raftcluster_locks"], scrape["raftcluster_idempotency_keys"], scrape["raftcluster_idempotency_keys_limit"]));
+            (
+                scrape["raftcluster_leases"],
+                scrape["raftcluster_locks"],
+                scrape["raftcluster_idempotency_keys"],
+                scrape["raftcluster_idempotency_keys_limit"]
+            )
+        );
         Assert.True(scrape["raftcluster_idempotency_keys_bytes"] > 20);
         Assert.True(scrape["raftcluster_rocksdb_memtables_bytes{family=\"rows\"}"] > 0);
         Assert.Equal(8 << 20, scrape["raftcluster_rocksdb_block_cache_capacity_bytes"]);
@@ -148,7 +182,14 @@ public sealed class MetricsPageTests
         await using var node = await TestNode.LeaderAsync(volume: volume);
 
         var scrape = await Scrape.OfAsync(node);
-        Assert.Equal((1, 1L << 40, 1L << 20), (scrape["raftcluster_disk_low"], scrape["raftcluster_disk_size_bytes"], scrape["raftcluster_disk_free_bytes"]));
+        Assert.Equal(
+            (1, 1L << 40, 1L << 20),
+            (
+                scrape["raftcluster_disk_low"],
+                scrape["raftcluster_disk_size_bytes"],
+                scrape["raftcluster_disk_free_bytes"]
+            )
+        );
         Assert.True(scrape["raftcluster_disk_usage_bytes{kind=\"rows\"}"] > 0);
     }
 
@@ -163,10 +204,18 @@ public sealed class MetricsPageTests
         await node.GetAsync("/v1/kv/a", "traceparent: nonsense");
 
         var open = await OpenAsync();
-        Assert.StartsWith("application/openmetrics-text; version=1.0.0", open["Content-Type"], StringComparison.Ordinal);
+        Assert.StartsWith(
+            "application/openmetrics-text; version=1.0.0",
+            open["Content-Type"],
+            StringComparison.Ordinal
+        );
         Assert.EndsWith("# EOF\n", open.Text, StringComparison.Ordinal);
         var line = Assert.Single(open.Text.Split('\n'), line => line.Contains("trace_id", StringComparison.Ordinal));
-        Assert.StartsWith("raftcluster_http_request_duration_seconds_bucket{route=\"/v1/kv/{key}\",method=\"GET\"", line, StringComparison.Ordinal);
+        Assert.StartsWith(
+            "raftcluster_http_request_duration_seconds_bucket{route=\"/v1/kv/{key}\",method=\"GET\"",
+            line,
+            StringComparison.Ordinal
+        );
         Assert.Contains($"# {{trace_id=\"{Trace}\"}}", line, StringComparison.Ordinal);
         var text = await node.GetAsync("/metrics");
         Assert.StartsWith("text/plain; version=0.0.4", text["Content-Type"], StringComparison.Ordinal);

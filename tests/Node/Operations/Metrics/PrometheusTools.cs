@@ -6,12 +6,19 @@ namespace RaftCluster.Tests.Node.Operations.Metrics;
 internal static class PrometheusTools
 {
     /// <summary>Whether a program is in the path.</summary>
-    public static bool Has(string program) => Environment.GetEnvironmentVariable("PATH")!.Split(Path.PathSeparator)
-        .Any(folder => File.Exists(Path.Combine(folder, program)));
+    public static bool Has(string program) =>
+        Environment
+            .GetEnvironmentVariable("PATH")!
+            .Split(Path.PathSeparator)
+            .Any(folder => File.Exists(Path.Combine(folder, program)));
 
     /// <summary>Runs a program to its end.</summary>
     /// <returns>Its exit code, and what it said on both outputs.</returns>
-    public static async Task<(int Code, string Said)> RunAsync(string program, IEnumerable<string> arguments, string? input = null)
+    public static async Task<(int Code, string Said)> RunAsync(
+        string program,
+        IEnumerable<string> arguments,
+        string? input = null
+    )
     {
         var start = new ProcessStartInfo(program, arguments)
         {

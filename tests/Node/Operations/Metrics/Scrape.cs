@@ -15,7 +15,10 @@ internal sealed partial class Scrape
         {
             if (Comment().Match(line) is { Success: true } comment)
             {
-                (comment.Groups["what"].Value == "HELP" ? Help : Types).Add(comment.Groups["name"].Value, comment.Groups["rest"].Value);
+                (comment.Groups["what"].Value == "HELP" ? Help : Types).Add(
+                    comment.Groups["name"].Value,
+                    comment.Groups["rest"].Value
+                );
                 continue;
             }
 
@@ -37,8 +40,14 @@ internal sealed partial class Scrape
     public double? this[string series] => _values.TryGetValue(series, out var value) ? value : null;
 
     /// <summary>How many time series a metric has, a histogram's buckets among them.</summary>
-    public int Count(string metric) => _values.Keys.Count(series =>
-        NameOf(series) is var name && (name == metric || (Types.GetValueOrDefault(metric) == "histogram" && name[..name.LastIndexOf('_')] == metric)));
+    public int Count(string metric) =>
+        _values.Keys.Count(series =>
+            NameOf(series) is var name
+            && (
+                name == metric
+                || (Types.GetValueOrDefault(metric) == "histogram" && name[..name.LastIndexOf('_')] == metric)
+            )
+        );
 
     public static string NameOf(string series) => series.IndexOf('{') is >= 0 and var at ? series[..at] : series;
 

@@ -14,7 +14,10 @@ using RaftCluster.Tests.Node.Platform.Space;
 
 namespace RaftCluster.Tests.Node.Operations.Metrics;
 
-/// <summary>The file that names every metric: what it names is told, and nothing else; by Prometheus's conventions; in bounded number.</summary>
+/// <summary>
+/// The file that names every metric: what it names is told, and nothing else; by Prometheus's conventions; in bounded
+/// number.
+/// </summary>
 public sealed partial class SeriesTests
 {
     /// <summary>What one node may come to, with sixteen members and every route, method and status seen.</summary>
@@ -30,29 +33,46 @@ public sealed partial class SeriesTests
         var scrape = await Scrape.OfAsync(node);
 
         Assert.Equal(
-            NodeFeatures.AllSeries.Select(series => (series.Name, Kind: KindOf(series), series.Help)).Concat(
-                Series.LibrarySeries.Select(series => (series.Name, Kind: scrape.Types[series.Name], series.Help))).Order(),
-            scrape.Types.Select(type => (Name: type.Key, Kind: type.Value, Help: scrape.Help[type.Key])).Order());
+            NodeFeatures
+                .AllSeries.Select(series => (series.Name, Kind: KindOf(series), series.Help))
+                .Concat(
+                    Series.LibrarySeries.Select(series => (series.Name, Kind: scrape.Types[series.Name], series.Help))
+                )
+                .Order(),
+            scrape.Types.Select(type => (Name: type.Key, Kind: type.Value, Help: scrape.Help[type.Key])).Order()
+        );
     }
 
     [Fact]
     public void Names_and_units_are_as_Prometheus_has_them()
     {
-        Assert.All(NodeFeatures.AllSeries, series =>
-        {
-            Assert.Matches(Name(), series.Name);
-            Assert.Equal(series.Kind == SeriesKind.Counter, series.Name.EndsWith("_total", StringComparison.Ordinal));
-            Assert.DoesNotMatch(WrongUnit(), series.Name);
-            Assert.Matches(Sentence(), series.Help);
-            Assert.All(series.Labels, label => Assert.Matches(Label(), label));
-            Assert.Equal(series.Labels.Length == 0, series.MaxLabelSets == 1 && !series.Name.EndsWith("_info", StringComparison.Ordinal));
-        });
-        Assert.All(NodeFeatures.AllSeries.Where(series => series.Kind == SeriesKind.Histogram), series =>
-        {
-            Assert.EndsWith("_seconds", series.Name, StringComparison.Ordinal);
-            Assert.InRange(series.Buckets.Length, 5, 12);
-            Assert.Equal(series.Buckets.Order(), series.Buckets);
-        });
+        Assert.All(
+            NodeFeatures.AllSeries,
+            series =>
+            {
+                Assert.Matches(Name(), series.Name);
+                Assert.Equal(
+                    series.Kind == SeriesKind.Counter,
+                    series.Name.EndsWith("_total", StringComparison.Ordinal)
+                );
+                Assert.DoesNotMatch(WrongUnit(), series.Name);
+                Assert.Matches(Sentence(), series.Help);
+                Assert.All(series.Labels, label => Assert.Matches(Label(), label));
+                Assert.Equal(
+                    series.Labels.Length == 0,
+                    series.MaxLabelSets == 1 && !series.Name.EndsWith("_info", StringComparison.Ordinal)
+                );
+            }
+        );
+        Assert.All(
+            NodeFeatures.AllSeries.Where(series => series.Kind == SeriesKind.Histogram),
+            series =>
+            {
+                Assert.EndsWith("_seconds", series.Name, StringComparison.Ordinal);
+                Assert.InRange(series.Buckets.Length, 5, 12);
+                Assert.Equal(series.Buckets.Order(), series.Buckets);
+            }
+        );
         Assert.Distinct(NodeFeatures.AllSeries.Select(series => series.Name));
     }
 
@@ -94,16 +114,25 @@ public sealed partial class SeriesTests
         var text = new StringBuilder();
         foreach (var series in NodeFeatures.AllSeries)
         {
-            text.Append(CultureInfo.InvariantCulture, $"| `{series.Name}` | {KindOf(series)} | {string.Join(", ", series.Labels.Select(label => $"`{label}`"))} | {series.Help} |\n");
+            text.Append(
+                CultureInfo.InvariantCulture,
+                $"| `{series.Name}` | {KindOf(series)} | {string.Join(", ", series.Labels.Select(label => $"`{label}`"))} | {series.Help} |\n"
+            );
         }
 
         foreach (var (name, help) in Series.LibrarySeries)
         {
-            text.Append(CultureInfo.InvariantCulture, $"| `{name}` | {(name.EndsWith("_total", StringComparison.Ordinal) ? "counter" : "gauge")} | {(name.StartsWith("dotnet_coll", StringComparison.Ordinal) ? "`generation`" : "")} | {help} |\n");
+            text.Append(
+                CultureInfo.InvariantCulture,
+                $"| `{name}` | {(name.EndsWith("_total", StringComparison.Ordinal) ? "counter" : "gauge")} | {(name.StartsWith("dotnet_coll", StringComparison.Ordinal) ? "`generation`" : "")} | {help} |\n"
+            );
         }
 
         var written = File.ReadAllText(page);
-        var (begin, end) = (written.IndexOf("| `", StringComparison.Ordinal), written.LastIndexOf("|\n", StringComparison.Ordinal) + 2);
+        var (begin, end) = (
+            written.IndexOf("| `", StringComparison.Ordinal),
+            written.LastIndexOf("|\n", StringComparison.Ordinal) + 2
+        );
         if (Environment.GetEnvironmentVariable("RAFT_REWRITE_GOLDEN") == "1")
         {
             File.WriteAllText(page, written = written[..begin] + text + written[end..]);
@@ -119,8 +148,16 @@ public sealed partial class SeriesTests
     private static async Task<TestNode> BusyNodeAsync()
     {
         var volume = new TestVolume(1L << 40, 1L << 39);
-        var node = await TestNode.LeaderAsync(options => options with { BackupFolder = "unused", Security = TestCertificates.Of("n1") }, volume);
-        node.Backups.Report = new BackupReport("backups", new BackupFolderFile("backups/b", Header(), 10), DateTimeOffset.UnixEpoch, Error: null);
+        var node = await TestNode.LeaderAsync(
+            options => options with { BackupFolder = "unused", Security = TestCertificates.Of("n1") },
+            volume
+        );
+        node.Backups.Report = new BackupReport(
+            "backups",
+            new BackupFolderFile("backups/b", Header(), 10),
+            DateTimeOffset.UnixEpoch,
+            Error: null
+        );
         node.Consensus.Figures = new()
         {
             Lags = [new("n2", 5, 100, TimeSpan.FromSeconds(1))],
@@ -128,21 +165,42 @@ public sealed partial class SeriesTests
             StateCheckIndex = 1024,
             StateCheckHash = 77,
         };
-        node.Consensus.Shown = status => status with
-        {
-            Members = status.Members.Add(new MemberStatus(
-                new ConfiguredMember(TestNode.Members(1)[0] with { Id = "n2" }, MemberRole.Voter, Promotion.Auto),
-                5, TimeSpan.FromSeconds(1), new SnapshotProgress(5, 10, 20))),
-        };
+        node.Consensus.Shown = status =>
+            status with
+            {
+                Members = status.Members.Add(
+                    new MemberStatus(
+                        new ConfiguredMember(
+                            TestNode.Members(1)[0] with
+                            {
+                                Id = "n2",
+                            },
+                            MemberRole.Voter,
+                            Promotion.Auto
+                        ),
+                        5,
+                        TimeSpan.FromSeconds(1),
+                        new SnapshotProgress(5, 10, 20)
+                    )
+                ),
+            };
         node.Diagnosis.Metrics.Consensus.RoundTripsOf!("n2")(TimeSpan.FromMilliseconds(1));
         await node.PutAsync("a", "1", "Idempotency-Key: k");
         await node.PutAsync("b?ttl=30s", "1");
         await node.SendAsync("PUT", "/v1/subscriptions/jobs", """{"prefix":"jobs/"}""");
         await node.GetAsync("/v1/subscriptions/jobs");
         // A link that waits for ever: it leads here.
-        await node.SendAsync("PUT", "/v1/sites/us", $$"""{"urls":["{{node.Self.Url.GetLeftPart(UriPartial.Authority)}}"]}""");
+        await node.SendAsync(
+            "PUT",
+            "/v1/sites/us",
+            $$"""{"urls":["{{node.Self.Url.GetLeftPart(UriPartial.Authority)}}"]}"""
+        );
         await Eventually.HoldsAsync(
-            "a link that waits", TimeSpan.FromMinutes(1), async () => (await node.GetAsync("/metrics")).Text.Contains("raftcluster_site_waiting{", StringComparison.Ordinal));
+            "a link that waits",
+            TimeSpan.FromMinutes(1),
+            async () =>
+                (await node.GetAsync("/metrics")).Text.Contains("raftcluster_site_waiting{", StringComparison.Ordinal)
+        );
         foreach (var level in new[] { "linearizable", "session", "bounded&max-staleness=10s", "local" })
         {
             await node.GetAsync($"/v1/kv/a?consistency={level}");
@@ -152,29 +210,32 @@ public sealed partial class SeriesTests
         return node;
     }
 
-    private static BackupHeader Header() => new()
-    {
-        Kind = BackupHeader.Full,
-        Cluster = "c",
-        ClusterId = "1",
-        Epoch = 1,
-        Node = "n1",
-        Product = "1",
-        CreatedAt = DateTimeOffset.UnixEpoch.AddHours(1),
-        Revision = 7,
-        OldestRevision = 1,
-        Index = 7,
-        Term = 1,
-        CurrentTerm = 1,
-        Time = 0,
-        StateHash = "0",
-        Members = [],
-    };
+    private static BackupHeader Header() =>
+        new()
+        {
+            Kind = BackupHeader.Full,
+            Cluster = "c",
+            ClusterId = "1",
+            Epoch = 1,
+            Node = "n1",
+            Product = "1",
+            CreatedAt = DateTimeOffset.UnixEpoch.AddHours(1),
+            Revision = 7,
+            OldestRevision = 1,
+            Index = 7,
+            Term = 1,
+            CurrentTerm = 1,
+            Time = 0,
+            StateHash = "0",
+            Members = [],
+        };
 
     [GeneratedRegex("^raftcluster_[a-z][a-z0-9_]*[a-z0-9]$")]
     private static partial Regex Name();
 
-    [GeneratedRegex("_(ms|millis|milliseconds|micros|minutes|hours|kb|mb|gb|kib|mib|gauge|counter|histogram|summary)(_|$)")]
+    [GeneratedRegex(
+        "_(ms|millis|milliseconds|micros|minutes|hours|kb|mb|gb|kib|mib|gauge|counter|histogram|summary)(_|$)"
+    )]
     private static partial Regex WrongUnit();
 
     [GeneratedRegex(@"^[A-Z1][^\n|]{10,}\.$")]

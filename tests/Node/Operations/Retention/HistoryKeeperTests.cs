@@ -21,7 +21,14 @@ public sealed class HistoryKeeperTests
 
         var time = new QuickTime();
         await using var keeper = new HistoryRetention(
-            new RetentionPolicy(null, 3), [], 1000, node.Consensus, node.Store, time, NullLogger.Instance);
+            new RetentionPolicy(null, 3),
+            [],
+            1000,
+            node.Consensus,
+            node.Store,
+            time,
+            NullLogger.Instance
+        );
 
         await Eventually.HoldsAsync("the history is swept", () => keeper.Swept == 7);
         Assert.Equal(7, node.Store.Oldest());
@@ -43,7 +50,14 @@ public sealed class HistoryKeeperTests
 
         var time = new QuickTime();
         await using var keeper = new HistoryRetention(
-            new RetentionPolicy(null, 3), [], 1000, follower.Consensus, follower.Store, time, NullLogger.Instance);
+            new RetentionPolicy(null, 3),
+            [],
+            1000,
+            follower.Consensus,
+            follower.Store,
+            time,
+            NullLogger.Instance
+        );
 
         await time.TicksAsync(20);
         Assert.Equal(0, follower.Store.Oldest());
@@ -61,15 +75,18 @@ internal class QuickTime : TimeProvider
     public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
         period == Timeout.InfiniteTimeSpan
             ? base.CreateTimer(callback, state, dueTime, period)
-            : new SteadyTimer(base.CreateTimer(
-                at =>
-                {
-                    callback(at);
-                    Interlocked.Increment(ref _ticks);
-                },
-                state,
-                _tick,
-                _tick));
+            : new SteadyTimer(
+                base.CreateTimer(
+                    at =>
+                    {
+                        callback(at);
+                        Interlocked.Increment(ref _ticks);
+                    },
+                    state,
+                    _tick,
+                    _tick
+                )
+            );
 
     public Task TicksAsync(int count)
     {

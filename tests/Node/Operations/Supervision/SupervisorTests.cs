@@ -14,8 +14,11 @@ public sealed class SupervisorTests
     [InlineData("soon", null, null)]
     [InlineData("99999999999999999", null, null)]
     [InlineData(null, null, null)]
-    public void The_watchdogs_patience_is_read_where_it_is_meant_for_this_process(string? microseconds, string? process, double? seconds) =>
-        Assert.Equal(seconds, Supervisor.WatchdogTimeoutOf(microseconds, process, self: 7)?.TotalSeconds);
+    public void The_watchdogs_patience_is_read_where_it_is_meant_for_this_process(
+        string? microseconds,
+        string? process,
+        double? seconds
+    ) => Assert.Equal(seconds, Supervisor.WatchdogTimeoutOf(microseconds, process, self: 7)?.TotalSeconds);
 
     [Theory]
     [InlineData("0.0.0.0", "http://127.0.0.1:8001/")]

@@ -5,9 +5,9 @@ using RaftCluster.Bench.Wire;
 namespace RaftCluster.Tests.Node.Platform.Budgets;
 
 /// <summary>
-/// How many bytes a request may allocate, in the whole process: what is collected is paid for in latency. Requests come one after
-/// the other over a connection that allocates nothing itself. The budgets are a tenth above what was measured when they were
-/// set; who needs more raises them on purpose.
+/// How many bytes a request may allocate, in the whole process: what is collected is paid for in latency. Requests come
+/// one after the other over a connection that allocates nothing itself. The budgets are a tenth above what was measured
+/// when they were set; who needs more raises them on purpose.
 /// </summary>
 [Collection(QuietCollection.Name)]
 public sealed class AllocationTests(ITestOutputHelper output)
@@ -15,7 +15,9 @@ public sealed class AllocationTests(ITestOutputHelper output)
     private const int RowCount = 1_000;
     private const int Batch = 300;
 
-    /// <summary>Only who is over the budget comes so far: a busy machine may take long to compile better what runs much.</summary>
+    /// <summary>
+    /// Only who is over the budget comes so far: a busy machine may take long to compile better what runs much.
+    /// </summary>
     private const int MostBatches = 100;
 
     private const int Readers = 20;
@@ -42,10 +44,13 @@ public sealed class AllocationTests(ITestOutputHelper output)
     {
         await using var node = await WholeNode.StartAsync(_cancellation);
         Write(node);
-        var request = new Template(_rows).Add(Encoding.ASCII.GetBytes($"GET /v1/kv?prefix=b&limit=100 HTTP/1.1\r\nHost: {node.EndPoint}\r\n\r\n"));
+        var request = new Template(_rows).Add(
+            Encoding.ASCII.GetBytes($"GET /v1/kv?prefix=b&limit=100 HTTP/1.1\r\nHost: {node.EndPoint}\r\n\r\n")
+        );
         using var connection = new Http1Connection(
             node.EndPoint,
-            new Http1Request(request, (status, length) => status == 200 && length > 100 * _rows.ValueSize));
+            new Http1Request(request, (status, length) => status == 200 && length > 100 * _rows.ValueSize)
+        );
 
         AssertWithin(50_700, Batch / 10, "a page", () => Ask(connection, Batch / 10));
     }
@@ -60,15 +65,23 @@ public sealed class AllocationTests(ITestOutputHelper output)
         using var readers = new QuietReaders(node.EndPoint, Readers);
         readers.AwaitFirst();
 
-        AssertWithin(270, Readers, "an event", count: Batch, less: without, act: () =>
-        {
-            var before = readers.Least;
-            Ask(writer, Batch);
-            readers.AwaitEvents(before + Batch);
-        });
+        AssertWithin(
+            270,
+            Readers,
+            "an event",
+            count: Batch,
+            less: without,
+            act: () =>
+            {
+                var before = readers.Least;
+                Ask(writer, Batch);
+                readers.AwaitEvents(before + Batch);
+            }
+        );
     }
 
-    private static void Write(WholeNode node) => Round.Sweep(16, _ => Dialects.Raft.Open(node.EndPoint, Work.Put, _rows, 1), RowCount);
+    private static void Write(WholeNode node) =>
+        Round.Sweep(16, _ => Dialects.Raft.Open(node.EndPoint, Work.Put, _rows, 1), RowCount);
 
     private static void Ask(IConnection connection, int times)
     {
@@ -79,7 +92,8 @@ public sealed class AllocationTests(ITestOutputHelper output)
         }
     }
 
-    private void AssertWithin(int budget, int count, string what, Action act) => AssertWithin(budget, 1, what, count, 0, act);
+    private void AssertWithin(int budget, int count, string what, Action act) =>
+        AssertWithin(budget, 1, what, count, 0, act);
 
     private void AssertWithin(int budget, int shares, string what, int count, double less, Action act)
     {
@@ -89,8 +103,8 @@ public sealed class AllocationTests(ITestOutputHelper output)
     }
 
     /// <summary>
-    /// The least that one of many batches allocates for each of its requests. Code is compiled better while it runs, and what
-    /// runs beside the requests only ever adds: so the first batch that is within the bound is as good as all.
+    /// The least that one of many batches allocates for each of its requests. Code is compiled better while it runs,
+    /// and what runs beside the requests only ever adds: so the first batch that is within the bound is as good as all.
     /// </summary>
     private double Least(double bound, int count, Action act)
     {

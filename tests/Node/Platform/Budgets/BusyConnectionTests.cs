@@ -15,7 +15,8 @@ public sealed class BusyConnectionTests : IDisposable
 {
     private const int Places = 64;
     private const string Admin = "Authorization: Bearer an-administrators-token-of-the-file";
-    private const string Upgrade = "Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n"
+    private const string Upgrade =
+        "Connection: Upgrade\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n"
         + "Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n";
 
     private readonly TemporaryFolder _folder = new();
@@ -63,8 +64,13 @@ public sealed class BusyConnectionTests : IDisposable
         var file = Path.Combine(_folder.Path, "tokens");
         await File.WriteAllTextAsync(file, Admin.Split(' ')[^1], Cancellation);
         var security = new NodeSecurity(null, AdminTokens.Open(file, TimeProvider.System, NullLogger.Instance));
-        await using var node = await TestNode.LeaderAsync(
-            options => options with { Security = security, MaxConnections = Places });
+        await using var node = await TestNode.LeaderAsync(options =>
+            options with
+            {
+                Security = security,
+                MaxConnections = Places,
+            }
+        );
         var made = await node.SendAsync("PUT", "/v1/tokens/slow", """{"role":"read"}""", Admin);
         var token = hasToken ? $"Authorization: Bearer {made.Json.GetProperty("token").GetString()}\r\n" : "";
         var rest = line.StartsWith("GET", StringComparison.Ordinal)
@@ -84,7 +90,8 @@ public sealed class BusyConnectionTests : IDisposable
         Assert.InRange(pool.Used, 0, share);
         await Eventually.HoldsAsync(
             "their memory is not that of new connections",
-            () => node.Services.Budgets.BusyConnections.Used == pool.Used * NodeBudgets.ConnectionBytes);
+            () => node.Services.Budgets.BusyConnections.Used == pool.Used * NodeBudgets.ConnectionBytes
+        );
         Assert.Equal(201, (await node.PutAsync("a", "v", Admin)).Status);
         Assert.Equal(200, (await node.GetAsync("/livez")).Status);
 

@@ -45,8 +45,7 @@ public sealed class DecodeLimiterTests
             return 0;
         }
 
-        Task<int> RunAsync(string caller) =>
-            turns.RunAsync(caller, Long, () => Note(caller), Cancellation).AsTask();
+        Task<int> RunAsync(string caller) => turns.RunAsync(caller, Long, () => Note(caller), Cancellation).AsTask();
 
         int Note(string caller)
         {

@@ -138,8 +138,7 @@ public sealed class OpenRequestTests
         Assert.Equal([200, 200, 503], (await Task.WhenAll(lists)).Select(static list => list.Status).Order());
         await Eventually.HoldsAsync("the slots are back", () => pool.Used == 0);
 
-        Task<Http.Answer> ListAsync() =>
-            TestNode.SendAsync(node.Http2, "GET", "/v1/conflicts?table=t&wait=1m", null);
+        Task<Http.Answer> ListAsync() => TestNode.SendAsync(node.Http2, "GET", "/v1/conflicts?table=t&wait=1m", null);
     }
 
     [Fact]
@@ -153,7 +152,9 @@ public sealed class OpenRequestTests
         var watches = pools.Single(static pool => pool.GetProperty("name").GetString() == "watches");
         Assert.Equal(1234, watches.GetProperty("used").GetInt64());
         Assert.Matches(
-            """raftcluster_budget_used_bytes\{pool="watches"\} 1234""", (await node.GetAsync("/metrics")).Text);
+            """raftcluster_budget_used_bytes\{pool="watches"\} 1234""",
+            (await node.GetAsync("/metrics")).Text
+        );
     }
 
     [Theory]

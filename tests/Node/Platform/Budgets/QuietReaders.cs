@@ -5,7 +5,9 @@ using RaftCluster.Bench.Wire;
 
 namespace RaftCluster.Tests.Node.Platform.Budgets;
 
-/// <summary>Readers of the change feed that follow everything and allocate nothing: a thread and a buffer each.</summary>
+/// <summary>
+/// Readers of the change feed that follow everything and allocate nothing: a thread and a buffer each.
+/// </summary>
 internal sealed class QuietReaders : IDisposable
 {
     private readonly Socket[] _sockets;
@@ -20,7 +22,11 @@ internal sealed class QuietReaders : IDisposable
         _threads = [.. Enumerable.Range(0, count).Select(at => new Thread(() => Read(at), 256 << 10))];
         foreach (var socket in _sockets)
         {
-            socket.Send(Encoding.ASCII.GetBytes($"GET /v1/changes HTTP/1.0\r\nHost: {node}\r\nAccept: application/x-ndjson\r\n\r\n"));
+            socket.Send(
+                Encoding.ASCII.GetBytes(
+                    $"GET /v1/changes HTTP/1.0\r\nHost: {node}\r\nAccept: application/x-ndjson\r\n\r\n"
+                )
+            );
         }
 
         foreach (var thread in _threads)
@@ -86,7 +92,7 @@ internal sealed class QuietReaders : IDisposable
         var column = 0;
         try
         {
-            for (int length; (length = _sockets[at].Receive(buffer)) > 0;)
+            for (int length; (length = _sockets[at].Receive(buffer)) > 0; )
             {
                 if (isInHead)
                 {
@@ -107,7 +113,9 @@ internal sealed class QuietReaders : IDisposable
         }
     }
 
-    /// <summary>Counts lines that begin with a revision, as events do; signs of progress begin with something else.</summary>
+    /// <summary>
+    /// Counts lines that begin with a revision, as events do; signs of progress begin with something else.
+    /// </summary>
     private static int Events(ReadOnlySpan<byte> bytes, ref int column)
     {
         var events = 0;

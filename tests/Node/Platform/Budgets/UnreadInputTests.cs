@@ -86,8 +86,9 @@ public sealed class UnreadInputTests
         using var others = node.Services.Budgets.UnreadInput.Fill();
         using var connection = await SendUnfinishedLineAsync(node);
 
-        var reset = await Assert.ThrowsAsync<SocketException>(
-            async () => await connection.ReceiveAsync(new byte[1], Stop));
+        var reset = await Assert.ThrowsAsync<SocketException>(async () =>
+            await connection.ReceiveAsync(new byte[1], Stop)
+        );
 
         Assert.Equal(SocketError.ConnectionReset, reset.SocketErrorCode);
     }

@@ -16,7 +16,9 @@ using RaftCluster.Tests.StateMachine;
 
 namespace RaftCluster.Tests.Node.Platform.Budgets;
 
-/// <summary>A cluster of one in this process, with everything that a request passes: HTTP, agreement, log, rows, feed.</summary>
+/// <summary>
+/// A cluster of one in this process, with everything that a request passes: HTTP, agreement, log, rows, feed.
+/// </summary>
 internal sealed class WholeNode : IAsyncDisposable
 {
     private readonly TemporaryFolder _folder;
@@ -28,10 +30,25 @@ internal sealed class WholeNode : IAsyncDisposable
     private readonly ApiServer _api;
 
     private WholeNode(
-        TemporaryFolder folder, NodeStorage storage, ConsensusNode consensus, LeaseService leases, WebApplication peers,
-        BackupSource backups, ApiServer api, Uri url) =>
-        (_folder, _storage, _consensus, _leases, _peers, _backups, _api, Url) =
-        (folder, storage, consensus, leases, peers, backups, api, url);
+        TemporaryFolder folder,
+        NodeStorage storage,
+        ConsensusNode consensus,
+        LeaseService leases,
+        WebApplication peers,
+        BackupSource backups,
+        ApiServer api,
+        Uri url
+    ) =>
+        (_folder, _storage, _consensus, _leases, _peers, _backups, _api, Url) = (
+            folder,
+            storage,
+            consensus,
+            leases,
+            peers,
+            backups,
+            api,
+            url
+        );
 
     public Uri Url { get; }
 
@@ -53,17 +70,43 @@ internal sealed class WholeNode : IAsyncDisposable
         var folder = new TemporaryFolder();
         var storage = await NodeStorage.OpenAsync(folder.Path, members);
         var consensus = ConsensusNode.Open(
-            new ConsensusOptions { Self = members[0], Members = members, ClusterId = TestNode.ClusterId }, storage, NullLoggerFactory.Instance);
+            new ConsensusOptions
+            {
+                Self = members[0],
+                Members = members,
+                ClusterId = TestNode.ClusterId,
+            },
+            storage,
+            NullLoggerFactory.Instance
+        );
         var leases = new LeaseService(consensus, storage.Rows, TimeProvider.System);
         storage.Rows.LeaseListener = leases;
         var builder = WebApplication.CreateSlimBuilder();
         builder.Logging.ClearProviders();
-        builder.WebHost.ConfigureKestrel(kestrel => kestrel.Listen(members[0].Peer.ToEndPoint(), peers => peers.Run(consensus.ServePeerAsync)));
+        builder.WebHost.ConfigureKestrel(kestrel =>
+            kestrel.Listen(members[0].Peer.ToEndPoint(), peers => peers.Run(consensus.ServePeerAsync))
+        );
         var peers = builder.Build();
         await peers.StartAsync(cancellation);
-        var backups = new BackupSource(options, TestNode.History, consensus, storage.Rows, consensus, TimeProvider.System);
+        var backups = new BackupSource(
+            options,
+            TestNode.History,
+            consensus,
+            storage.Rows,
+            consensus,
+            TimeProvider.System
+        );
         var api = await NodeHost.StartApiAsync(
-            options, TestNode.History, consensus, storage.Rows, leases, backups, () => null, NullLoggerFactory.Instance, TimeProvider.System);
+            options,
+            TestNode.History,
+            consensus,
+            storage.Rows,
+            leases,
+            backups,
+            () => null,
+            NullLoggerFactory.Instance,
+            TimeProvider.System
+        );
         await consensus.StartAsync(cancellation);
         leases.Start();
         await consensus.WaitForLeaderAsync(cancellation);

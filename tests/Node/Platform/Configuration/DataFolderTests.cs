@@ -77,8 +77,12 @@ public sealed class DataFolderTests : IDisposable
               "madeWith": 6
             }
             """,
-            File.ReadAllText(Path.Combine(Data, "identity.json")));
-        Assert.Equal(["identity.json", "lock"], Directory.GetFiles(Data).Select(Path.GetFileName).Order(StringComparer.Ordinal));
+            File.ReadAllText(Path.Combine(Data, "identity.json"))
+        );
+        Assert.Equal(
+            ["identity.json", "lock"],
+            Directory.GetFiles(Data).Select(Path.GetFileName).Order(StringComparer.Ordinal)
+        );
     }
 
     [Fact]
@@ -92,12 +96,13 @@ public sealed class DataFolderTests : IDisposable
         }
     }
 
-    public static TheoryData<string, string> Conflicts => new()
-    {
-        { "cluster", "belongs to cluster 'c', not to 'd'" },
-        { "node", "belongs to node 'n1', not to 'n2'" },
-        { "id", "belongs to cluster 000000000000004d, not to 000000000000004e" },
-    };
+    public static TheoryData<string, string> Conflicts =>
+        new()
+        {
+            { "cluster", "belongs to cluster 'c', not to 'd'" },
+            { "node", "belongs to node 'n1', not to 'n2'" },
+            { "id", "belongs to cluster 000000000000004d, not to 000000000000004e" },
+        };
 
     [Theory]
     [MemberData(nameof(Conflicts))]
@@ -106,12 +111,15 @@ public sealed class DataFolderTests : IDisposable
         Open(Identity());
         var before = File.ReadAllText(Path.Combine(Data, "identity.json"));
 
-        AssertRefused(refusal, what switch
-        {
-            "cluster" => Identity() with { Cluster = "d" },
-            "node" => Identity() with { Node = "n2" },
-            _ => Identity() with { ClusterId = "000000000000004e" },
-        });
+        AssertRefused(
+            refusal,
+            what switch
+            {
+                "cluster" => Identity() with { Cluster = "d" },
+                "node" => Identity() with { Node = "n2" },
+                _ => Identity() with { ClusterId = "000000000000004e" },
+            }
+        );
         Assert.Equal(before, File.ReadAllText(Path.Combine(Data, "identity.json")));
     }
 
@@ -122,8 +130,17 @@ public sealed class DataFolderTests : IDisposable
         Assert.Null(DataFolder.Open(Data, out var folder));
         using (folder)
         {
-            var other = Identity() with { Cluster = "d", ClusterId = "000000000000004e", Http = "http://127.0.0.1:9", Peer = "127.0.0.1:9", Members = ["x"] };
-            Assert.Null(folder!.Claim(other, new StatedOptions(Cluster: false, ClusterId: false, Http: true, Peer: true)));
+            var other = Identity() with
+            {
+                Cluster = "d",
+                ClusterId = "000000000000004e",
+                Http = "http://127.0.0.1:9",
+                Peer = "127.0.0.1:9",
+                Members = ["x"],
+            };
+            Assert.Null(
+                folder!.Claim(other, new StatedOptions(Cluster: false, ClusterId: false, Http: true, Peer: true))
+            );
             Assert.Equal(Identity().Cluster, folder.Identity.Cluster);
         }
     }
@@ -192,15 +209,17 @@ public sealed class DataFolderTests : IDisposable
     private static NodeIdentity Identity()
     {
         var member = new Member("n1", new Uri("http://127.0.0.1:1"), IPEndPoint.Parse("127.0.0.1:2"));
-        return NodeIdentity.Of(new NodeOptions
-        {
-            Node = "n1",
-            Data = "",
-            Http = member.Url,
-            Peer = member.Peer,
-            Members = [member],
-            Cluster = "c",
-            ClusterId = 77,
-        });
+        return NodeIdentity.Of(
+            new NodeOptions
+            {
+                Node = "n1",
+                Data = "",
+                Http = member.Url,
+                Peer = member.Peer,
+                Members = [member],
+                Cluster = "c",
+                ClusterId = 77,
+            }
+        );
     }
 }

@@ -49,9 +49,13 @@ public sealed class MeasureTests
     public void Malformed_duration_is_refused(string text) => Assert.False(Duration.TryParse(text, out _));
 
     [Fact]
-    public void A_time_reads_back_as_it_was_written() => Gen.Int[0, int.MaxValue].Seeded().Sample(milliseconds =>
-        Duration.TryParse(Duration.Format(TimeSpan.FromMilliseconds(milliseconds)), out var read)
-        && read.TotalMilliseconds == milliseconds);
+    public void A_time_reads_back_as_it_was_written() =>
+        Gen.Int[0, int.MaxValue]
+            .Seeded()
+            .Sample(milliseconds =>
+                Duration.TryParse(Duration.Format(TimeSpan.FromMilliseconds(milliseconds)), out var read)
+                && read.TotalMilliseconds == milliseconds
+            );
 
     [Theory]
     [InlineData("0", 0)]

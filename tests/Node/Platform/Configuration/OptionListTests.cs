@@ -12,8 +12,10 @@ public sealed class OptionListTests
     [InlineData("etcd-version", "3.5.24")]
     [InlineData("log-level", "info")]
     [InlineData("first-start", "majority")]
-    public void Help_has_the_default_as_it_would_be_specified(string name, string text) => Assert.EndsWith(
-        $"(default {text})",
-        OptionList.Describe(OptionList.All.Single(option => option.Name == name)),
-        StringComparison.Ordinal);
+    public void Help_has_the_default_as_it_would_be_specified(string name, string text) =>
+        Assert.EndsWith(
+            $"(default {text})",
+            OptionList.Describe(OptionList.All.Single(option => option.Name == name)),
+            StringComparison.Ordinal
+        );
 }

@@ -20,32 +20,44 @@ public sealed class CertificateTests : IDisposable
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
-    public CertificateTests() => CertificateFiles.MakeAuthority(_folder, TimeSpan.FromDays(30), _now - TimeSpan.FromDays(5));
+    public CertificateTests() =>
+        CertificateFiles.MakeAuthority(_folder, TimeSpan.FromDays(30), _now - TimeSpan.FromDays(5));
 
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
-    /// <summary>names in the certificate of the called node, beside its id → whether it is taken for n2 at 10.0.0.2</summary>
-    public static TheoryData<string, string[], bool> Called => new()
-    {
-        { "n2", [], true },
-        { "node", ["10.0.0.2"], true },
-        { "node", ["raft2.example"], true },
-        { "n3", [], false },
-        { "node", ["10.0.0.3"], false },
-    };
+    /// <summary>
+    /// names in the certificate of the called node, beside its id → whether it is taken for n2 at 10.0.0.2
+    /// </summary>
+    public static TheoryData<string, string[], bool> Called =>
+        new()
+        {
+            { "n2", [], true },
+            { "node", ["10.0.0.2"], true },
+            { "node", ["raft2.example"], true },
+            { "n3", [], false },
+            { "node", ["10.0.0.3"], false },
+        };
 
     [Theory, MemberData(nameof(Called))]
     public async Task A_node_speaks_with_whom_its_certificate_names(string id, string[] names, bool isTaken)
     {
         var caller = Open("n1");
         var called = Open(id, names);
-        var n2 = new Member("n2", new Uri("https://raft2.example:8001"), new IPEndPoint(IPAddress.Parse("10.0.0.2"), 7001));
+        var n2 = new Member(
+            "n2",
+            new Uri("https://raft2.example:8001"),
+            new IPEndPoint(IPAddress.Parse("10.0.0.2"), 7001)
+        );
 
         var (protecting, shown) = await MeetAsync(caller, called, n2);
 
         if (!isTaken)
         {
-            Assert.Contains("not n2", (await Assert.ThrowsAsync<IOException>(() => protecting)).Message, StringComparison.Ordinal);
+            Assert.Contains(
+                "not n2",
+                (await Assert.ThrowsAsync<IOException>(() => protecting)).Message,
+                StringComparison.Ordinal
+            );
             return;
         }
 
@@ -68,42 +80,81 @@ public sealed class CertificateTests : IDisposable
             var other = NodeCertificates.Open(Files(folder, id), TimeProvider.System, NullLogger.Instance);
             var member = new Member(id, new Uri("https://127.0.0.1:1"), new IPEndPoint(IPAddress.Loopback, 1));
             var (protecting, _) = await MeetAsync(n1, other, member);
-            Assert.Contains("is not to be trusted", (await Assert.ThrowsAsync<IOException>(() => protecting)).Message, StringComparison.Ordinal);
+            Assert.Contains(
+                "is not to be trusted",
+                (await Assert.ThrowsAsync<IOException>(() => protecting)).Message,
+                StringComparison.Ordinal
+            );
         }
     }
 
     [Fact]
     public async Task Node_under_a_shared_CA_is_known_by_a_name_that_all_nodes_have()
     {
-        foreach (var (id, names) in new[] { ("n1", (string[])["nodes.example"]), ("n2", ["nodes.example"]), ("shop", ["shop.example"]) })
+        foreach (
+            var (id, names) in new[]
+            {
+                ("n1", (string[])["nodes.example"]),
+                ("n2", ["nodes.example"]),
+                ("shop", ["shop.example"]),
+            }
+        )
         {
             CertificateFiles.MakeNode(_folder, id, names, TimeSpan.FromDays(10), _now);
         }
 
-        var n1 = NodeCertificates.Open(Files(_folder, "n1") with { Name = "nodes.example" }, TimeProvider.System, NullLogger.Instance);
+        var n1 = NodeCertificates.Open(
+            Files(_folder, "n1") with
+            {
+                Name = "nodes.example",
+            },
+            TimeProvider.System,
+            NullLogger.Instance
+        );
         foreach (var (id, said) in new[] { ("n2", null), ("shop", "is no node's: it does not name nodes.example") })
         {
             var other = NodeCertificates.Open(Files(_folder, id), TimeProvider.System, NullLogger.Instance);
-            var (protecting, _) = await MeetAsync(n1, other, new Member(id, new Uri("https://127.0.0.1:1"), new IPEndPoint(IPAddress.Loopback, 1)));
+            var (protecting, _) = await MeetAsync(
+                n1,
+                other,
+                new Member(id, new Uri("https://127.0.0.1:1"), new IPEndPoint(IPAddress.Loopback, 1))
+            );
             if (said is null)
             {
                 await (await protecting).DisposeAsync();
             }
             else
             {
-                Assert.Contains(said, (await Assert.ThrowsAsync<IOException>(() => protecting)).Message, StringComparison.Ordinal);
+                Assert.Contains(
+                    said,
+                    (await Assert.ThrowsAsync<IOException>(() => protecting)).Message,
+                    StringComparison.Ordinal
+                );
             }
         }
 
         var without = Assert.Throws<InvalidDataException>(() =>
-            NodeCertificates.Open(Files(_folder, "shop") with { Name = "nodes.example" }, TimeProvider.System, NullLogger.Instance));
+            NodeCertificates.Open(
+                Files(_folder, "shop") with
+                {
+                    Name = "nodes.example",
+                },
+                TimeProvider.System,
+                NullLogger.Instance
+            )
+        );
         Assert.Contains("shop.crt does not name nodes.example", without.Message, StringComparison.Ordinal);
     }
 
     [Fact]
     public async Task Node_with_a_certificate_speaks_both_HTTP_versions_and_no_clear_text()
     {
-        await using var node = await TestNode.LeaderAsync(options => options with { Security = TestCertificates.Of("n1") });
+        await using var node = await TestNode.LeaderAsync(options =>
+            options with
+            {
+                Security = TestCertificates.Of("n1"),
+            }
+        );
         var value = new byte[1 << 20];
         Random.Shared.NextBytes(value);
         foreach (var http in (HttpClient[])[node.Http, node.Http2])
@@ -116,7 +167,9 @@ public sealed class CertificateTests : IDisposable
         }
 
         using var clear = new HttpClient();
-        await Assert.ThrowsAsync<HttpRequestException>(() => clear.GetAsync(new Uri(node.Self.Url, "/livez"), Cancellation));
+        await Assert.ThrowsAsync<HttpRequestException>(() =>
+            clear.GetAsync(new Uri(node.Self.Url, "/livez"), Cancellation)
+        );
         var certificate = (await node.GetAsync("/v1/node")).Json.GetProperty("certificate");
         Assert.Equal("CN=n1", certificate.GetProperty("subject").GetString());
         Assert.InRange(certificate.GetProperty("notAfter").GetDateTimeOffset(), _now, _now + TimeSpan.FromDays(1.1));
@@ -149,7 +202,9 @@ public sealed class CertificateTests : IDisposable
         CertificateFiles.MakeNode(_folder, "n1", [], TimeSpan.FromDays(10), _now);
         var files = Files(_folder, "n1");
         var certificates = NodeCertificates.Open(files, time, log);
-        certificates.SetSelf(new Member("n1", new Uri("https://127.0.0.1:8001"), new IPEndPoint(IPAddress.Loopback, 7001)));
+        certificates.SetSelf(
+            new Member("n1", new Uri("https://127.0.0.1:8001"), new IPEndPoint(IPAddress.Loopback, 7001))
+        );
         Assert.Empty(log.Lines);
         var first = certificates.Certificate.SerialNumber;
         var elsewhere = Directory.CreateDirectory(Path.Combine(_folder, "other")).FullName;
@@ -158,7 +213,13 @@ public sealed class CertificateTests : IDisposable
         CertificateFiles.MakeNode(_folder, "n2", ["10.0.0.2"], TimeSpan.FromDays(10), _now);
         CertificateFiles.MakeNode(_folder, "old", ["n1"], TimeSpan.FromDays(1), _now - TimeSpan.FromDays(2));
 
-        foreach (var (folder, id, said) in new[] { (elsewhere, "n1", "is of none of the CAs"), (_folder, "old", "does not hold now") })
+        foreach (
+            var (folder, id, said) in new[]
+            {
+                (elsewhere, "n1", "is of none of the CAs"),
+                (_folder, "old", "does not hold now"),
+            }
+        )
         {
             Replace(files, folder, id);
             time.Advance(TimeSpan.FromSeconds(6));
@@ -201,24 +262,42 @@ public sealed class CertificateTests : IDisposable
     }
 
     /// <summary>what is wrong with which file → what is said</summary>
-    public static TheoryData<string, string, string> Broken => new()
-    {
-        { "n1.crt", "", "n1.crt holds no certificate" },
-        { "n1.key", "", "n1.key is empty" },
-        { "n1.key", "another", "n1.key holds another certificate's key, and not that of CN=n1 in" },
-        { "n1.key", "-----BEGIN ENCRYPTED PRIVATE KEY-----\nMIIB\n-----END ENCRYPTED PRIVATE KEY-----\n", "n1.key holds a key that is encrypted" },
-        { "n1.key", "-----BEGIN PRIVATE KEY-----\nMIIB\n-----END PRIVATE KEY-----\n", "n1.key holds a private key that is damaged" },
-        { "n1.key", "-----BEGIN CERTIFICATE-----\nMIIB\n-----END CERTIFICATE-----\n", "n1.key holds no private key: PEM is expected, from -----BEGIN PRIVATE KEY----- on; it has a certificate" },
-        { "ca.crt", "nothing", "ca.crt holds no certificate" },
-    };
+    public static TheoryData<string, string, string> Broken =>
+        new()
+        {
+            { "n1.crt", "", "n1.crt holds no certificate" },
+            { "n1.key", "", "n1.key is empty" },
+            { "n1.key", "another", "n1.key holds another certificate's key, and not that of CN=n1 in" },
+            {
+                "n1.key",
+                "-----BEGIN ENCRYPTED PRIVATE KEY-----\nMIIB\n-----END ENCRYPTED PRIVATE KEY-----\n",
+                "n1.key holds a key that is encrypted"
+            },
+            {
+                "n1.key",
+                "-----BEGIN PRIVATE KEY-----\nMIIB\n-----END PRIVATE KEY-----\n",
+                "n1.key holds a private key that is damaged"
+            },
+            {
+                "n1.key",
+                "-----BEGIN CERTIFICATE-----\nMIIB\n-----END CERTIFICATE-----\n",
+                "n1.key holds no private key: PEM is expected, from -----BEGIN PRIVATE KEY----- on; it has a certificate"
+            },
+            { "ca.crt", "nothing", "ca.crt holds no certificate" },
+        };
 
     [Theory, MemberData(nameof(Broken))]
     public void A_file_that_holds_something_else_is_named_at_the_start(string file, string holds, string said)
     {
         CertificateFiles.MakeNode(_folder, "n1", [], TimeSpan.FromDays(10), _now);
         CertificateFiles.MakeNode(_folder, "n2", [], TimeSpan.FromDays(10), _now);
-        File.WriteAllText(Path.Combine(_folder, file), holds == "another" ? File.ReadAllText(Path.Combine(_folder, "n2.key")) : holds);
-        var wrong = Assert.Throws<InvalidDataException>(() => NodeCertificates.Open(Files(_folder, "n1"), TimeProvider.System, NullLogger.Instance));
+        File.WriteAllText(
+            Path.Combine(_folder, file),
+            holds == "another" ? File.ReadAllText(Path.Combine(_folder, "n2.key")) : holds
+        );
+        var wrong = Assert.Throws<InvalidDataException>(() =>
+            NodeCertificates.Open(Files(_folder, "n1"), TimeProvider.System, NullLogger.Instance)
+        );
         Assert.Contains(said, wrong.Message, StringComparison.Ordinal);
     }
 
@@ -232,7 +311,11 @@ public sealed class CertificateTests : IDisposable
     }
 
     /// <summary>Has one call another over a real connection.</summary>
-    private static async Task<(Task<Stream> Protecting, Task<X509Certificate2?> Shown)> MeetAsync(NodeCertificates caller, NodeCertificates called, Member to)
+    private static async Task<(Task<Stream> Protecting, Task<X509Certificate2?> Shown)> MeetAsync(
+        NodeCertificates caller,
+        NodeCertificates called,
+        Member to
+    )
     {
         using var listener = new TcpListener(IPAddress.Loopback, 0);
         listener.Start();

@@ -42,28 +42,66 @@ public sealed class ClientCertificateTests : IDisposable
     [Fact]
     public async Task Certificate_name_is_a_tokens_on_every_node_and_for_both_apis()
     {
-        var (leader, follower) = await TestNode.PairAsync(options => options with { Security = Security(isRequired: false, asksForTokens: true) });
+        var (leader, follower) = await TestNode.PairAsync(options =>
+            options with
+            {
+                Security = Security(isRequired: false, asksForTokens: true),
+            }
+        );
         await using var first = leader;
         await using var second = follower;
-        Assert.Equal(201, (await leader.SendAsync("PUT", "/v1/tokens/web", """{"role":"write","on":["kv/app/"]}""", $"Authorization: Bearer {Admin}")).Status);
+        Assert.Equal(
+            201,
+            (
+                await leader.SendAsync(
+                    "PUT",
+                    "/v1/tokens/web",
+                    """{"role":"write","on":["kv/app/"]}""",
+                    $"Authorization: Bearer {Admin}"
+                )
+            ).Status
+        );
 
         foreach (var node in (TestNode[])[leader, follower])
         {
             using var web = Http(node, "clients/web");
-            Assert.Equal(201, (await TestNode.SendAsync(web, "PUT", $"/v1/kv/app/{node.Self.Id}", "1"u8.ToArray())).Status);
+            Assert.Equal(
+                201,
+                (await TestNode.SendAsync(web, "PUT", $"/v1/kv/app/{node.Self.Id}", "1"u8.ToArray())).Status
+            );
             Assert.Equal(403, (await TestNode.SendAsync(web, "PUT", "/v1/kv/other", "1"u8.ToArray())).Status);
             // Which only the leader answers, so that it must be told who asks.
-            Assert.Equal(200, (await TestNode.SendAsync(web, "POST", "/v1/txn", """{"then":[{"op":"add","key":"app/n","by":1}]}"""u8.ToArray())).Status);
+            Assert.Equal(
+                200,
+                (
+                    await TestNode.SendAsync(
+                        web,
+                        "POST",
+                        "/v1/txn",
+                        """{"then":[{"op":"add","key":"app/n","by":1}]}"""u8.ToArray()
+                    )
+                ).Status
+            );
             Assert.Equal(EtcdStatus.Ok, await new EtcdClient(web).FailAsync("KV/Put", Put("app/b")));
             Assert.Equal(EtcdStatus.PermissionDenied, await new EtcdClient(web).FailAsync("KV/Put", Put("b")));
 
-            foreach (var (shown, said) in ((string?, string)[])[(null, "a token is needed"), ("clients/nobody", "raftctl token create nobody"), ("strange/web", "is not to be trusted")])
+            foreach (
+                var (shown, said) in ((string?, string)[])
+                    [
+                        (null, "a token is needed"),
+                        ("clients/nobody", "raftctl token create nobody"),
+                        ("strange/web", "is not to be trusted"),
+                    ]
+            )
             {
                 using var other = Http(node, shown);
                 var refused = await TestNode.SendAsync(other, "GET", "/v1/kv/app/a", null);
                 Assert.Equal(401, refused.Status);
                 Assert.Contains(said, refused.Text, StringComparison.Ordinal);
-                Assert.Equal(200, (await TestNode.SendAsync(other, "GET", "/v1/kv", null, $"Authorization: Bearer {Admin}")).Status);
+                Assert.Equal(
+                    200,
+                    (await TestNode.SendAsync(other, "GET", "/v1/kv", null, $"Authorization: Bearer {Admin}")).Status
+                );
             }
         }
     }
@@ -72,11 +110,13 @@ public sealed class ClientCertificateTests : IDisposable
     public async Task Certificate_never_counts_for_a_page_of_an_allowed_origin()
     {
         const string Page = "Origin: https://app.example";
-        await using var node = await TestNode.LeaderAsync(options => options with
-        {
-            Security = Security(isRequired: false, asksForTokens: true),
-            AllowedOrigins = ["https://app.example"],
-        });
+        await using var node = await TestNode.LeaderAsync(options =>
+            options with
+            {
+                Security = Security(isRequired: false, asksForTokens: true),
+                AllowedOrigins = ["https://app.example"],
+            }
+        );
         await node.SendAsync("PUT", "/v1/tokens/web", """{"role":"write"}""", $"Authorization: Bearer {Admin}");
         using var web = Http(node, "clients/web");
 
@@ -87,7 +127,12 @@ public sealed class ClientCertificateTests : IDisposable
     [Fact]
     public async Task Caller_other_than_a_node_cannot_speak_for_a_certificate()
     {
-        await using var node = await TestNode.LeaderAsync(options => options with { Security = Security(isRequired: false, asksForTokens: true) });
+        await using var node = await TestNode.LeaderAsync(options =>
+            options with
+            {
+                Security = Security(isRequired: false, asksForTokens: true),
+            }
+        );
         await node.SendAsync("PUT", "/v1/tokens/web", """{"role":"write"}""", $"Authorization: Bearer {Admin}");
         using var web = Http(node, "clients/web");
 
@@ -96,42 +141,70 @@ public sealed class ClientCertificateTests : IDisposable
         Assert.Equal(401, (await TestNode.SendAsync(web, "GET", "/v1/kv", null, "Raft-Forwarded-By: n2")).Status);
 
         // A browser shows the certificate for every page.
-        Assert.Equal(403, (await TestNode.SendAsync(web, "POST", "/v1/txn", "{}"u8.ToArray(), "Origin: https://evil.example")).Status);
-        Assert.Equal(403, (await TestNode.SendAsync(web, "POST", "/v3/kv/put", "{}"u8.ToArray(), "Sec-Fetch-Site: cross-site")).Status);
+        Assert.Equal(
+            403,
+            (await TestNode.SendAsync(web, "POST", "/v1/txn", "{}"u8.ToArray(), "Origin: https://evil.example")).Status
+        );
+        Assert.Equal(
+            403,
+            (await TestNode.SendAsync(web, "POST", "/v3/kv/put", "{}"u8.ToArray(), "Sec-Fetch-Site: cross-site")).Status
+        );
         Assert.Equal(200, (await TestNode.SendAsync(web, "GET", "/v1/kv", null, "Sec-Fetch-Site: same-origin")).Status);
     }
 
     [Fact]
     public async Task Where_it_is_required_nobody_connects_without_but_the_nodes()
     {
-        var (leader, follower) = await TestNode.PairAsync(options => options with { Security = Security(isRequired: true, asksForTokens: false) });
+        var (leader, follower) = await TestNode.PairAsync(options =>
+            options with
+            {
+                Security = Security(isRequired: true, asksForTokens: false),
+            }
+        );
         await using var first = leader;
         await using var second = follower;
 
         using var web = Http(follower, "clients/web");
         Assert.Equal(201, (await TestNode.SendAsync(web, "PUT", "/v1/kv/a", "1"u8.ToArray())).Status);
-        Assert.Equal(200, (await TestNode.SendAsync(web, "POST", "/v1/txn", """{"then":[{"op":"add","key":"n","by":1}]}"""u8.ToArray())).Status);
+        Assert.Equal(
+            200,
+            (
+                await TestNode.SendAsync(
+                    web,
+                    "POST",
+                    "/v1/txn",
+                    """{"then":[{"op":"add","key":"n","by":1}]}"""u8.ToArray()
+                )
+            ).Status
+        );
         foreach (var shown in (string?[])[null, "strange/web"])
         {
             using var other = Http(follower, shown);
             await Assert.ThrowsAsync<HttpRequestException>(() => TestNode.SendAsync(other, "GET", "/livez", null));
         }
 
-        using var client = new RaftClusterClient(new RaftClusterOptions
-        {
-            Endpoints = [follower.Http.BaseAddress!],
-            AuthoritiesFile = In("nodes/ca.crt"),
-            CertificateFile = In("clients/web.crt"),
-            KeyFile = In("clients/web.key"),
-            FollowLeader = false,
-        });
+        using var client = new RaftClusterClient(
+            new RaftClusterOptions
+            {
+                Endpoints = [follower.Http.BaseAddress!],
+                AuthoritiesFile = In("nodes/ca.crt"),
+                CertificateFile = In("clients/web.crt"),
+                KeyFile = In("clients/web.key"),
+                FollowLeader = false,
+            }
+        );
         Assert.Equal("1", (await client.GetAsync("a", cancellation: TestContext.Current.CancellationToken)).Row!.Text);
     }
 
     [Fact]
     public async Task Another_CA_shuts_out_who_is_connected_already()
     {
-        await using var node = await TestNode.LeaderAsync(options => options with { Security = Security(isRequired: false, asksForTokens: true) });
+        await using var node = await TestNode.LeaderAsync(options =>
+            options with
+            {
+                Security = Security(isRequired: false, asksForTokens: true),
+            }
+        );
         await node.SendAsync("PUT", "/v1/tokens/web", """{"role":"write"}""", $"Authorization: Bearer {Admin}");
         using var web = Http(node, "clients/web");
         Assert.Equal(200, (await TestNode.SendAsync(web, "GET", "/v1/kv", null)).Status);
@@ -151,23 +224,33 @@ public sealed class ClientCertificateTests : IDisposable
     private NodeSecurity Security(bool isRequired, bool asksForTokens)
     {
         var files = new TlsOptions(
-            In("nodes/n1.crt"), In("nodes/n1.key"), In("nodes/ca.crt"), ClientAuthorities: In("clients/ca.crt"), IsClientRequired: isRequired);
+            In("nodes/n1.crt"),
+            In("nodes/n1.key"),
+            In("nodes/ca.crt"),
+            ClientAuthorities: In("clients/ca.crt"),
+            IsClientRequired: isRequired
+        );
         return new NodeSecurity(
             NodeCertificates.Open(files, _time, NullLogger.Instance),
-            asksForTokens ? AdminTokens.Open(In("admin"), _time, NullLogger.Instance) : null);
+            asksForTokens ? AdminTokens.Open(In("admin"), _time, NullLogger.Instance) : null
+        );
     }
 
     private HttpClient Http(TestNode node, string? certificate)
     {
-        var shown = certificate is null ? null : new ClientCertificate(In($"{certificate}.crt"), In($"{certificate}.key")).Newest();
-        return new HttpClient(new SocketsHttpHandler
-        {
-            SslOptions = new SslClientAuthenticationOptions
+        var shown = certificate is null
+            ? null
+            : new ClientCertificate(In($"{certificate}.crt"), In($"{certificate}.key")).Newest();
+        return new HttpClient(
+            new SocketsHttpHandler
             {
-                RemoteCertificateValidationCallback = (_, server, _, _) => server?.Subject == "CN=n1",
-                LocalCertificateSelectionCallback = shown is null ? null : (_, _, _, _, _) => shown,
-            },
-        })
+                SslOptions = new SslClientAuthenticationOptions
+                {
+                    RemoteCertificateValidationCallback = (_, server, _, _) => server?.Subject == "CN=n1",
+                    LocalCertificateSelectionCallback = shown is null ? null : (_, _, _, _, _) => shown,
+                },
+            }
+        )
         {
             BaseAddress = node.Http.BaseAddress,
             DefaultRequestVersion = HttpVersion.Version20,

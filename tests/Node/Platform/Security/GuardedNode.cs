@@ -18,8 +18,12 @@ internal sealed class GuardedNode(TestNode node, string file) : IAsyncDisposable
         var file = Path.GetTempFileName();
         await File.WriteAllTextAsync(file, Admin);
         var admins = AdminTokens.Open(file, TimeProvider.System, NullLogger.Instance);
-        var node = await TestNode.LeaderAsync(
-            options => options with { Security = NodeSecurity.None with { Admins = admins } });
+        var node = await TestNode.LeaderAsync(options =>
+            options with
+            {
+                Security = NodeSecurity.None with { Admins = admins },
+            }
+        );
         node.Consensus.StateVersion = EntryCodec.Format;
         return new GuardedNode(node, file);
     }
@@ -32,7 +36,11 @@ internal sealed class GuardedNode(TestNode node, string file) : IAsyncDisposable
         var parts = request.Replace('\'', '"').Split(' ', 3);
         string[] type = parts[0] == "PATCH" ? ["Content-Type: application/merge-patch+json"] : [];
         return node.SendAsync(
-            parts[0], parts[1], parts.ElementAtOrDefault(2), [$"Authorization: Bearer {token}", .. type]);
+            parts[0],
+            parts[1],
+            parts.ElementAtOrDefault(2),
+            [$"Authorization: Bearer {token}", .. type]
+        );
     }
 
     /// <summary>Sends a request that must succeed.</summary>

@@ -16,19 +16,24 @@ public sealed partial class RightsMatrixTests
         var token = await MakeAsync(node, kind);
         (string Allowed, string Prefix, string End)[] ranges =
         [
-            (Readers, "app/", "app0"), (Readers, "app/a", "app/b"), (AllRows, "app", "apq"),
-            (AllRows, "other", "othes"), (AllRows, "", "\0"),
+            (Readers, "app/", "app0"),
+            (Readers, "app/a", "app/b"),
+            (AllRows, "app", "apq"),
+            (AllRows, "other", "othes"),
+            (AllRows, "", "\0"),
         ];
 
         foreach (var (allowed, prefix, end) in ranges)
         {
             var keys = $"'key':'{Base64(prefix == "" ? "\0" : prefix)}','range_end':'{Base64(end)}'";
-            foreach (var request in new[]
-            {
-                $"GET /v1/changes?table=kv{(prefix == "" ? "" : $"&prefix={prefix}")}",
-                $"POST /v3/watch {{'create_request':{{{keys}}}}}",
-                $"POST /v3/watch {{'create_request':{{{keys},'prev_kv':true,'start_revision':1}}}}",
-            })
+            foreach (
+                var request in new[]
+                {
+                    $"GET /v1/changes?table=kv{(prefix == "" ? "" : $"&prefix={prefix}")}",
+                    $"POST /v3/watch {{'create_request':{{{keys}}}}}",
+                    $"POST /v3/watch {{'create_request':{{{keys},'prev_kv':true,'start_revision':1}}}}",
+                }
+            )
             {
                 Assert.Equal((request, Has(allowed, kind)), (request, await IsAllowedAsync(node, request, token)));
             }
@@ -99,8 +104,12 @@ public sealed partial class RightsMatrixTests
         await node.DoAsync("PUT /v1/locks/app/job?ttl=1h&owner=first");
         var byEtcd = node.SendAsync(claim, token);
         var byHttp = node.SendAsync("PUT /v1/locks/app/job?ttl=1h&owner=next&wait=10m", token);
-        await Eventually.HoldsAsync("both wait", TimeSpan.Zero, async () =>
-            node.Node.Services.LockQueue.Read("app/job").Row!.Waiters.Length == 1 && await ClaimsAsync() == 2);
+        await Eventually.HoldsAsync(
+            "both wait",
+            TimeSpan.Zero,
+            async () =>
+                node.Node.Services.LockQueue.Read("app/job").Row!.Waiters.Length == 1 && await ClaimsAsync() == 2
+        );
 
         await node.DoAsync("DELETE /v1/tokens/t");
         await node.DoAsync("DELETE /v1/kv/app/job/first");
@@ -127,7 +136,10 @@ public sealed partial class RightsMatrixTests
             Headers = { { "Authorization", $"Bearer {token}" } },
         };
         using var answer = await node.Node.Http2.SendAsync(
-            message, HttpCompletionOption.ResponseHeadersRead, Cancellation);
+            message,
+            HttpCompletionOption.ResponseHeadersRead,
+            Cancellation
+        );
         var status = (int)answer.StatusCode;
         Assert.True(status is < 300 or 403 or 404, $"{request}: {status}");
         if (status != 200 || parts[0] != "POST")

@@ -30,9 +30,16 @@ public sealed partial class RightsMatrixTests
         (Writers, "DELETE /v1/kv?prefix=app/", $"kv/deleterange {{{_ownRange}}}"),
         ("admin write", "DELETE /v1/kv?start=app/&end=b", $"kv/deleterange {{{_wideRange}}}"),
         (Readers, "POST /v1/txn {'then':[]}", "kv/txn {}"),
-        (AllRows, "POST /v1/txn {'if':[{'key':'other','exists':true}]}", $"kv/txn {{'compare':[{{'key':'{_other}'}}]}}"),
-        (Writers, "POST /v1/txn {'else':[{'op':'put','key':'app/a','value':'x'}]}",
-            $"kv/txn {{'failure':[{{'request_put':{{'key':'{_own}'}}}}]}}"),
+        (
+            AllRows,
+            "POST /v1/txn {'if':[{'key':'other','exists':true}]}",
+            $"kv/txn {{'compare':[{{'key':'{_other}'}}]}}"
+        ),
+        (
+            Writers,
+            "POST /v1/txn {'else':[{'op':'put','key':'app/a','value':'x'}]}",
+            $"kv/txn {{'failure':[{{'request_put':{{'key':'{_own}'}}}}]}}"
+        ),
         (Writers, "POST /v1/leases {'ttl':'1h'}", "lease/grant {'TTL':3600}"),
         (AllRows, "GET /v1/leases", "lease/leases {}"),
         ($"{Readers} monitor no-role", "GET /v1/members", "cluster/member/list {}"),
@@ -119,7 +126,10 @@ public sealed partial class RightsMatrixTests
 
         var methods = new EtcdMethods((HttpServices)node.Node.Services).Grpc.Values;
 
-        Assert.All(methods.Where(method => method.Action is not null), method => Assert.Equal(Right.Admin, method.RequiredRight));
+        Assert.All(
+            methods.Where(method => method.Action is not null),
+            method => Assert.Equal(Right.Admin, method.RequiredRight)
+        );
     }
 
     [Fact]
@@ -134,9 +144,11 @@ public sealed partial class RightsMatrixTests
         for (var step = 0; step < 100; step++)
         {
             var role = roles[random.Next(roles.Length)];
-            _ = await node.SendAsync(random.Next(2) == 0
-                ? $"POST /v3/auth/user/grant {{'user':'t','role':'{role}'}}"
-                : $"POST /v3/auth/user/revoke {{'name':'t','role':'{role}'}}");
+            _ = await node.SendAsync(
+                random.Next(2) == 0
+                    ? $"POST /v3/auth/user/grant {{'user':'t','role':'{role}'}}"
+                    : $"POST /v3/auth/user/revoke {{'name':'t','role':'{role}'}}"
+            );
 
             Assert.Equal(403, (await node.SendAsync("GET /v1/kv/other", token)).Status);
         }

@@ -14,8 +14,15 @@ internal static class TestCertificates
         {
             _ = CertificateFiles.MakeAuthority(folder, TimeSpan.FromDays(2), DateTimeOffset.UtcNow);
             _ = CertificateFiles.MakeNode(folder, node, [], TimeSpan.FromDays(1), DateTimeOffset.UtcNow);
-            var files = new TlsOptions(Path.Combine(folder, $"{node}.crt"), Path.Combine(folder, $"{node}.key"), Path.Combine(folder, "ca.crt"));
-            return new NodeSecurity(NodeCertificates.Open(files, TimeProvider.System, NullLogger.Instance), Admins: null);
+            var files = new TlsOptions(
+                Path.Combine(folder, $"{node}.crt"),
+                Path.Combine(folder, $"{node}.key"),
+                Path.Combine(folder, "ca.crt")
+            );
+            return new NodeSecurity(
+                NodeCertificates.Open(files, TimeProvider.System, NullLogger.Instance),
+                Admins: null
+            );
         }
         finally
         {

@@ -122,8 +122,10 @@ public sealed class TokenFileTests : IDisposable
         static string Authority(string name)
         {
             using var key = ECDsa.Create();
-            using var made = new CertificateRequest($"CN={name}", key, HashAlgorithmName.SHA256)
-                .CreateSelfSigned(DateTimeOffset.UnixEpoch, DateTimeOffset.UnixEpoch.AddYears(100));
+            using var made = new CertificateRequest($"CN={name}", key, HashAlgorithmName.SHA256).CreateSelfSigned(
+                DateTimeOffset.UnixEpoch,
+                DateTimeOffset.UnixEpoch.AddYears(100)
+            );
             return made.ExportCertificatePem();
         }
 
@@ -141,7 +143,12 @@ public sealed class TokenFileTests : IDisposable
         await File.WriteAllTextAsync(_file, Commented, TestContext.Current.CancellationToken);
         await using var node = await FakeNode.StartAsync();
         _ = node.On("GET", "/v1/tables", 200, """{"items":[]}""");
-        var prompt = new Prompt { Endpoints = node.Url, TokenFile = _file, Token = variable };
+        var prompt = new Prompt
+        {
+            Endpoints = node.Url,
+            TokenFile = _file,
+            Token = variable,
+        };
 
         Assert.Equal(ExitCodes.Ok, await prompt.RunAsync("table", "list"));
 

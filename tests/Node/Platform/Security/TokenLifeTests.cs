@@ -16,7 +16,9 @@ public sealed class TokenLifeTests
         await node.DoAsync("PUT /v1/locks/job?owner=first&ttl=1h");
         var waiting = node.SendAsync("PUT /v1/locks/job?owner=second&ttl=1h&wait=60s", token);
         await Eventually.HoldsAsync(
-            "it waits", () => node.Node.Services.LockQueue.Read("job").Row?.Waiters.Length == 1);
+            "it waits",
+            () => node.Node.Services.LockQueue.Read("job").Row?.Waiters.Length == 1
+        );
 
         await node.DoAsync("DELETE /v1/tokens/t");
         await node.DoAsync("DELETE /v1/locks/job?owner=first");
@@ -51,8 +53,11 @@ public sealed class TokenLifeTests
         await using var node = await StartAsync();
         await node.MakeTokenAsync("lasting", "{'role':'read'}");
         await node.MakeTokenAsync("later", "{'role':'read','ttl':'30d'}");
-        await Task.WhenAll(Enumerable.Range(0, TokenSweep.MaximumRetained + 5)
-            .Select(at => node.MakeTokenAsync($"t{at}", "{'role':'read','ttl':'1h'}")));
+        await Task.WhenAll(
+            Enumerable
+                .Range(0, TokenSweep.MaximumRetained + 5)
+                .Select(at => node.MakeTokenAsync($"t{at}", "{'role':'read','ttl':'1h'}"))
+        );
 
         Assert.Equal(TokenSweep.MaximumRetained + 7, await SweepAsync(TimeSpan.Zero));
         Assert.Equal(TokenSweep.MaximumRetained + 2, await SweepAsync(TimeSpan.FromHours(2)));

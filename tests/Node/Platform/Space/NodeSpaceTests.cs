@@ -9,6 +9,7 @@ namespace RaftCluster.Tests.Node.Platform.Space;
 public sealed class NodeSpaceTests : IAsyncDisposable
 {
     private readonly TemporaryFolder _folder = new();
+
     // Looks come as fast as they can, and what is kept for a while is kept until this clock is told otherwise.
     private readonly LookingTime _time = new();
     private readonly TestVolume _volume = new(total: 10_000, free: 5_000);
@@ -40,7 +41,14 @@ public sealed class NodeSpaceTests : IAsyncDisposable
     {
         var working = 4_000L;
         await using var space = new NodeSpace(
-            "n1", _folder.Path, () => "store", 800, _volume, _time, NullLogger.Instance);
+            "n1",
+            _folder.Path,
+            () => "store",
+            800,
+            _volume,
+            _time,
+            NullLogger.Instance
+        );
         space.Budget.Add(() => working, _ => { });
         await LookAsync(space, 4_799);
         Assert.True(space.Current.IsLow);
@@ -88,7 +96,18 @@ public sealed class NodeSpaceTests : IAsyncDisposable
         var usage = await space.UsageAsync(TestContext.Current.CancellationToken);
 
         Assert.Equal(
-            new DiskUsage { Log = 110, Spare = 64, Rows = 3000, Snapshots = 340, Aside = 7, Backups = 5000, Other = 3 }, usage);
+            new DiskUsage
+            {
+                Log = 110,
+                Spare = 64,
+                Rows = 3000,
+                Snapshots = 340,
+                Aside = 7,
+                Backups = 5000,
+                Other = 3,
+            },
+            usage
+        );
     }
 
     [Fact]
@@ -111,7 +130,15 @@ public sealed class NodeSpaceTests : IAsyncDisposable
     {
         var room = new FolderVolume(_folder.Path).Read();
         Assert.InRange(room.Free, 1, room.Total);
-        await using var space = new NodeSpace("n1", _folder.Path, () => "store", 0, new FolderVolume(_folder.Path), _time, NullLogger.Instance);
+        await using var space = new NodeSpace(
+            "n1",
+            _folder.Path,
+            () => "store",
+            0,
+            new FolderVolume(_folder.Path),
+            _time,
+            NullLogger.Instance
+        );
         Assert.Equal(room.Total, space.Current.Total);
     }
 

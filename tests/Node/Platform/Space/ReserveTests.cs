@@ -13,7 +13,8 @@ public sealed class ReserveTests
     [InlineData(4 * GiB, 256 * MiB)]
     [InlineData(100 * GiB, 2 * GiB)]
     [InlineData(4096 * GiB, 8 * GiB)]
-    public void Reserve_is_a_share_of_the_disk_within_bounds(long total, long reserve) => Assert.Equal(reserve, Reserve.Default(total));
+    public void Reserve_is_a_share_of_the_disk_within_bounds(long total, long reserve) =>
+        Assert.Equal(reserve, Reserve.Default(total));
 
     [Theory]
     [InlineData(false, 800, false)]

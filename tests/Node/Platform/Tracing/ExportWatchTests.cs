@@ -24,7 +24,10 @@ public sealed class ExportWatchTests : ILogger
         Export(watch, 1, arrived: true);
         Export(watch, 1, arrived: true);
         Assert.Equal(3, _lines.Count);
-        Assert.Equal((LogLevel.Information, true), (_lines[2].Level, _lines[2].Line.Contains("again; 13 spans were lost", StringComparison.Ordinal)));
+        Assert.Equal(
+            (LogLevel.Information, true),
+            (_lines[2].Level, _lines[2].Line.Contains("again; 13 spans were lost", StringComparison.Ordinal))
+        );
     }
 
     [Fact]
@@ -38,7 +41,11 @@ public sealed class ExportWatchTests : ILogger
             }
 
             watch.Exported(30, arrived: true);
-            Assert.Contains(" 20 spans were lost so far: more of them are made than can be sent", Assert.Single(_lines).Line, StringComparison.Ordinal);
+            Assert.Contains(
+                " 20 spans were lost so far: more of them are made than can be sent",
+                Assert.Single(_lines).Line,
+                StringComparison.Ordinal
+            );
             watch.Queued();
         }
 
@@ -50,8 +57,13 @@ public sealed class ExportWatchTests : ILogger
 
     bool ILogger.IsEnabled(LogLevel logLevel) => true;
 
-    void ILogger.Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter) =>
-        _lines.Add((logLevel, formatter(state, exception)));
+    void ILogger.Log<TState>(
+        LogLevel logLevel,
+        EventId eventId,
+        TState state,
+        Exception? exception,
+        Func<TState, Exception?, string> formatter
+    ) => _lines.Add((logLevel, formatter(state, exception)));
 
     private static void Export(ExportWatch watch, int count, bool arrived)
     {

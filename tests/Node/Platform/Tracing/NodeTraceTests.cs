@@ -44,13 +44,21 @@ public sealed class NodeTraceTests
     {
         var request = new Activity("request").SetIdFormat(ActivityIdFormat.W3C).Start();
         var line = LineFormatter.Format(TimeProvider.System, LogLevel.Warning, "A.B", "what", exception: null);
-        Assert.EndsWith($" B: what trace_id={request.TraceId} span_id={request.SpanId}\n", line, StringComparison.Ordinal);
+        Assert.EndsWith(
+            $" B: what trace_id={request.TraceId} span_id={request.SpanId}\n",
+            line,
+            StringComparison.Ordinal
+        );
 
         // Something that a request began goes on after it.
         string? later = null;
         var goesOn = ExecutionContext.Capture()!;
         request.Stop();
-        ExecutionContext.Run(goesOn, _ => later = LineFormatter.Format(TimeProvider.System, LogLevel.Warning, "A.B", "what", exception: null), null);
+        ExecutionContext.Run(
+            goesOn,
+            _ => later = LineFormatter.Format(TimeProvider.System, LogLevel.Warning, "A.B", "what", exception: null),
+            null
+        );
         Assert.EndsWith(" B: what\n", later, StringComparison.Ordinal);
     }
 }

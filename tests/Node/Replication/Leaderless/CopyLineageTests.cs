@@ -29,8 +29,11 @@ public sealed class CopyLineageTests
     [InlineData(9, 150, true, 20)]
     [InlineData(9, 150, false, 0)]
     public void Older_note_is_of_the_history_of_its_configuration(
-        int history, long configuration, bool hasRunHere, long expected) =>
-        Assert.Equal(expected, _second.LastSharedRevision(Note(history, configuration, isExact: false), hasRunHere));
+        int history,
+        long configuration,
+        bool hasRunHere,
+        long expected
+    ) => Assert.Equal(expected, _second.LastSharedRevision(Note(history, configuration, isExact: false), hasRunHere));
 
     [Theory]
     [InlineData(true)]

@@ -137,9 +137,12 @@ public sealed class FolderGuardTests
 
         await RecoverAsync(copies, copies[1].Store.Applied.Revision + fork, 1, 2, 3);
         await Eventually.HoldsAsync(
-            "all count", TimeSpan.Zero,
-            async () => await copies[2].GetAsync("k", _all) is RowOutcome.Found or RowOutcome.Absent
-                && await copies[3].GetAsync("k", _all) is RowOutcome.Found or RowOutcome.Absent);
+            "all count",
+            TimeSpan.Zero,
+            async () =>
+                await copies[2].GetAsync("k", _all) is RowOutcome.Found or RowOutcome.Absent
+                && await copies[3].GetAsync("k", _all) is RowOutcome.Found or RowOutcome.Absent
+        );
 
         Assert.Equal(expected, await copies[2].ValueAsync("k", _all));
         Assert.Equal(expected is null ? ["k"] : [], copies[3].LostKeys);
@@ -153,7 +156,10 @@ public sealed class FolderGuardTests
         var setBack = await copies[1].SaveFolderAsync();
         await copies[1].PutAsync("late", "2", _all);
         await copies[2].PutAsync("late", "3", _all);
-        await Eventually.HoldsAsync("n2 has kept the mark", () => copies[2].Node.Local.Open().StoredPeerMarks.Length > 0);
+        await Eventually.HoldsAsync(
+            "n2 has kept the mark",
+            () => copies[2].Node.Local.Open().StoredPeerMarks.Length > 0
+        );
         await Task.WhenAll(copies.Nodes.Skip(1).Select(node => node.StopAsync()));
         await setBack();
         var disk = copies[1].Node.Local.Open().Origin;
@@ -163,7 +169,10 @@ public sealed class FolderGuardTests
         await RecoverAsync(copies, copies[1].Store.Applied.Revision, 1, 2, 3);
         await AwaitAdoptionAsync(copies);
         await Eventually.HoldsAsync(
-            "n1 serves n2", TimeSpan.Zero, async () => await copies[2].GetAsync("early", _all) is RowOutcome.Found);
+            "n1 serves n2",
+            TimeSpan.Zero,
+            async () => await copies[2].GetAsync("early", _all) is RowOutcome.Found
+        );
 
         Assert.Equal((disk, 0), (copies[1].Node.Local.Open().Origin, copies[1].Node.IncompleteTables));
     }
@@ -177,8 +186,10 @@ public sealed class FolderGuardTests
         copies.SetMembers(1, 2);
         await RecoverAsync(copies, copies[1].Table.Created, 1, 2);
         await Eventually.HoldsAsync(
-            "the row is deleted", TimeSpan.Zero,
-            async () => await copies[1].DeleteAsync("gone", _all) is RowOutcome.Removed or RowOutcome.Absent);
+            "the row is deleted",
+            TimeSpan.Zero,
+            async () => await copies[1].DeleteAsync("gone", _all) is RowOutcome.Removed or RowOutcome.Absent
+        );
         while ((await copies[1].StatesAsync()).Any(state => state!.Deleted > 0))
         {
             await copies[1].Node.Sweep.RunAsync(Cancellation);
@@ -228,7 +239,8 @@ public sealed class FolderGuardTests
 
         var write = new WantedWrite { Value = "2"u8.ToArray() };
         Assert.IsType<RowOutcome.TableDropped>(
-            await copies[2].Node.Rows.WriteAsync(table, "k"u8.ToArray(), write, _alone, Cancellation));
+            await copies[2].Node.Rows.WriteAsync(table, "k"u8.ToArray(), write, _alone, Cancellation)
+        );
     }
 
     [Fact]
@@ -292,8 +304,10 @@ public sealed class FolderGuardTests
         foreach (var node in copies.Nodes)
         {
             await Eventually.HoldsAsync(
-                "its folder counts", TimeSpan.Zero,
-                async () => await node.GetAsync("other", _alone) is not RowOutcome.FormerHistory);
+                "its folder counts",
+                TimeSpan.Zero,
+                async () => await node.GetAsync("other", _alone) is not RowOutcome.FormerHistory
+            );
         }
     }
 

@@ -74,7 +74,9 @@ public sealed class GivenUpDiskTests
         copies[2].Drop();
         Assert.IsType<RowOutcome.Written>(await copies[3].PutAsync("late", Row, new RowOptions(W: 1)));
         await Eventually.HoldsAsync(
-            "the folder knows", () => copies[3].Node.Local.Open().FindMetadata(MetadataKeys.Isolated).Length > 0);
+            "the folder knows",
+            () => copies[3].Node.Local.Open().FindMetadata(MetadataKeys.Isolated).Length > 0
+        );
         if (restarts)
         {
             await copies[3].StopAsync();
@@ -109,6 +111,9 @@ public sealed class GivenUpDiskTests
         Assert.Equal(Row, await node.ValueAsync("kept"));
     }
 
-    private static Task AwaitSettledAsync(TestHolder node) => Eventually.HoldsAsync(
-        "it has set its rows aside", () => node.Node.Local.Open().FindMetadata(MetadataKeys.Losses).Length > 0);
+    private static Task AwaitSettledAsync(TestHolder node) =>
+        Eventually.HoldsAsync(
+            "it has set its rows aside",
+            () => node.Node.Local.Open().FindMetadata(MetadataKeys.Losses).Length > 0
+        );
 }

@@ -44,8 +44,9 @@ public sealed class KeyGapsTests : IDisposable
                 continue;
             }
 
-            var inRange = _keys.Where(
-                key => string.CompareOrdinal(key, from) >= 0 && string.CompareOrdinal(key, to ?? "~") < 0);
+            var inRange = _keys.Where(key =>
+                string.CompareOrdinal(key, from) >= 0 && string.CompareOrdinal(key, to ?? "~") < 0
+            );
             Assert.Equal((descending ? inRange.Reverse() : inRange).Take(3), Read(from, to, 3, descending, out _));
         }
 
@@ -79,18 +80,30 @@ public sealed class KeyGapsTests : IDisposable
     {
         var number = StorageKeys.NumberOf(Encoding.UTF8.GetBytes(key), Count);
         var entry = new ReplicaEntry();
-        entry.Add(_keys.Add(key) || !_keys.Remove(key) ? ReplicaChange.Put : ReplicaChange.Remove, Place(number, key), [1]);
+        entry.Add(
+            _keys.Add(key) || !_keys.Remove(key) ? ReplicaChange.Put : ReplicaChange.Remove,
+            Place(number, key),
+            [1]
+        );
         _store.Apply(_store.Applied + 1, entry.End());
         _writes[number]++;
     }
 
     private string[] Read(string from, string? to, int rows, bool descending, out int unknown)
     {
-        (byte[] From, byte[] To)[] ranges = [.. Enumerable.Range(0, Count).Select(
-            at => (Place(at, from), to is null ? Place(at + 1, "") : Place(at, to)))];
+        (byte[] From, byte[] To)[] ranges =
+        [
+            .. Enumerable
+                .Range(0, Count)
+                .Select(at => (Place(at, from), to is null ? Place(at + 1, "") : Place(at, to))),
+        ];
         var gaps = _gaps.For(ranges);
         unknown = ranges.Count(range => gaps.Narrow(range.From, range.To, descending) is null);
-        return [.. _store.ReadByKey(ranges, rows, long.MaxValue, descending, gaps)
-            .Select(row => Encoding.UTF8.GetString(row.StorageKey.AsSpan(StorageKeys.PrefixLength)))];
+        return
+        [
+            .. _store
+                .ReadByKey(ranges, rows, long.MaxValue, descending, gaps)
+                .Select(row => Encoding.UTF8.GetString(row.StorageKey.AsSpan(StorageKeys.PrefixLength))),
+        ];
     }
 }

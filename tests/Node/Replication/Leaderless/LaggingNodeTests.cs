@@ -23,7 +23,11 @@ public sealed class LaggingNodeTests
             await node.SendAsync("PUT", "/v1/tables/carts/rows/42", "{}");
         };
 
-        Assert.True((await node.SendAsync("DELETE", "/v1/tables/carts/rows/42", null)).Json.GetProperty("retryable").GetBoolean());
+        Assert.True(
+            (await node.SendAsync("DELETE", "/v1/tables/carts/rows/42", null))
+                .Json.GetProperty("retryable")
+                .GetBoolean()
+        );
         Assert.Equal(200, (await node.SendAsync("DELETE", "/v1/tables/carts/rows/42", null)).Status);
     }
 
@@ -44,7 +48,11 @@ public sealed class LaggingNodeTests
     [InlineData("PATCH", "?ttl=1h", null, 404)]
     [InlineData("PUT", "?ttl=2d", "{}", 201)]
     public async Task Lagging_follower_takes_the_forms_of_a_new_table(
-        string method, string query, string? body, int status)
+        string method,
+        string query,
+        string? body,
+        int status
+    )
     {
         var pair = await TestNode.PairAsync(options => options with { Wait = TimeSpan.FromMinutes(5) });
         await using var leader = pair.Leader;
@@ -60,7 +68,11 @@ public sealed class LaggingNodeTests
     [InlineData("Raft-Durability: quorum", 200, 404)]
     [InlineData("Idempotency-Key: once", 200, 404)]
     [InlineData("If-Match: *", 400, 200)]
-    public async Task Delete_on_a_follower_with_the_dropped_table_reaches_the_copies(string header, int status, int statusOfRead)
+    public async Task Delete_on_a_follower_with_the_dropped_table_reaches_the_copies(
+        string header,
+        int status,
+        int statusOfRead
+    )
     {
         var pair = await TestNode.PairAsync(options => options with { Wait = TimeSpan.FromMinutes(5) });
         await using var leader = pair.Leader;
@@ -108,11 +120,22 @@ public sealed class LaggingNodeTests
         Assert.Equal(
             Dropped,
             await node.Rows.WriteAsync(
-                table, key, new WantedWrite { Value = key }, new RowOptions(Sloppy: true), cancellation));
+                table,
+                key,
+                new WantedWrite { Value = key },
+                new RowOptions(Sloppy: true),
+                cancellation
+            )
+        );
         Assert.Equal(
-            Dropped, await node.Rows.WriteAsync(table, key, new WantedWrite { Value = key }, one, cancellation));
+            Dropped,
+            await node.Rows.WriteAsync(table, key, new WantedWrite { Value = key }, one, cancellation)
+        );
         Assert.Equal(Dropped, await node.Rows.ReadAsync(table, key, one, cancellation));
-        Assert.Equal(Dropped, (await node.Pages.ReadAsync(table, KeyRange.All, descending: false, one, cancellation)).Refusal);
+        Assert.Equal(
+            Dropped,
+            (await node.Pages.ReadAsync(table, KeyRange.All, descending: false, one, cancellation)).Refusal
+        );
     }
 
     [Fact]

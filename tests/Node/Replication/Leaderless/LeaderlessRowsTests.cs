@@ -71,7 +71,8 @@ public sealed class LeaderlessRowsTests
         await using var copies = TestCopies.Start(3);
         copies[2].IsAway = copies[3].IsAway = true;
         var written = Assert.IsType<RowOutcome.Written>(
-            await copies[1].PutAsync("42", "1", new RowOptions(Sloppy: true)));
+            await copies[1].PutAsync("42", "1", new RowOptions(Sloppy: true))
+        );
         Assert.Equal((new CopyCount(1, 3), false), (written.Replicas, written.IsEnough));
         copies[2].IsAway = copies[3].IsAway = false;
         await copies[2].HasAsync("42", "1");
@@ -181,11 +182,16 @@ public sealed class LeaderlessRowsTests
         copies[2].IsAway = true;
         await copies[1].PutAsync("41", "1", One);
         await copies[2].PutAsync("42", "2", One);
-        await Assert.ThrowsAsync<IOException>(() => copies[1].Node.StartBackupAsync(isLocal: false, TestContext.Current.CancellationToken));
+        await Assert.ThrowsAsync<IOException>(() =>
+            copies[1].Node.StartBackupAsync(isLocal: false, TestContext.Current.CancellationToken)
+        );
         copies[2].IsAway = false;
         await restored[1].PutAsync("43", "3");
         await restored[1].RestoreAsync(await copies[1].BackUpAsync());
-        Assert.Equal(["1", "2", null], [await restored[1].ValueAsync("41"), await restored[1].ValueAsync("42"), await restored[1].ValueAsync("43")]);
+        Assert.Equal(
+            ["1", "2", null],
+            [await restored[1].ValueAsync("41"), await restored[1].ValueAsync("42"), await restored[1].ValueAsync("43")]
+        );
     }
 
     [Fact]
@@ -194,7 +200,10 @@ public sealed class LeaderlessRowsTests
         await using var copies = TestCopies.Start(3);
         var silence = new TaskCompletionSource();
         copies[2].Arriving = (_, _) => silence.Task;
-        Assert.Equal(new CopyCount(2, 3), Assert.IsType<RowOutcome.Written>(await copies[1].PutAsync("42", "1")).Replicas);
+        Assert.Equal(
+            new CopyCount(2, 3),
+            Assert.IsType<RowOutcome.Written>(await copies[1].PutAsync("42", "1")).Replicas
+        );
         Assert.Equal("1", await copies[1].ValueAsync("42"));
         silence.SetException(new PeerUnavailableException("lost"));
     }
@@ -230,7 +239,10 @@ public sealed class LeaderlessRowsTests
     public async Task A_context_from_the_future_is_refused()
     {
         await using var copies = TestCopies.Start(1, Recording);
-        var context = ContextToken.Write(VersionVector.Of([(7, long.MaxValue)]), StorageKeys.Of(copies[1].Table.Created, "42"u8));
+        var context = ContextToken.Write(
+            VersionVector.Of([(7, long.MaxValue)]),
+            StorageKeys.Of(copies[1].Table.Created, "42"u8)
+        );
         Assert.IsType<RowOutcome.WrongContext>(await copies[1].PutAsync("42", "1", context: context));
     }
 
@@ -242,7 +254,9 @@ public sealed class LeaderlessRowsTests
         {
             copies[1].Time.Ahead += TimeSpan.FromHours(1);
             Assert.NotNull(Assert.IsType<RowOutcome.Written>(await copies[1].PutAsync("same", "1")).Context);
-            Assert.NotNull(Assert.IsType<RowOutcome.Written>(await copies[1].PutAsync("short", $"{beat}", ttlMs: 1000)).Context);
+            Assert.NotNull(
+                Assert.IsType<RowOutcome.Written>(await copies[1].PutAsync("short", $"{beat}", ttlMs: 1000)).Context
+            );
             Assert.IsType<RowOutcome.Written>(await copies[1].PutAsync("many", $"{beat}"));
         }
 

@@ -18,14 +18,22 @@ public sealed class LeavingTests
         cluster[3].IsAway = !isLow;
         await cluster[1].Node.Placement.PollMembersAsync(TimeSpan.MaxValue, Token);
 
-        await Eventually.HoldsAsync("the refusal names n3", TimeSpan.Zero, async () =>
-            await cluster[1].Node.PrepareLeavingAsync("n4", isAlive: true, Token) is { } wait
-            && wait.Why.Contains(cause, StringComparison.Ordinal));
+        await Eventually.HoldsAsync(
+            "the refusal names n3",
+            TimeSpan.Zero,
+            async () =>
+                await cluster[1].Node.PrepareLeavingAsync("n4", isAlive: true, Token) is { } wait
+                && wait.Why.Contains(cause, StringComparison.Ordinal)
+        );
 
         // Any node tells it, and not only the leader.
-        await Eventually.HoldsAsync("the report names n3", TimeSpan.Zero, async () =>
-            await cluster[2].Node.Placement.ReportAsync(cluster[2].Table, Token) is { WaitsFor: ["n3"] } report
-            && report.Warnings.Any(warning => warning.StartsWith(cause, StringComparison.Ordinal)));
+        await Eventually.HoldsAsync(
+            "the report names n3",
+            TimeSpan.Zero,
+            async () =>
+                await cluster[2].Node.Placement.ReportAsync(cluster[2].Table, Token) is { WaitsFor: ["n3"] } report
+                && report.Warnings.Any(warning => warning.StartsWith(cause, StringComparison.Ordinal))
+        );
         Assert.True(cluster[1].Node.IsLeaving("n4"));
     }
 

@@ -17,7 +17,9 @@ public sealed class LoweredCopiesTests
         var options = new RowOptions(w, r, N: n);
 
         Assert.Equal(
-            6, options.QuorumOf(holders, isWrite: true).Needed + options.QuorumOf(holders, isWrite: false).Needed);
+            6,
+            options.QuorumOf(holders, isWrite: true).Needed + options.QuorumOf(holders, isWrite: false).Needed
+        );
     }
 
     [Fact]

@@ -42,11 +42,12 @@ public sealed class MergedValueTests
     public async Task Set_back_copy_in_a_majority_undoes_no_add_that_a_third_has()
     {
         await using var copies = Start(3, mayBranch: true, Stock, Tags);
-        WantedWrite Add(int amount) => new()
-        {
-            Steps = [new RowStep(StepKind.Add, "stock", Encoding.UTF8.GetBytes($"{amount}"))],
-            Defaults = Encoding.UTF8.GetBytes(Row(0)),
-        };
+        WantedWrite Add(int amount) =>
+            new()
+            {
+                Steps = [new RowStep(StepKind.Add, "stock", Encoding.UTF8.GetBytes($"{amount}"))],
+                Defaults = Encoding.UTF8.GetBytes(Row(0)),
+            };
         await copies[3].WriteAsync("k", Add(1), _all);
         copies[1].IsAway = true;
         var setBack = await copies[3].SaveFolderAsync();
@@ -73,18 +74,22 @@ public sealed class MergedValueTests
             Steps = [new RowStep(StepKind.Add, "stock", "1"u8.ToArray())],
             Defaults = Encoding.UTF8.GetBytes(Row(10)),
         };
-        await Task.WhenAll(Enumerable.Range(0, 4).Select(async client =>
-        {
-            var node = copies[(client % 3) + 1];
-            for (var time = 0; time < 25; time++)
-            {
-                Assert.IsType<RowOutcome.Written>(await node.WriteAsync("added", add));
-                var read = Assert.IsType<RowOutcome.Found>(await node.GetAsync("put"));
-                using var row = System.Text.Json.JsonDocument.Parse(read.Row.Value);
-                var next = Row(row.RootElement.GetProperty("stock").GetInt32() + 1);
-                Assert.IsType<RowOutcome.Written>(await node.PutAsync("put", next, context: read.Context));
-            }
-        }));
+        await Task.WhenAll(
+            Enumerable
+                .Range(0, 4)
+                .Select(async client =>
+                {
+                    var node = copies[(client % 3) + 1];
+                    for (var time = 0; time < 25; time++)
+                    {
+                        Assert.IsType<RowOutcome.Written>(await node.WriteAsync("added", add));
+                        var read = Assert.IsType<RowOutcome.Found>(await node.GetAsync("put"));
+                        using var row = System.Text.Json.JsonDocument.Parse(read.Row.Value);
+                        var next = Row(row.RootElement.GetProperty("stock").GetInt32() + 1);
+                        Assert.IsType<RowOutcome.Written>(await node.PutAsync("put", next, context: read.Context));
+                    }
+                })
+        );
 
         Assert.Equal(Row(100), await copies[2].ValueAsync("put"));
         Assert.Equal(Row(110), await copies[2].ValueAsync("added"));
@@ -139,7 +144,9 @@ public sealed class MergedValueTests
 
         copies[2].IsAway = false;
         Assert.Equal(
-            (Row(2), Row(8)), (await copies[1].ValueAsync("anew", _all), await copies[1].ValueAsync("grown", _all)));
+            (Row(2), Row(8)),
+            (await copies[1].ValueAsync("anew", _all), await copies[1].ValueAsync("grown", _all))
+        );
         var record = copies[1].Node.Local.Open().Find(StorageKeys.Of(copies[1].Table.Created, "anew"u8));
         Assert.Equal(mayBranch, ReplicaRecord.Read(record).Merged!.IsBranched);
     }
@@ -216,7 +223,14 @@ public sealed class MergedValueTests
     [InlineData("sum", "7", "number", "10", "8", "7", "8")]
     [InlineData("set", "[1]", "array", "[]", "[1]", "[1]", "[1]")]
     public async Task Column_that_returns_with_another_rule_goes_on_as_shown(
-        string before, string old, string after, string earlier, string one, string other, string merged)
+        string before,
+        string old,
+        string after,
+        string earlier,
+        string one,
+        string other,
+        string merged
+    )
     {
         await using var copies = Start(2, mayBranch: true, Column(before, "null"));
         await copies[1].PutAsync("a", $$"""{"x":{{old}}}""", _all);

@@ -78,13 +78,22 @@ public sealed class MoveSafetyTests
             new(ReplicaRequestKind.Layout, place, (ulong)before, default),
         ];
         var disk = new TaskCompletionSource();
-        var slowSync = source.Local.Open().ApplyAsync([new CopyWrite(place, kept =>
-        {
-            disk.Task.Wait(Cancellation);
-            return kept;
-        })]);
+        var slowSync = source
+            .Local.Open()
+            .ApplyAsync([
+                new CopyWrite(
+                    place,
+                    kept =>
+                    {
+                        disk.Task.Wait(Cancellation);
+                        return kept;
+                    }
+                ),
+            ]);
 
-        var frame = ReplicaFrames.EncodeRequests(new CopyFacts(cluster[3].Current).Encode(), requests).AsMemory(Frame.HeadLength);
+        var frame = ReplicaFrames
+            .EncodeRequests(new CopyFacts(cluster[3].Current).Encode(), requests)
+            .AsMemory(Frame.HeadLength);
         var answering = source.RespondAsync(PeerChannel.CopyWrites, frame, Cancellation);
         try
         {

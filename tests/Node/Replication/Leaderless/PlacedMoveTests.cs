@@ -28,10 +28,12 @@ public sealed class PlacedMoveTests
         Assert.Equal(keys, await TestPlacement.ListAsync(cluster[5]));
         Assert.Equal(Enumerable.Reverse(keys), await TestPlacement.ListAsync(cluster[4], descending: true));
         Assert.Equal(
-            keys[10..20], await TestPlacement.ListAsync(cluster[1], new KeyRange("k1"u8.ToArray(), "k2"u8.ToArray())));
+            keys[10..20],
+            await TestPlacement.ListAsync(cluster[1], new KeyRange("k1"u8.ToArray(), "k2"u8.ToArray()))
+        );
         (cluster[3].IsAway, cluster[4].IsAway) = (true, true);
-        var (_, refusal) = await cluster[1].Node.Pages.ReadAsync(
-            cluster[1].Table, KeyRange.All, false, default, Cancellation);
+        var (_, refusal) = await cluster[1]
+            .Node.Pages.ReadAsync(cluster[1].Table, KeyRange.All, false, default, Cancellation);
         Assert.IsType<RowOutcome.TooFewCopies>(refusal);
     }
 
@@ -41,8 +43,9 @@ public sealed class PlacedMoveTests
         await using var cluster = await TestPlacement.StartAsync(7, 3);
         cluster.Lagging = [cluster[7]];
         using var done = new CancellationTokenSource();
-        var writers = _keys.Select(
-            (key, seed) => Task.Run(() => WriteAndReadAsync(cluster, key, seed, done.Token))).ToList();
+        var writers = _keys
+            .Select((key, seed) => Task.Run(() => WriteAndReadAsync(cluster, key, seed, done.Token)))
+            .ToList();
 
         cluster.SetMembers(1, 2, 3, 4, 5, 6);
         await cluster.SettleAsync();
@@ -146,7 +149,11 @@ public sealed class PlacedMoveTests
 
     /// <summary>Writes rising numbers through any node. A read through any other must show the last one.</summary>
     private static async Task<string> WriteAndReadAsync(
-        TestPlacement cluster, string key, int seed, CancellationToken done)
+        TestPlacement cluster,
+        string key,
+        int seed,
+        CancellationToken done
+    )
     {
         var (random, value) = (new Random(seed), "");
         for (var count = 1; count == 1 || !done.IsCancellationRequested; count++)

@@ -25,8 +25,8 @@ public sealed class PlannerTests
     [Fact]
     public void Zones_come_before_weights()
     {
-        var members = Members(7).Select(
-            (member, at) => member with { Zone = $"z{at / 3}", Weight = at == 0 ? 200 : 100 });
+        var members = Members(7)
+            .Select((member, at) => member with { Zone = $"z{at / 3}", Weight = at == 0 ? 200 : 100 });
 
         var held = Held(new Planner(members, 3, "t").Plan(_empty));
 
@@ -52,8 +52,11 @@ public sealed class PlannerTests
 
         foreach (var present in new[] { _empty, uneven })
         {
-            Assert.All(new Planner(members, n, "t").Plan(present), holders => Assert.Equal(
-                (n, zones), (holders.Length, holders.DistinctBy(disk => (disk.Id - 1) / 2).Count())));
+            Assert.All(
+                new Planner(members, n, "t").Plan(present),
+                holders =>
+                    Assert.Equal((n, zones), (holders.Length, holders.DistinctBy(disk => (disk.Id - 1) / 2).Count()))
+            );
         }
     }
 
@@ -67,8 +70,10 @@ public sealed class PlannerTests
 
         Assert.Equal(5, Held([.. before.SelectMany(plan => plan)]).Count(member => member.Value is > 24 and < 48));
         Assert.Equal(6, Held([.. after.SelectMany(plan => plan)]).Count(member => member.Value is > 18 and < 42));
-        Assert.All(after.Zip(before).SelectMany(pair => pair.First[0].Except(pair.Second[0])),
-            disk => Assert.Equal("n5", disk.Node));
+        Assert.All(
+            after.Zip(before).SelectMany(pair => pair.First[0].Except(pair.Second[0])),
+            disk => Assert.Equal("n5", disk.Node)
+        );
     }
 
     [Fact]
@@ -76,8 +81,14 @@ public sealed class PlannerTests
     {
         var (one, two) = (new Disk("a", 1), new Disk("b", 2));
         var layout = new TableLayout(5, [new Layout(5, [one], [two]), new Layout(2, [two], [])]);
-        const string bytes = "01050000000000000000" + "02" + "01610100000000000000" + "01620200000000000000" + "02"
-            + "0001000101" + "03010100";
+        const string bytes =
+            "01050000000000000000"
+            + "02"
+            + "01610100000000000000"
+            + "01620200000000000000"
+            + "02"
+            + "0001000101"
+            + "03010100";
 
         Assert.Equal(bytes, Convert.ToHexString(layout.Encode()));
         Assert.Equal(bytes, Convert.ToHexString(TableLayout.Read(Convert.FromHexString(bytes)).Encode()));

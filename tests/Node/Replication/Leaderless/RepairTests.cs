@@ -63,7 +63,11 @@ public sealed class RepairTests
         Assert.Equal(Enumerable.Reverse(keys), await ListAsync(copies[1], descending: true));
 
         copies[2].Arriving = copies[3].Arriving = null;
-        while ((await copies[1].Node.Admin.CompareAsync(copies[1].Table, Cancellation)).Any(other => !other.Result.IsFinished))
+        while (
+            (await copies[1].Node.Admin.CompareAsync(copies[1].Table, Cancellation)).Any(other =>
+                !other.Result.IsFinished
+            )
+        )
         {
             // A frame was lost before the way was open.
         }
@@ -104,10 +108,15 @@ public sealed class RepairTests
     private static async Task<List<string>> ListAsync(TestHolder node, bool descending)
     {
         var keys = new List<string>();
-        for (KeyRange? left = KeyRange.All; left is { } range;)
+        for (KeyRange? left = KeyRange.All; left is { } range; )
         {
             var (page, _) = await node.Node.Pages.ReadAsync(
-                node.Table, range, descending, new RowOptions(R: RowOptions.All), Cancellation);
+                node.Table,
+                range,
+                descending,
+                new RowOptions(R: RowOptions.All),
+                Cancellation
+            );
             keys.AddRange(page!.Rows.Select(row => Encoding.UTF8.GetString(row.Key)));
             left = page.Rest;
         }

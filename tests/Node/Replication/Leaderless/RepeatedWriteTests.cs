@@ -83,7 +83,9 @@ public sealed class RepeatedWriteTests
     public async Task Row_with_as_many_writers_as_it_may_have_can_be_deleted()
     {
         await using var cluster = await TestPlacement.StartAsync(1, 1, n: 1, conflicts: "record");
-        var seen = VersionVector.Of([.. Enumerable.Range(1, ReplicaRecord.MaxOrigins).Select(origin => ((ulong)origin, 1L))]);
+        var seen = VersionVector.Of([
+            .. Enumerable.Range(1, ReplicaRecord.MaxOrigins).Select(origin => ((ulong)origin, 1L)),
+        ]);
         var value = new CopyValue(1, 1, 0, "{}"u8.ToArray());
         var version = new RowVersion(Stamp.At(1, 1), IsDelete: false, value.Encode());
         await cluster.PlantAsync(cluster[1], "k", ReplicaRecord.Encode(RowVersions.Of(seen, [version])));
@@ -130,7 +132,9 @@ public sealed class RepeatedWriteTests
         await using var copies = TestCopies.Start(1);
         await AttemptAsync(copies[1], Mine, ageMs: 1);
         await Eventually.HoldsAsync(
-            "it is saved", () => copies[1].Node.Local.Open().FindMetadata(MetadataKeys.Retries).Length > 0);
+            "it is saved",
+            () => copies[1].Node.Local.Open().FindMetadata(MetadataKeys.Retries).Length > 0
+        );
         await copies[1].StopAsync();
         copies[1].Begin();
 
@@ -236,7 +240,8 @@ public sealed class RepeatedWriteTests
         return node.WriteAsync("k", Write(value, repetition), new RowOptions(W: w) { Attempt = attempt });
     }
 
-    private static WantedWrite Write(string? value, Repetition? repetition = null) => value is null
-        ? new WantedWrite { Retry = repetition }
-        : new WantedWrite { Value = Encoding.UTF8.GetBytes(value), Retry = repetition };
+    private static WantedWrite Write(string? value, Repetition? repetition = null) =>
+        value is null
+            ? new WantedWrite { Retry = repetition }
+            : new WantedWrite { Value = Encoding.UTF8.GetBytes(value), Retry = repetition };
 }

@@ -36,19 +36,36 @@ public sealed class ReplicaBackupTests : IDisposable
         await node.SendAsync("DELETE", "/v1/tables/brief");
         var increment = await SaveAsync(node, "increment", $"?since={stays}", format);
 
-        Assert.Contains("dropped 2, stays 1;", (await RunAsync("verify", full, "--scratch", _folder.Path)).Output,
-            StringComparison.Ordinal);
-        Assert.Contains(", stays 2;", (await RunAsync("verify", full, increment, "--scratch", _folder.Path)).Output,
-            StringComparison.Ordinal);
+        Assert.Contains(
+            "dropped 2, stays 1;",
+            (await RunAsync("verify", full, "--scratch", _folder.Path)).Output,
+            StringComparison.Ordinal
+        );
+        Assert.Contains(
+            ", stays 2;",
+            (await RunAsync("verify", full, increment, "--scratch", _folder.Path)).Output,
+            StringComparison.Ordinal
+        );
         var (output, error) = await RunAsync(
-            "restore", full, increment, "--to-revision", $"{before}", "--data", _folder.Sub("data"), "--node", "n1");
+            "restore",
+            full,
+            increment,
+            "--to-revision",
+            $"{before}",
+            "--data",
+            _folder.Sub("data"),
+            "--node",
+            "n1"
+        );
         Assert.Contains($"dropped: 2 rows, as they were when {full} was made", output, StringComparison.Ordinal);
         Assert.Contains($"stays: 2 rows, as they were when {increment} was made", output, StringComparison.Ordinal);
         Assert.Contains("brief has no leader and is empty", error, StringComparison.Ordinal);
         Assert.Equal(
             [(stays, "a"), (stays, "c"), (dropped, "a"), (dropped, "b")],
-            ReplicaDump.Read(Path.Combine(_folder.Sub("data"), CopiesFile.Restored)).Select(
-                row => (StorageKeys.TableOf(row.StorageKey), KeyOf(row.StorageKey))));
+            ReplicaDump
+                .Read(Path.Combine(_folder.Sub("data"), CopiesFile.Restored))
+                .Select(row => (StorageKeys.TableOf(row.StorageKey), KeyOf(row.StorageKey)))
+        );
     }
 
     [Fact]
@@ -58,8 +75,9 @@ public sealed class ReplicaBackupTests : IDisposable
         await copies[1].PutAsync("expired", "1", All, ttlMs: 3_600_000);
         await copies[1].PutAsync("later", "1", All, ttlMs: 10_800_000);
         await copies[1].DeleteAsync("deleted", All);
-        await copies[2].Node.Local.Open().ApplyAsync(
-            [new CopyWrite(StorageKeys.Of(copies[2].Table.Created, "damaged"u8), _ => new byte[] { 9 })]);
+        await copies[2]
+            .Node.Local.Open()
+            .ApplyAsync([new CopyWrite(StorageKeys.Of(copies[2].Table.Created, "damaged"u8), _ => new byte[] { 9 })]);
         (copies[1].Time.Ahead, copies[2].Time.Ahead) = (TimeSpan.FromDays(1), TimeSpan.FromHours(2));
 
         using var file = await copies[1].BackUpAsync();
@@ -72,7 +90,8 @@ public sealed class ReplicaBackupTests : IDisposable
         await using var copies = TestCopies.Start(3);
         copies[3].IsDiskLow = true;
         await Task.WhenAll(
-            Enumerable.Range(0, 5).Select(key => copies[1].PutAsync($"{key}", new string('1', 600_000))));
+            Enumerable.Range(0, 5).Select(key => copies[1].PutAsync($"{key}", new string('1', 600_000)))
+        );
         var refused = await Assert.ThrowsAsync<IOException>(copies[3].BackUpAsync);
         Assert.Contains("has no space", refused.Message, StringComparison.Ordinal);
 
@@ -102,13 +121,19 @@ public sealed class ReplicaBackupTests : IDisposable
         var tuesday = await SaveAsync(node, "tuesday", "", 3);
         await RunAsync("restore", tuesday, "--rows-later", "--data", _folder.Sub("data"), "--node", "n1");
         var awaited = BitConverter.ToInt64(
-            await File.ReadAllBytesAsync(Path.Combine(_folder.Sub("data"), LocalReplicaManager.RowsLaterName), Cancellation));
+            await File.ReadAllBytesAsync(
+                Path.Combine(_folder.Sub("data"), LocalReplicaManager.RowsLaterName),
+                Cancellation
+            )
+        );
 
         await using var cluster = await TestPlacement.StartAsync(1, 1, n: 1);
         var layout = cluster.Report.Layout;
         var waiting = layout with { Version = layout.Version + 1, AwaitedBackup = awaited };
         await cluster.ProposeAsync(
-            EntryCodec.EncodeTransaction(Transaction.Of(PlacementRows.Put("carts", waiting))), Cancellation);
+            EntryCodec.EncodeTransaction(Transaction.Of(PlacementRows.Put("carts", waiting))),
+            Cancellation
+        );
 
         var placement = cluster[1].Node.Placement;
         Assert.IsType<RowOutcome.NotLoaded>(await cluster[1].GetAsync("42"));

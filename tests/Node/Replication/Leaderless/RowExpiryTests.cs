@@ -60,7 +60,8 @@ public sealed class RowExpiryTests
         {
             copies[1].Time.Ahead = copies[2].Time.Ahead = TimeSpan.FromHours(2 * beat);
             Assert.IsType<RowOutcome.Written>(
-                await copies[(beat % 2) + 1].PutAsync("a", $$"""{"v":{{beat}}}""", _alone, ttlMs: Hour));
+                await copies[(beat % 2) + 1].PutAsync("a", $$"""{"v":{{beat}}}""", _alone, ttlMs: Hour)
+            );
         }
     }
 
@@ -100,8 +101,9 @@ public sealed class RowExpiryTests
     {
         await using var copies = Start(rule);
         await copies[1].PutAsync("removed", Tea, _all, ttlMs: Hour);
-        var context = Assert.IsType<RowOutcome.Written>(
-            await copies[1].PutAsync("replaced", Tea, _all, ttlMs: Hour)).Context;
+        var context = Assert
+            .IsType<RowOutcome.Written>(await copies[1].PutAsync("replaced", Tea, _all, ttlMs: Hour))
+            .Context;
         copies[2].IsAway = true;
         await copies[1].DeleteAsync("removed", _alone);
         await copies[1].PutAsync("replaced", Jam, _alone, context: context);

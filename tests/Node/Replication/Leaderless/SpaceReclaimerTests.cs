@@ -77,13 +77,18 @@ public sealed class SpaceReclaimerTests
         await using var copies = TestCopies.Start(3, """{"key":"given","leaderless":{},"conflicts":"merge"}""");
         copies[3].IsDiskLow = true;
         await Task.WhenAll(
-            Enumerable.Range(0, 12).Select(key => copies[1].PutAsync($"{key}", """{"a":1}""", ttlMs: 3_600_000)));
+            Enumerable.Range(0, 12).Select(key => copies[1].PutAsync($"{key}", """{"a":1}""", ttlMs: 3_600_000))
+        );
         copies.Nodes.ToList().ForEach(node => node.Time.Ahead = TimeSpan.FromHours(2));
-        await Eventually.HoldsAsync("all are forgotten", TimeSpan.Zero, async () =>
-        {
-            await copies.SweepAsync(1);
-            return (await copies[1].StatesAsync()).All(state => state!.Deleted == 0);
-        });
+        await Eventually.HoldsAsync(
+            "all are forgotten",
+            TimeSpan.Zero,
+            async () =>
+            {
+                await copies.SweepAsync(1);
+                return (await copies[1].StatesAsync()).All(state => state!.Deleted == 0);
+            }
+        );
     }
 
     [Fact]
@@ -130,9 +135,14 @@ public sealed class SpaceReclaimerTests
         string[] live = ["00000", "09999", "10000", "10999", "11000", "24999"];
         var dead = ReplicaRecord.Encode(new RowVersion(Stamp.At(1, 1), IsDelete: true, default));
         var copy = await node.Leaderless.Local.OpenAsync(table);
-        await copy.ApplyAsync(
-            [.. Enumerable.Range(0, 25_000).Select(
-                key => new CopyWrite(StorageKeys.Of(table, Encoding.ASCII.GetBytes($"{key:00000}")), _ => dead))]);
+        await copy.ApplyAsync([
+            .. Enumerable
+                .Range(0, 25_000)
+                .Select(key => new CopyWrite(
+                    StorageKeys.Of(table, Encoding.ASCII.GetBytes($"{key:00000}")),
+                    _ => dead
+                )),
+        ]);
         await Task.WhenAll(live.Select(key => node.SendAsync("PUT", $"/v1/tables/t/rows/{key}", "{}")));
 
         var (keys, pages) = (new List<string>(), 0);
@@ -140,10 +150,12 @@ public sealed class SpaceReclaimerTests
         {
             var page = (await node.GetAsync($"/v1/tables/t/rows?limit=10{order}{after}")).Json;
             keys.AddRange(
-                page.GetProperty("items").EnumerateArray().Select(item => item.GetProperty("key").GetString()!));
-            after = page.TryGetProperty("next", out var next) && next.ValueKind == JsonValueKind.String
-                ? $"&after={next.GetString()}"
-                : null;
+                page.GetProperty("items").EnumerateArray().Select(item => item.GetProperty("key").GetString()!)
+            );
+            after =
+                page.TryGetProperty("next", out var next) && next.ValueKind == JsonValueKind.String
+                    ? $"&after={next.GetString()}"
+                    : null;
         }
 
         Assert.Equal(order.Length == 0 ? live : live.Reverse(), keys);
@@ -157,7 +169,9 @@ public sealed class SpaceReclaimerTests
         await Task.WhenAll(Enumerable.Range(0, 9).Select(write => copies[1].PutAsync($"{write % 5}", $"{write}")));
         var index = new ConflictIndex(maxBytes: 1);
         Assert.Equal(
-            4, index.First(copies[1].Node.Local.Open(), PlaceRange.Of(copies[1].Table.Created), maxRows: 10).Length);
+            4,
+            index.First(copies[1].Node.Local.Open(), PlaceRange.Of(copies[1].Table.Created), maxRows: 10).Length
+        );
         Assert.Equal(1, index.Count);
     }
 
@@ -185,7 +199,8 @@ public sealed class SpaceReclaimerTests
         var over = new CancellationToken(canceled: true);
         Assert.IsType<RowOutcome.Busy>(await node.Node.Rows.ReadAsync(node.Table, "long"u8.ToArray(), default, over));
         Assert.IsType<RowOutcome.Busy>(
-            (await node.Node.Pages.ReadAsync(node.Table, KeyRange.All, false, default, over)).Refusal);
+            (await node.Node.Pages.ReadAsync(node.Table, KeyRange.All, false, default, over)).Refusal
+        );
 
         var waiting = node.DeleteAsync("long");
         Assert.Equal("1", await node.ValueAsync("short"));
@@ -218,14 +233,23 @@ public sealed class SpaceReclaimerTests
         Assert.False(waiting.IsCompleted);
         all.Dispose();
 
-        Assert.True(await waiting is RowOutcome.Removed
-            or RowOutcome.Found { Row.Value.Length: Large } or RowOutcome.Written { Row.Value.Length: Large });
+        Assert.True(
+            await waiting
+                is RowOutcome.Removed
+                    or RowOutcome.Found { Row.Value.Length: Large }
+                    or RowOutcome.Written { Row.Value.Length: Large }
+        );
         Assert.Equal(0, learner.Node.Memory.Used);
 
         async Task<RowOutcome> ListAsync()
         {
             var (page, refusal) = await learner.Node.Pages.ReadAsync(
-                learner.Table, KeyRange.All, false, default, TestContext.Current.CancellationToken);
+                learner.Table,
+                KeyRange.All,
+                false,
+                default,
+                TestContext.Current.CancellationToken
+            );
             return refusal ?? new RowOutcome.Found(Assert.Single(page!.Rows).Row, [], "");
         }
     }
@@ -233,16 +257,26 @@ public sealed class SpaceReclaimerTests
     [Fact]
     public async Task A_new_merged_row_with_many_elements_waits_for_memory()
     {
-        await using var copies = TestCopies.Start(1, """
+        await using var copies = TestCopies.Start(
+            1,
+            """
             {"key":"given","leaderless":{},"conflicts":"merge","columns":[
             {"name":"s","nullable":false,"type":"array","merge":"set"}]}
-            """);
+            """
+        );
         var node = copies[1];
         using var all = node.Node.Memory.Fill();
         var row = Encoding.UTF8.GetBytes($$"""{"s":[{{string.Join(',', Enumerable.Range(1, 3000))}}]}""");
 
-        Assert.IsType<RowOutcome.Busy>(await node.Node.Rows.WriteAsync(
-            node.Table, "new"u8.ToArray(), new WantedWrite { Value = row }, default, new CancellationToken(true)));
+        Assert.IsType<RowOutcome.Busy>(
+            await node.Node.Rows.WriteAsync(
+                node.Table,
+                "new"u8.ToArray(),
+                new WantedWrite { Value = row },
+                default,
+                new CancellationToken(true)
+            )
+        );
         Assert.Null(await node.ValueAsync("new"));
         Assert.IsType<RowOutcome.Written>(await node.PutAsync("short", """{"s":[1]}"""));
     }
@@ -282,10 +316,13 @@ public sealed class SpaceReclaimerTests
     [Fact]
     public async Task A_merged_row_grows_only_as_far_as_the_memory_allows()
     {
-        await using var copies = TestCopies.Start(1, """
+        await using var copies = TestCopies.Start(
+            1,
+            """
             {"key":"given","leaderless":{},"conflicts":"merge","columns":[
             {"name":"s","nullable":false,"type":"array","merge":"set"},{"name":"m","nullable":false,"type":"object","merge":"map"}]}
-            """);
+            """
+        );
         var node = copies[1];
         Assert.IsType<RowOutcome.Written>(await node.PutAsync("old", RowOf(200)));
         await node.StopAsync();
@@ -315,8 +352,15 @@ public sealed class SpaceReclaimerTests
         // A comparison that has reached the node already must not see the move.
         await copies[3].StopAsync();
         copies[3].Begin();
-        await copies[3].Node.Rows.MoveExpiryAsync(
-            copies[3].Table, "42"u8.ToArray(), 0, new RowOptions(W: 1), null, TestContext.Current.CancellationToken);
+        await copies[3]
+            .Node.Rows.MoveExpiryAsync(
+                copies[3].Table,
+                "42"u8.ToArray(),
+                0,
+                new RowOptions(W: 1),
+                null,
+                TestContext.Current.CancellationToken
+            );
         copies.Nodes.ToList().ForEach(node => node.Time.Ahead = TimeSpan.FromHours(2));
         await copies.SweepAsync(1);
         copies[1].Time.Ahead = TimeSpan.Zero;
@@ -324,7 +368,10 @@ public sealed class SpaceReclaimerTests
 
         copies[3].IsAway = false;
         await Eventually.HoldsAsync(
-            "the row is back", TimeSpan.Zero, async () => await copies[1].ValueAsync("42", All) == """{"a":1}""");
+            "the row is back",
+            TimeSpan.Zero,
+            async () => await copies[1].ValueAsync("42", All) == """{"a":1}"""
+        );
     }
 
     private static async Task<List<string>> FillAsync(TestHolder node, long ttlMs)
@@ -342,9 +389,13 @@ public sealed class SpaceReclaimerTests
         return keys;
     }
 
-    private static Task ShrinksAsync(TestHolder node, long below) => Eventually.HoldsAsync("the files shrink", () =>
-    {
-        node.Node.Reclaimer.Reclaim(TestContext.Current.CancellationToken);
-        return node.StoreBytes < below;
-    });
+    private static Task ShrinksAsync(TestHolder node, long below) =>
+        Eventually.HoldsAsync(
+            "the files shrink",
+            () =>
+            {
+                node.Node.Reclaimer.Reclaim(TestContext.Current.CancellationToken);
+                return node.StoreBytes < below;
+            }
+        );
 }

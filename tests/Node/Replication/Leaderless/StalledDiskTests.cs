@@ -37,7 +37,8 @@ public sealed class StalledDiskTests
                 "late"u8.ToArray(),
                 new WantedWrite { Value = Encoding.UTF8.GetBytes(value) },
                 new RowOptions(W: 1),
-                new CancellationToken(canceled: true));
+                new CancellationToken(canceled: true)
+            );
         }
         finally
         {

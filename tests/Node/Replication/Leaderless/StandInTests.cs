@@ -34,7 +34,9 @@ public sealed class StandInTests
         Assert.Contains(other, cluster.Having(key));
         Array.ForEach(holders, node => node.IsAway = false);
         await Eventually.HoldsAsync(
-            "only the holders have it", () => cluster.Having(key).ToHashSet().SetEquals(holders));
+            "only the holders have it",
+            () => cluster.Having(key).ToHashSet().SetEquals(holders)
+        );
     }
 
     [Fact]
@@ -43,19 +45,25 @@ public sealed class StandInTests
         await using var cluster = await TestPlacement.StartAsync(4, 4);
         var (key, all) = (cluster.KeyApartFrom(4), new RowOptions(W: RowOptions.All));
         await cluster[1].PutAsync(key, "1", all);
-        var old = cluster[1].Node.Local.Open().Find(Partitions.StorageKeyOf(cluster[1].Table, Encoding.UTF8.GetBytes(key)));
+        var old = cluster[1]
+            .Node.Local.Open()
+            .Find(Partitions.StorageKeyOf(cluster[1].Table, Encoding.UTF8.GetBytes(key)));
         await cluster[1].DeleteAsync(key, terms: all);
         await cluster.SweepAsync(1);
         await cluster.PlantAsync(cluster[4], key, old);
         await cluster.SweepAsync(1);
 
         Assert.Subset(cluster.Having(key).ToHashSet(), cluster.HoldersOf(key).ToHashSet());
-        await Eventually.HoldsAsync("it is forgotten", TimeSpan.FromMilliseconds(50), async () =>
-        {
-            await cluster.SweepAsync(1);
-            Assert.Null(await cluster[2].ValueAsync(key));
-            return cluster.Having(key).Length == 0;
-        });
+        await Eventually.HoldsAsync(
+            "it is forgotten",
+            TimeSpan.FromMilliseconds(50),
+            async () =>
+            {
+                await cluster.SweepAsync(1);
+                Assert.Null(await cluster[2].ValueAsync(key));
+                return cluster.Having(key).Length == 0;
+            }
+        );
     }
 
     [Fact]
@@ -72,8 +80,14 @@ public sealed class StandInTests
 
         var found = Assert.IsType<RowOutcome.Found>(await cluster[1].GetAsync(key));
         Assert.Equal(["2", "1"], found.Versions.Select(version => Encoding.UTF8.GetString(version.Value.Span)));
-        var open = await cluster[4].Node.Admin.FindConflictsAsync(
-            cluster[4].Table, default, 10, 1 << 20, TestContext.Current.CancellationToken);
+        var open = await cluster[4]
+            .Node.Admin.FindConflictsAsync(
+                cluster[4].Table,
+                default,
+                10,
+                1 << 20,
+                TestContext.Current.CancellationToken
+            );
         Assert.Equal(key, Encoding.UTF8.GetString(Assert.Single(open).Key));
     }
 }

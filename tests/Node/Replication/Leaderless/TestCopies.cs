@@ -18,9 +18,7 @@ internal sealed class TestCopies : IAsyncDisposable
     private readonly TemporaryFolder _folder = new();
     private readonly List<TestHolder> _nodes = [];
 
-    private TestCopies()
-    {
-    }
+    private TestCopies() { }
 
     public TestHolder this[int node] => _nodes[node - 1];
 
@@ -29,7 +27,10 @@ internal sealed class TestCopies : IAsyncDisposable
     /// <summary>Starts nodes, called n1, n2 and so on.</summary>
     /// <param name="count">How many.</param>
     /// <param name="definition">The definition of their table <c>carts</c>.</param>
-    public static TestCopies Start(int count, string definition = """{"key":"given","leaderless":{},"conflicts":"newest"}""")
+    public static TestCopies Start(
+        int count,
+        string definition = """{"key":"given","leaderless":{},"conflicts":"newest"}"""
+    )
     {
         var copies = new TestCopies();
         for (var at = 1; at <= count; at++)
@@ -44,13 +45,20 @@ internal sealed class TestCopies : IAsyncDisposable
     /// <summary>Defines the table, as if all nodes had applied that.</summary>
     public void Define(string definition) => _nodes.ForEach(node => node.Define(definition));
 
-    /// <summary>Commits a configuration with some voters, in the logs of some nodes or else of all. The other nodes are learners.</summary>
+    /// <summary>
+    /// Commits a configuration with some voters, in the logs of some nodes or else of all. The other nodes are
+    /// learners.
+    /// </summary>
     public void SetVoters(int[] voters, params int[] told)
     {
         var index = _nodes.Max(node => node.Current.Configuration) + 1;
         foreach (var node in Enumerable.Range(1, _nodes.Count).Where(node => told.Length == 0 || told.Contains(node)))
         {
-            this[node].Current = new CopyHolders(index, [.. voters.Select(voter => $"n{voter}")], Array.IndexOf(voters, node))
+            this[node].Current = new CopyHolders(
+                index,
+                [.. voters.Select(voter => $"n{voter}")],
+                Array.IndexOf(voters, node)
+            )
             {
                 Learners = [.. Enumerable.Range(1, _nodes.Count).Except(voters).Select(learner => $"n{learner}")],
             };
@@ -112,7 +120,10 @@ internal sealed class TestHolder : IReplicaNodes, IReplicaLink, IAsyncDisposable
         _log = log;
         (_data, _name, _all) = (data, name, all);
         Directory.CreateDirectory(data);
-        Store = RowStore.Open(Path.Combine(data, "rows"), new RowStoreOptions { BlockCacheBytes = 8 << 20, WriteBufferBytes = 1 << 20 });
+        Store = RowStore.Open(
+            Path.Combine(data, "rows"),
+            new RowStoreOptions { BlockCacheBytes = 8 << 20, WriteBufferBytes = 1 << 20 }
+        );
         string[] nodes = [.. Enumerable.Range(1, count).Select(at => $"n{at}")];
         Current = new CopyHolders(0, [.. nodes], Array.IndexOf(nodes, name));
         Begin();
@@ -178,13 +189,19 @@ internal sealed class TestHolder : IReplicaNodes, IReplicaLink, IAsyncDisposable
     }
 
     public async ValueTask<TReply> CallReplicaAsync<TReply>(
-        PeerChannel channel, ReadOnlyMemory<byte> frame, Func<ReadOnlyMemory<byte>, TReply> read, TimeSpan limit, CancellationToken token)
+        PeerChannel channel,
+        ReadOnlyMemory<byte> frame,
+        Func<ReadOnlyMemory<byte>, TReply> read,
+        TimeSpan limit,
+        CancellationToken token
+    )
     {
         await Task.Yield();
         await (Arriving?.Invoke(channel, frame[Frame.HeadLength..].ToArray()) ?? Task.CompletedTask);
-        var answer = _duties is { } duties && !IsAway
-            ? await duties.RespondAsync(channel, frame[Frame.HeadLength..].ToArray(), token)
-            : throw new PeerUnavailableException("it is away");
+        var answer =
+            _duties is { } duties && !IsAway
+                ? await duties.RespondAsync(channel, frame[Frame.HeadLength..].ToArray(), token)
+                : throw new PeerUnavailableException("it is away");
         return read(answer.AsMemory(Frame.HeadLength));
     }
 
@@ -197,26 +214,38 @@ internal sealed class TestHolder : IReplicaNodes, IReplicaLink, IAsyncDisposable
         }
     }
 
-    public void Define(string definition) => Apply(new Operation.Put(
-        SystemTables.Tables, "carts"u8.ToArray(), Encoding.UTF8.GetBytes(definition), SystemTables.ContentType));
+    public void Define(string definition) =>
+        Apply(
+            new Operation.Put(
+                SystemTables.Tables,
+                "carts"u8.ToArray(),
+                Encoding.UTF8.GetBytes(definition),
+                SystemTables.ContentType
+            )
+        );
 
     public void Drop() => Apply(new Operation.Delete(SystemTables.Tables, "carts"u8.ToArray()));
 
-    public void Begin() => _node = new LeaderlessNode(
-        new LeaderlessOptions(_name, _data)
-        {
-            IsDiskLow = () => IsDiskLow,
-            FreeBytes = () => FreeBytes,
-            Budget = Budget,
-            RecordMemory = new MemoryBudget("records", RecordBytes),
-            Log = _log ?? new FollowerLog(),
-            CatchUp = _ => Task.FromResult(IsCaughtUp),
-            HasSpaceForRepairs = () => HasRoomForRepairs,
-            Stop = (_, why) => Stopped = why,
-            Epoch = Epoch,
-            ClusterId = (ulong)Epoch,
-        },
-        this, Store, Time, Logged);
+    public void Begin() =>
+        _node = new LeaderlessNode(
+            new LeaderlessOptions(_name, _data)
+            {
+                IsDiskLow = () => IsDiskLow,
+                FreeBytes = () => FreeBytes,
+                Budget = Budget,
+                RecordMemory = new MemoryBudget("records", RecordBytes),
+                Log = _log ?? new FollowerLog(),
+                CatchUp = _ => Task.FromResult(IsCaughtUp),
+                HasSpaceForRepairs = () => HasRoomForRepairs,
+                Stop = (_, why) => Stopped = why,
+                Epoch = Epoch,
+                ClusterId = (ulong)Epoch,
+            },
+            this,
+            Store,
+            Time,
+            Logged
+        );
 
     public async Task StopAsync()
     {
@@ -251,18 +280,22 @@ internal sealed class TestHolder : IReplicaNodes, IReplicaLink, IAsyncDisposable
     }
 
     /// <summary>The keys of the rows that it has set aside.</summary>
-    public string[] LostKeys => [.. Node.LostFiles.SelectMany(file => File.ReadAllLines(Path.Combine(_data, file)))
-        .Select(line => System.Text.Json.JsonElement.Parse(line).GetProperty("key").GetString()!)];
+    public string[] LostKeys =>
+        [
+            .. Node
+                .LostFiles.SelectMany(file => File.ReadAllLines(Path.Combine(_data, file)))
+                .Select(line => System.Text.Json.JsonElement.Parse(line).GetProperty("key").GetString()!),
+        ];
 
     /// <summary>How long the files of its copy's store are.</summary>
     public long StoreBytes =>
-        new DirectoryInfo(Path.Combine(_data, "leaderless", "rows")).GetFiles("*.sst").Sum(
-            file => file.Exists ? file.Length : 0);
+        new DirectoryInfo(Path.Combine(_data, "leaderless", "rows"))
+            .GetFiles("*.sst")
+            .Sum(file => file.Exists ? file.Length : 0);
 
     /// <summary>Gathers the rows of all copies into a file, as for a backup.</summary>
     public async Task<CopiesFile> BackUpAsync() =>
         await (await Node.StartBackupAsync(isLocal: false, Cancellation))!.SaveAsync(Cancellation);
-
 
     /// <summary>Starts it anew in a folder that was made of a backup with some rows.</summary>
     public async Task RestoreAsync(CopiesFile copies)
@@ -274,16 +307,37 @@ internal sealed class TestHolder : IReplicaNodes, IReplicaLink, IAsyncDisposable
     }
 
     public async Task<RowOutcome> PutAsync(
-        string key, string value, RowOptions terms = default, long ttlMs = 0, string? context = null) =>
+        string key,
+        string value,
+        RowOptions terms = default,
+        long ttlMs = 0,
+        string? context = null
+    ) =>
         await WriteAsync(
-            key, new WantedWrite { Value = Encoding.UTF8.GetBytes(value), TtlMs = ttlMs, Context = context }, terms);
+            key,
+            new WantedWrite
+            {
+                Value = Encoding.UTF8.GetBytes(value),
+                TtlMs = ttlMs,
+                Context = context,
+            },
+            terms
+        );
 
     public async Task<RowOutcome> DeleteAsync(string key, RowOptions terms = default, string? context = null) =>
         await WriteAsync(key, new WantedWrite { Context = context }, terms);
 
     public async Task<RowOutcome> WriteAsync(string key, WantedWrite write, RowOptions terms = default) =>
         await Node.Rows.WriteAsync(
-            Table, Encoding.UTF8.GetBytes(key), write with { MayBranch = MayBranch }, terms, Cancellation);
+            Table,
+            Encoding.UTF8.GetBytes(key),
+            write with
+            {
+                MayBranch = MayBranch,
+            },
+            terms,
+            Cancellation
+        );
 
     public async Task<RowOutcome> MoveExpiryAsync(string key, long ttlMs, RowOptions terms = default) =>
         await Node.Rows.MoveExpiryAsync(Table, Encoding.UTF8.GetBytes(key), ttlMs, terms, null, Cancellation);
@@ -292,12 +346,13 @@ internal sealed class TestHolder : IReplicaNodes, IReplicaLink, IAsyncDisposable
         await Node.Rows.ReadAsync(Table, Encoding.UTF8.GetBytes(key), terms, Cancellation);
 
     /// <summary>What it shows of a row; null for nothing.</summary>
-    public async Task<string?> ValueAsync(string key, RowOptions terms = default) => await GetAsync(key, terms) switch
-    {
-        RowOutcome.Found found => Encoding.UTF8.GetString(found.Row.Value.Span),
-        RowOutcome.Absent => null,
-        var other => other.ToString(),
-    };
+    public async Task<string?> ValueAsync(string key, RowOptions terms = default) =>
+        await GetAsync(key, terms) switch
+        {
+            RowOutcome.Found found => Encoding.UTF8.GetString(found.Row.Value.Span),
+            RowOutcome.Absent => null,
+            var other => other.ToString(),
+        };
 
     /// <summary>Waits until its own copy shows a value.</summary>
     public async Task HasAsync(string key, string? value)
@@ -308,10 +363,13 @@ internal sealed class TestHolder : IReplicaNodes, IReplicaLink, IAsyncDisposable
         }
     }
 
-    public async Task<CopyState?[]> StatesAsync() => [.. (await Node.Admin.GetStatisticsAsync(Table, Cancellation)).Select(copy => copy.State)];
+    public async Task<CopyState?[]> StatesAsync() =>
+        [.. (await Node.Admin.GetStatisticsAsync(Table, Cancellation)).Select(copy => copy.State)];
 
     /// <summary>Has it take no part in comparisons and hand-offs that others begin.</summary>
-    public void RefuseRepairs() => Arriving = (channel, _) => channel == PeerChannel.CopyComparisons ? throw new PeerUnavailableException("lost") : Task.CompletedTask;
+    public void RefuseRepairs() =>
+        Arriving = (channel, _) =>
+            channel == PeerChannel.CopyComparisons ? throw new PeerUnavailableException("lost") : Task.CompletedTask;
 
     /// <summary>Waits, as the leader, until a node may gain or lose its vote.</summary>
     public async Task PrepareAsync(string node, bool isAlive = true)
@@ -322,7 +380,8 @@ internal sealed class TestHolder : IReplicaNodes, IReplicaLink, IAsyncDisposable
         }
     }
 
-    public Table Table => Node.Tables.FindLeaderless("carts") ?? throw new InvalidOperationException("the table is not defined");
+    public Table Table =>
+        Node.Tables.FindLeaderless("carts") ?? throw new InvalidOperationException("the table is not defined");
 
     public async ValueTask DisposeAsync()
     {
@@ -345,8 +404,13 @@ internal sealed class TestHolder : IReplicaNodes, IReplicaLink, IAsyncDisposable
     private sealed class LinkWithoutRepairs(IReplicaLink link) : IReplicaLink
     {
         public ValueTask<TReply> CallReplicaAsync<TReply>(
-            PeerChannel channel, ReadOnlyMemory<byte> frame, Func<ReadOnlyMemory<byte>, TReply> read, TimeSpan limit,
-            CancellationToken token) => channel == PeerChannel.CopyComparisons
+            PeerChannel channel,
+            ReadOnlyMemory<byte> frame,
+            Func<ReadOnlyMemory<byte>, TReply> read,
+            TimeSpan limit,
+            CancellationToken token
+        ) =>
+            channel == PeerChannel.CopyComparisons
                 ? throw new PeerUnavailableException("lost")
                 : link.CallReplicaAsync(channel, frame, read, limit, token);
     }

@@ -42,20 +42,27 @@ internal sealed class TestPlacement : IPlacementLog, IAsyncDisposable
         for (var at = 1; at <= nodes; at++)
         {
             cluster._nodes.Add(
-                new TestHolder(cluster._folder.Sub($"n{at}"), $"n{at}", cluster._nodes, 1, at == 1 ? cluster : null));
+                new TestHolder(cluster._folder.Sub($"n{at}"), $"n{at}", cluster._nodes, 1, at == 1 ? cluster : null)
+            );
         }
 
         cluster.SetMembers([.. Enumerable.Range(1, members)]);
         var placement = cluster[1].Node.Placement;
         TableLayout? layout = null;
-        await Eventually.HoldsAsync("all members answer", TimeSpan.Zero, async () =>
-        {
-            await placement.PollMembersAsync(TimeSpan.MaxValue, Cancellation);
-            layout = placement.FirstLayout(n, PartitionCount, "carts");
-            return layout?.Partitions.SelectMany(one => one.Owners).Distinct().Count(disk => disk.Id != 0) == members;
-        });
+        await Eventually.HoldsAsync(
+            "all members answer",
+            TimeSpan.Zero,
+            async () =>
+            {
+                await placement.PollMembersAsync(TimeSpan.MaxValue, Cancellation);
+                layout = placement.FirstLayout(n, PartitionCount, "carts");
+                return layout?.Partitions.SelectMany(one => one.Owners).Distinct().Count(disk => disk.Id != 0)
+                    == members;
+            }
+        );
         cluster.Apply(
-            EntryCodec.EncodeTransaction(Transaction.Of(cluster.Definition(n), PlacementRows.Put("carts", layout!))));
+            EntryCodec.EncodeTransaction(Transaction.Of(cluster.Definition(n), PlacementRows.Put("carts", layout!)))
+        );
         await cluster.SettleAsync();
         return cluster;
     }
@@ -69,7 +76,12 @@ internal sealed class TestPlacement : IPlacementLog, IAsyncDisposable
     public void Forget(string node)
     {
         var settings = this[1].Node.Placement.Settings.With(node, new MemberPlace());
-        var put = new Operation.Put(SystemTables.Placement, "$members"u8.ToArray(), settings.Encode(), SystemTables.ContentType);
+        var put = new Operation.Put(
+            SystemTables.Placement,
+            "$members"u8.ToArray(),
+            settings.Encode(),
+            SystemTables.ContentType
+        );
         Apply(EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfPlacement, Transaction.Of(put)));
     }
 
@@ -89,24 +101,42 @@ internal sealed class TestPlacement : IPlacementLog, IAsyncDisposable
     }
 
     public TestHolder[] HoldersOf(string key) =>
-        [.. this[1].Node.Placement.Locate(this[1].Table, Encoding.UTF8.GetBytes(key))!.Value.Layout.Owners
-            .Select(disk => this[disk.Node[1] - '0'])];
+        [
+            .. this[1]
+                .Node.Placement.Locate(this[1].Table, Encoding.UTF8.GetBytes(key))!
+                .Value.Layout.Owners.Select(disk => this[disk.Node[1] - '0']),
+        ];
 
     /// <summary>A key that some nodes do not hold.</summary>
-    public string KeyApartFrom(params int[] nodes) => Enumerable.Range(0, 1000).Select(at => $"k{at}")
-        .First(key => !HoldersOf(key).Intersect(nodes.Select(node => this[node])).Any());
+    public string KeyApartFrom(params int[] nodes) =>
+        Enumerable
+            .Range(0, 1000)
+            .Select(at => $"k{at}")
+            .First(key => !HoldersOf(key).Intersect(nodes.Select(node => this[node])).Any());
 
     /// <summary>The members whose disks have a record of a key.</summary>
-    public TestHolder[] Having(string key) => [.. Members.Where(node =>
-        !node.Node.Local.Open().Find(Partitions.StorageKeyOf(this[1].Table, Encoding.UTF8.GetBytes(key))).IsEmpty)];
+    public TestHolder[] Having(string key) =>
+        [
+            .. Members.Where(node =>
+                !node
+                    .Node.Local.Open()
+                    .Find(Partitions.StorageKeyOf(this[1].Table, Encoding.UTF8.GetBytes(key)))
+                    .IsEmpty
+            ),
+        ];
 
     /// <summary>Waits until the leader knows every disk, nothing moves, and no member has strays.</summary>
     public Task SettleAsync() =>
-        Eventually.HoldsAsync("the table is at rest", TimeSpan.FromMilliseconds(20), async () =>
-        Members.All(
-            node => node.IsAway || Report.Members.Any(share => share.Member.Disk.Id == node.Node.Local.Open().Origin))
-        && Report.IsSettled
-        && (await this[1].StatesAsync()).All(state => state is null or { HintedRows: 0 }));
+        Eventually.HoldsAsync(
+            "the table is at rest",
+            TimeSpan.FromMilliseconds(20),
+            async () =>
+                Members.All(node =>
+                    node.IsAway || Report.Members.Any(share => share.Member.Disk.Id == node.Node.Local.Open().Origin)
+                )
+                && Report.IsSettled
+                && (await this[1].StatesAsync()).All(state => state is null or { HintedRows: 0 })
+        );
 
     /// <summary>Has the first nodes be the members, and some of them give all their partitions away at once.</summary>
     public async Task BeginMovesAsync(int members, int[] from, int? n = null)
@@ -124,7 +154,9 @@ internal sealed class TestPlacement : IPlacementLog, IAsyncDisposable
         }
 
         await Eventually.HoldsAsync(
-            "the leader knows all disks", () => Report.Members.Count(share => share.Member.Disk.Id != 0) == members);
+            "the leader knows all disks",
+            () => Report.Members.Count(share => share.Member.Disk.Id != 0) == members
+        );
         foreach (var node in from)
         {
             await placement.SetAsync($"n{node}", zone: null, weight: 0, Cancellation);
@@ -138,9 +170,12 @@ internal sealed class TestPlacement : IPlacementLog, IAsyncDisposable
     public Task EndMovesAsync() => Eventually.HoldsAsync("nothing moves", () => Report.IsSettled);
 
     /// <summary>Waits, as the leader, until a living member may be removed.</summary>
-    public Task DrainAsync(string node) => Eventually.HoldsAsync(
-        $"{node} has no rows", TimeSpan.Zero,
-        async () => await this[1].Node.PrepareLeavingAsync(node, isAlive: true, Cancellation) is null);
+    public Task DrainAsync(string node) =>
+        Eventually.HoldsAsync(
+            $"{node} has no rows",
+            TimeSpan.Zero,
+            async () => await this[1].Node.PrepareLeavingAsync(node, isAlive: true, Cancellation) is null
+        );
 
     public async Task SweepAsync(int times)
     {
@@ -154,7 +189,7 @@ internal sealed class TestPlacement : IPlacementLog, IAsyncDisposable
     public static async Task<List<string>> ListAsync(TestHolder node, KeyRange? range = null, bool descending = false)
     {
         var keys = new List<string>();
-        for (KeyRange? left = range ?? KeyRange.All; left is { } rest;)
+        for (KeyRange? left = range ?? KeyRange.All; left is { } rest; )
         {
             var (page, refusal) = await node.Node.Pages.ReadAsync(node.Table, rest, descending, default, Cancellation);
             Assert.Null(refusal);
@@ -166,9 +201,15 @@ internal sealed class TestPlacement : IPlacementLog, IAsyncDisposable
     }
 
     /// <summary>Puts a record on one disk, as a request that was cut off may.</summary>
-    public Task PlantAsync(TestHolder node, string key, ReadOnlyMemory<byte> record) => node.Node.Local.Open().ApplyAsync(
-        [new CopyWrite(
-            Partitions.StorageKeyOf(this[1].Table, Encoding.UTF8.GetBytes(key)), kept => ReplicaRecord.Merge(kept, record))]);
+    public Task PlantAsync(TestHolder node, string key, ReadOnlyMemory<byte> record) =>
+        node
+            .Node.Local.Open()
+            .ApplyAsync([
+                new CopyWrite(
+                    Partitions.StorageKeyOf(this[1].Table, Encoding.UTF8.GetBytes(key)),
+                    kept => ReplicaRecord.Merge(kept, record)
+                ),
+            ]);
 
     public async ValueTask DisposeAsync()
     {
@@ -181,13 +222,16 @@ internal sealed class TestPlacement : IPlacementLog, IAsyncDisposable
         _folder.Dispose();
     }
 
-    private Operation.Put Definition(int n) => new(
-        SystemTables.Tables,
-        "carts"u8.ToArray(),
-        Encoding.UTF8.GetBytes(
-            $$"""{"leaderless":{"partitions":{{PartitionCount}},"n":{{n}} },"""
-                + $"\"key\":\"given\",\"conflicts\":\"{_conflicts}\"}}"),
-        SystemTables.ContentType);
+    private Operation.Put Definition(int n) =>
+        new(
+            SystemTables.Tables,
+            "carts"u8.ToArray(),
+            Encoding.UTF8.GetBytes(
+                $$"""{"leaderless":{"partitions":{{PartitionCount}},"n":{{n}} },"""
+                    + $"\"key\":\"given\",\"conflicts\":\"{_conflicts}\"}}"
+            ),
+            SystemTables.ContentType
+        );
 
     private Outcome Apply(byte[] transaction)
     {

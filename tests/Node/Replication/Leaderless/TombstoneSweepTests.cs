@@ -58,7 +58,8 @@ public sealed class TombstoneSweepTests
     {
         await using var copies = TestCopies.Start(3);
         var frames = new ConcurrentQueue<byte[]>();
-        copies[2].Arriving = (channel, frame) => channel == PeerChannel.CopyWrites ? Task.Run(() => frames.Enqueue(frame)) : Task.CompletedTask;
+        copies[2].Arriving = (channel, frame) =>
+            channel == PeerChannel.CopyWrites ? Task.Run(() => frames.Enqueue(frame)) : Task.CompletedTask;
         await copies[1].PutAsync("42", "1", All);
         await copies[1].DeleteAsync("42", All);
         await copies.ForgetAsync();
@@ -66,8 +67,14 @@ public sealed class TombstoneSweepTests
         copies[2].IsAway = true;
         copies[2].Begin();
 
-        var answer = await copies[2].Node.RespondAsync(PeerChannel.CopyWrites, frames.First(), TestContext.Current.CancellationToken);
-        Assert.True(ReplicaFrames.DecodeResponses(answer.AsMemory(Frame.HeadLength), 1).Answers[0].IsRejected(ReplicaRejection.Past));
+        var answer = await copies[2]
+            .Node.RespondAsync(PeerChannel.CopyWrites, frames.First(), TestContext.Current.CancellationToken);
+        Assert.True(
+            ReplicaFrames
+                .DecodeResponses(answer.AsMemory(Frame.HeadLength), 1)
+                .Answers[0]
+                .IsRejected(ReplicaRejection.Past)
+        );
         Assert.Null(await copies[2].ValueAsync("42", new RowOptions(R: 1)));
     }
 
@@ -95,12 +102,21 @@ public sealed class TombstoneSweepTests
     [Fact]
     public void A_merged_row_that_is_made_anew_gets_no_columns_from_a_bare_tombstone()
     {
-        var full = ReplicaRecord.Encode(RowVersions.Of(MergedRow.None.Write(Stamp.At(1, 1), """{"old":1}"""u8.ToArray()).Write(Stamp.At(2, 1), null)));
+        var full = ReplicaRecord.Encode(
+            RowVersions.Of(
+                MergedRow.None.Write(Stamp.At(1, 1), """{"old":1}"""u8.ToArray()).Write(Stamp.At(2, 1), null)
+            )
+        );
         var bare = Tombstones.WithoutColumns(full)!;
         Assert.Equal(bare, ReplicaRecord.Merge(full, bare).ToArray());
         Assert.Equal(bare, ReplicaRecord.Merge(bare, full).ToArray());
 
-        var anew = ReplicaRecord.Encode(RowVersions.Of(MergedRow.None.Write(Stamp.At(3, 2), """{"new":1}"""u8.ToArray())));
-        Assert.Equal("""{"new":1}"""u8.ToArray(), ReplicaRecord.Read(ReplicaRecord.Merge(bare, anew)).Newest!.Content.ToArray());
+        var anew = ReplicaRecord.Encode(
+            RowVersions.Of(MergedRow.None.Write(Stamp.At(3, 2), """{"new":1}"""u8.ToArray()))
+        );
+        Assert.Equal(
+            """{"new":1}"""u8.ToArray(),
+            ReplicaRecord.Read(ReplicaRecord.Merge(bare, anew)).Newest!.Content.ToArray()
+        );
     }
 }

@@ -37,8 +37,9 @@ public sealed class UnreadableRowTests
         await using var copies = TestCopies.Start(1, Merged);
         var head = new CopyValue(1, 1, 0, default).Encode();
         var first = MergedRow.None.Write(Stamp.At(1, 1), """{"n":1}"""u8.ToArray(), head);
-        var both = first.Write(Stamp.At(2, 1), """{"n":2}"""u8.ToArray(), head).Merge(
-            first.Write(Stamp.At(3, 2), null));
+        var both = first
+            .Write(Stamp.At(2, 1), """{"n":2}"""u8.ToArray(), head)
+            .Merge(first.Write(Stamp.At(3, 2), null));
         Assert.True(both.Head.IsEmpty);
         await StoreAsync(copies[1], "a", ReplicaRecord.Encode(RowVersions.Of(both)));
 
@@ -65,8 +66,14 @@ public sealed class UnreadableRowTests
 
         Assert.IsType<RowOutcome.Unreadable>(await copies[1].GetAsync("put"));
         Assert.Equal(1, copies[1].Node.Metrics.Unreadable.Count);
-        var (page, _) = await copies[1].Node.Pages.ReadAsync(
-            copies[1].Table, KeyRange.All, descending: false, _all, TestContext.Current.CancellationToken);
+        var (page, _) = await copies[1]
+            .Node.Pages.ReadAsync(
+                copies[1].Table,
+                KeyRange.All,
+                descending: false,
+                _all,
+                TestContext.Current.CancellationToken
+            );
         Assert.Equal("sound"u8.ToArray(), Assert.Single(page!.Rows).Key);
         await copies.SweepAsync(3);
         Assert.All(await copies[1].StatesAsync(), state => Assert.Equal(3, state!.Rows));
@@ -110,7 +117,8 @@ public sealed class UnreadableRowTests
     private static async Task StoreAsync(TestHolder node, string key, byte[] record)
     {
         var copy = await node.Node.Local.OpenAsync(node.Table.Created);
-        await copy.WriteAsync(
-            [new CopyWrite(StorageKeys.Of(node.Table.Created, Encoding.UTF8.GetBytes(key)), _ => record)]);
+        await copy.WriteAsync([
+            new CopyWrite(StorageKeys.Of(node.Table.Created, Encoding.UTF8.GetBytes(key)), _ => record),
+        ]);
     }
 }

@@ -34,7 +34,9 @@ public sealed class VoterChangeTests
         await using var copies = TestCopies.Start(3);
         copies[3].IsAway = true;
         await copies[3].PutAsync("42", "1", One);
-        Assert.NotNull(await copies[1].Node.PrepareVoteChangeAsync("n3", isAlive: true, TestContext.Current.CancellationToken));
+        Assert.NotNull(
+            await copies[1].Node.PrepareVoteChangeAsync("n3", isAlive: true, TestContext.Current.CancellationToken)
+        );
 
         // Its hints are lost.
         await copies[3].StopAsync();
@@ -42,7 +44,11 @@ public sealed class VoterChangeTests
         copies[3].Begin();
         await copies[1].PrepareAsync("n3");
         Assert.Equal("1", await copies[2].ValueAsync("42", One));
-        Assert.InRange(Assert.IsType<RowOutcome.Written>(await copies[3].PutAsync("43", "2", One)).Replicas.Acknowledged, 2, 3);
+        Assert.InRange(
+            Assert.IsType<RowOutcome.Written>(await copies[3].PutAsync("43", "2", One)).Replicas.Acknowledged,
+            2,
+            3
+        );
 
         copies.SetVoters([1, 2], told: [1, 2]);
         await copies[1].PutAsync("44", "3", new RowOptions(W: RowOptions.All));
@@ -55,7 +61,11 @@ public sealed class VoterChangeTests
         await using var copies = TestCopies.Start(4);
         copies.Nodes.ToList().ForEach(node => node.RefuseRepairs());
         copies.SetVoters([1, 2, 3]);
-        Assert.StartsWith("too few replicas", await copies[1].Node.PrepareVoteChangeAsync("n3", isAlive: false, TestContext.Current.CancellationToken), StringComparison.Ordinal);
+        Assert.StartsWith(
+            "too few replicas",
+            await copies[1].Node.PrepareVoteChangeAsync("n3", isAlive: false, TestContext.Current.CancellationToken),
+            StringComparison.Ordinal
+        );
         copies[1].Arriving = copies[2].Arriving = null;
         await copies[1].PrepareAsync("n3", isAlive: false);
     }
@@ -86,7 +96,21 @@ public sealed class VoterChangeTests
         Assert.Equal(first.Length, second.Length);
 
         await copies[1].PutAsync("42", "3");
-        Assert.Equal(2, Assert.Single(await copies[2].Node.Admin.FindConflictsAsync(copies[2].Table, default, 10, 1000, TestContext.Current.CancellationToken)).Versions.Count);
+        Assert.Equal(
+            2,
+            Assert
+                .Single(
+                    await copies[2]
+                        .Node.Admin.FindConflictsAsync(
+                            copies[2].Table,
+                            default,
+                            10,
+                            1000,
+                            TestContext.Current.CancellationToken
+                        )
+                )
+                .Versions.Count
+        );
     }
 
     [Fact]
@@ -103,12 +127,18 @@ public sealed class VoterChangeTests
         copies[1].RefuseRepairs();
         copies[3].IsAway = false;
         copies[3].Begin();
-        Assert.StartsWith("n3 has yet to deliver", await copies[1].Node.PrepareRemovalAsync("n3", Cancellation),
-            StringComparison.Ordinal);
+        Assert.StartsWith(
+            "n3 has yet to deliver",
+            await copies[1].Node.PrepareRemovalAsync("n3", Cancellation),
+            StringComparison.Ordinal
+        );
 
         copies[1].Arriving = null;
-        await Eventually.HoldsAsync("n3 may go", TimeSpan.Zero,
-            async () => await copies[1].Node.PrepareRemovalAsync("n3", Cancellation) is null);
+        await Eventually.HoldsAsync(
+            "n3 may go",
+            TimeSpan.Zero,
+            async () => await copies[1].Node.PrepareRemovalAsync("n3", Cancellation) is null
+        );
         Assert.Equal(["new", "alone"], [await copies[1].ValueAsync("41", One), await copies[2].ValueAsync("43", One)]);
     }
 
@@ -131,13 +161,22 @@ public sealed class VoterChangeTests
     public async Task All_in_a_definition_follows_the_number_of_voters()
     {
         await using var copies = TestCopies.Start(
-            3, """{"key":"given","leaderless":{"w":"all","r":1},"conflicts":"newest"}""");
+            3,
+            """{"key":"given","leaderless":{"w":"all","r":1},"conflicts":"newest"}"""
+        );
         copies.SetVoters([1, 2]);
         Assert.Equal(
-            new CopyCount(2, 2), Assert.IsType<RowOutcome.Written>(await copies[1].PutAsync("42", "1")).Replicas);
+            new CopyCount(2, 2),
+            Assert.IsType<RowOutcome.Written>(await copies[1].PutAsync("42", "1")).Replicas
+        );
         copies.SetVoters([1, 2, 3]);
         Assert.Equal(
-            new CopyCount(3, 3), Assert.IsType<RowOutcome.Written>(await copies[1].PutAsync("42", "2")).Replicas);
-        Assert.Equal(5, RaftCluster.Node.Core.Tables.LeaderlessDefinition.FormatOf(copies[1].Table.Definition.Leaderless));
+            new CopyCount(3, 3),
+            Assert.IsType<RowOutcome.Written>(await copies[1].PutAsync("42", "2")).Replicas
+        );
+        Assert.Equal(
+            5,
+            RaftCluster.Node.Core.Tables.LeaderlessDefinition.FormatOf(copies[1].Table.Definition.Leaderless)
+        );
     }
 }

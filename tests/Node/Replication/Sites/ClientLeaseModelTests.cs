@@ -21,7 +21,8 @@ public sealed class ClientLeaseModelTests
     [MemberData(nameof(Cases))]
     public void Rows_end_with_the_lease_at_all_sites(string rule, bool replaces, byte lastFormat)
     {
-        using ModelSite one = new(0, rule, () => ++_now), two = new(1, rule, () => ++_now);
+        using ModelSite one = new(0, rule, () => ++_now),
+            two = new(1, rule, () => ++_now);
         using ModelSite three = new(2, rule, () => ++_now, lastFormat);
         ModelSite[] sites = [one, two, three];
         Meet(sites);

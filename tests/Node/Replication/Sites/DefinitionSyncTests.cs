@@ -35,7 +35,10 @@ public sealed class DefinitionSyncTests
         await using var eu = await StartAsync("eu");
         await using var us = await StartAsync("us");
         await ShareAsync(
-            """{"sites":["eu","us"],"columns":[{"name":"a","type":"string"},{"name":"b","type":"number"}]}""", eu, us);
+            """{"sites":["eu","us"],"columns":[{"name":"a","type":"string"},{"name":"b","type":"number"}]}""",
+            eu,
+            us
+        );
         await eu.WriteAsync("PUT", Table, $$"""{"sites":["eu","us"],"columns":[{{columns}}]}""");
         await eu.SetAsync("1", row);
         await us.SeesAsync("1", row);
@@ -107,15 +110,18 @@ public sealed class DefinitionSyncTests
         Assert.DoesNotContain(us.RowsOf(SystemTables.Sites), row => row.Revision > before && row.Value.Length > 300);
 
         await CutAsync(eu, us);
-        await UntilAsync(
-            async () => await PageAsync((await PageAsync(0)).Head.List!.Value) is { Head: { Tables: [], Gone: [] } });
+        await UntilAsync(async () =>
+            await PageAsync((await PageAsync(0)).Head.List!.Value) is { Head: { Tables: [], Gone: [] } }
+        );
         Assert.Equal(31, (await PageAsync(1)).Head.Tables.Length);
 
         async Task<SitePage> PageAsync(ulong list)
         {
             using var request = new HttpRequestMessage(HttpMethod.Get, "/v1/sites/us/changes?from=1&wait=0s");
             request.Headers.TryAddWithoutValidation(
-                "Accept", $"{SitePage.ContentType}; format=2; list={SiteIds.Text(list)}");
+                "Accept",
+                $"{SitePage.ContentType}; format=2; list={SiteIds.Text(list)}"
+            );
             using var answer = await eu.Http.SendAsync(request);
             return SitePage.Read(await answer.Content.ReadAsByteArrayAsync());
         }

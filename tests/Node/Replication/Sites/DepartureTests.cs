@@ -21,10 +21,17 @@ public sealed class DepartureTests
         var kept = (await eu.GetAsync(Table)).Json;
         Assert.Equal(
             ("eu us", "merge", "sum", 5),
-            (await SitesAsync(eu), kept.GetProperty("conflicts").GetString(), kept.GetProperty(
-                "columns")[0].GetProperty("merge").GetString(), kept.GetProperty("maxRows").GetInt32()));
+            (
+                await SitesAsync(eu),
+                kept.GetProperty("conflicts").GetString(),
+                kept.GetProperty("columns")[0].GetProperty("merge").GetString(),
+                kept.GetProperty("maxRows").GetInt32()
+            )
+        );
         Assert.Equal(
-            "table-conflict", (await eu.SendAsync("PUT", Table, """{"columns":[{"name":"n","type":"any"}]}""")).Code);
+            "table-conflict",
+            (await eu.SendAsync("PUT", Table, """{"columns":[{"name":"n","type":"any"}]}""")).Code
+        );
 
         await eu.WriteAsync("PUT", "/v1/tables/h", """{"sites":["eu","us"],"conflicts":"home","home":{"":"us"}}""");
         await eu.WriteAsync("PUT", "/v1/tables/h?force=true", "{}");
@@ -52,8 +59,10 @@ public sealed class DepartureTests
         {
             var row = $$"""{"table":"t","key":"1","value":{"n":1},"base":{{seen}} }""";
             await site.WriteAsync(
-                "POST", "/v1/uploads",
-                $$"""{"device":"d","number":{{number}},"writes":[{"id":"a","rows":[{{row}}]}]}""");
+                "POST",
+                "/v1/uploads",
+                $$"""{"device":"d","number":{{number}},"writes":[{"id":"a","rows":[{{row}}]}]}"""
+            );
         }
     }
 
@@ -164,7 +173,12 @@ public sealed class DepartureTests
             var head = new PageHead(new OwnSite(name, site.Id), "0.2.0", 0, 0, site.Position, 0, []);
             Assert.True(
                 await new Departures(local).FollowAsync(
-                    OwnSite.Read(before)!, site, head, TestContext.Current.CancellationToken));
+                    OwnSite.Read(before)!,
+                    site,
+                    head,
+                    TestContext.Current.CancellationToken
+                )
+            );
             using var after = us.Store.Read();
             return Departures.FindSilence(SiteRow.Read(after, name)!, head);
         }
@@ -184,7 +198,10 @@ public sealed class DepartureTests
         Assert.Equal(0, await prompt.RunAsync("table", "unshare", "t", "--force"));
         await HasSitesAsync(ap, "eu ap");
         Assert.Contains(
-            "has left t", (await ap.SendAsync("PUT", $"{Table}/rows/1", "{}")).Text, StringComparison.Ordinal);
+            "has left t",
+            (await ap.SendAsync("PUT", $"{Table}/rows/1", "{}")).Text,
+            StringComparison.Ordinal
+        );
         Assert.Equal("us", await eu.HomeAsync());
 
         await LinkAsync(eu, ap);
@@ -208,10 +225,15 @@ public sealed class DepartureTests
         }
 
         await ap.WriteAsync(
-            "PUT", $"{Table}?force=true", """{"sites":["us","ap"],"conflicts":"home","home":{"":"us"}}""");
+            "PUT",
+            $"{Table}?force=true",
+            """{"sites":["us","ap"],"conflicts":"home","home":{"":"us"}}"""
+        );
         await UntilAsync(async () => await us.HomeAsync() == "us");
         Assert.Equal(
-            412, (await us.SendAsync("PUT", $"{Table}/rows/1", "{}", "If-None-Match: *", "Raft-Wait: 60s")).Status);
+            412,
+            (await us.SendAsync("PUT", $"{Table}/rows/1", "{}", "If-None-Match: *", "Raft-Wait: 60s")).Status
+        );
         await ap.SetAsync("2", "{}");
     }
 }

@@ -21,9 +21,12 @@ public sealed class HomeRequestTests
         await eu.SetAsync("bob", """{"n":1}""");
         (string Sent, string Key)[] keys =
         [
-            ("ada/../bob", "ada/../bob"), ("ada/%2e%2E/x", "ada/../x"),
+            ("ada/../bob", "ada/../bob"),
+            ("ada/%2e%2E/x", "ada/../x"),
             ("ada/../../../pay/rows/boss", "ada/../../../pay/rows/boss"),
-            (@"ada\..\bob", @"ada\..\bob"), ("./bob", "./bob"), ("..", ".."),
+            (@"ada\..\bob", @"ada\..\bob"),
+            ("./bob", "./bob"),
+            ("..", ".."),
             ("a//b%3F%23%252e%20%C3%BC", "a//b?#%2e ü"),
         ];
         foreach (var (sent, key) in keys)
@@ -52,13 +55,17 @@ public sealed class HomeRequestTests
         var read = await us.GetAsync(Row, "Raft-Site: home", Patiently);
         Assert.Equal(("""{"n":1}""", (await us.GetAsync(Row))["ETag"]), (read.Text, read["ETag"]));
         Assert.Equal(
-            304, (await us.GetAsync(Row, "Raft-Site: home", $"If-None-Match: {read["ETag"]}", Patiently)).Status);
+            304,
+            (await us.GetAsync(Row, "Raft-Site: home", $"If-None-Match: {read["ETag"]}", Patiently)).Status
+        );
 
         Assert.Equal(412, (await us.SendAsync("PUT", Row, "{}", $"If-None-Match: {read["ETag"]}", Patiently)).Status);
         Assert.Equal(
             412,
-            (await us.SendAsync("PUT", $"{Row}?if-none-match={Uri.EscapeDataString(read["ETag"]!)}", "{}", Patiently))
-                .Status);
+            (
+                await us.SendAsync("PUT", $"{Row}?if-none-match={Uri.EscapeDataString(read["ETag"]!)}", "{}", Patiently)
+            ).Status
+        );
         await us.WriteAsync("PUT", $"{Row}?%69f-match={Uri.EscapeDataString(read["ETag"]!)}", """{"n":2}""");
         await us.WriteAsync("PUT", Row, """{"n":3}""", $"If-None-Match: {(await eu.GetAsync(Row))["ETag"]}");
     }
@@ -67,7 +74,10 @@ public sealed class HomeRequestTests
     [InlineData(5, 200, null)]
     [InlineData(4, 504, "unknown")]
     public async Task Repeated_conditional_write_is_never_told_that_it_failed(
-        int stateVersion, int status, string? outcome)
+        int stateVersion,
+        int status,
+        string? outcome
+    )
     {
         await using var eu = await StartAsync("eu", options => options with { StateVersion = stateVersion });
         await using var us = await StartAsync("us");
@@ -94,9 +104,14 @@ public sealed class HomeRequestTests
         Assert.NotEqual(here, there);
 
         using var client = new RaftCluster.Client.RaftClusterClient(us.Self.Url);
-        await client.Table("t").UpdateAsync(
-            "k", _ => """{"n":2}"""u8.ToArray(), new() { Patience = TimeSpan.FromMinutes(1) },
-            TestContext.Current.CancellationToken);
+        await client
+            .Table("t")
+            .UpdateAsync(
+                "k",
+                _ => """{"n":2}"""u8.ToArray(),
+                new() { Patience = TimeSpan.FromMinutes(1) },
+                TestContext.Current.CancellationToken
+            );
         var (read, atHome) = (await us.GetAsync(Row), await eu.GetAsync(Row));
         Assert.Equal(("""{"n":2}""", here, there), (atHome.Text, read["Raft-Lease"], atHome["Raft-Lease"]));
 
@@ -134,10 +149,14 @@ public sealed class HomeRequestTests
             for (var at = 0; at < sites.Length; at++)
             {
                 await sites[at].WriteAsync("POST", "/v1/txn", $$"""{"then":[{{Add}}]}""", $"Idempotency-Key: txn-{at}");
-                await sites[at].WriteAsync(
-                    "POST", "/v1/batch", $$"""{"items":[{"idempotencyKey":"item-{{at}}","then":[{{Add}}]}]}""");
-                await sites[at].WriteAsync(
-                    "PUT", $"{Table}/rows/{at}", "{}", "If-None-Match: *", $"Idempotency-Key: put-{at}");
+                await sites[at]
+                    .WriteAsync(
+                        "POST",
+                        "/v1/batch",
+                        $$"""{"items":[{"idempotencyKey":"item-{{at}}","then":[{{Add}}]}]}"""
+                    );
+                await sites[at]
+                    .WriteAsync("PUT", $"{Table}/rows/{at}", "{}", "If-None-Match: *", $"Idempotency-Key: put-{at}");
             }
         }
     }
@@ -171,8 +190,15 @@ public sealed class HomeRequestTests
         Assert.Equal("not-home", (await us.SendAsync("PUT", Row, "{}", Patiently)).Code);
         Assert.Equal(
             "not-home",
-            (await us.SendAsync(
-                "POST", "/v1/txn", """{"then":[{"op":"put","table":"t","key":"k","value":{}}]}""", Patiently)).Code);
+            (
+                await us.SendAsync(
+                    "POST",
+                    "/v1/txn",
+                    """{"then":[{"op":"put","table":"t","key":"k","value":{}}]}""",
+                    Patiently
+                )
+            ).Code
+        );
         Assert.Empty(eu.RowsOf());
     }
 
@@ -188,12 +214,15 @@ public sealed class HomeRequestTests
         {
             // A backup has the id of the cluster that it was taken from.
             eu.Consensus.Apply(
-                EntryCodec.EncodeTransaction(Transaction.Of((OwnSite.Read(rows)! with { Cluster = 1 }).ToPut())));
+                EntryCodec.EncodeTransaction(Transaction.Of((OwnSite.Read(rows)! with { Cluster = 1 }).ToPut()))
+            );
         }
 
         await UntilAsync(() => Task.FromResult(eu.RowsOf(SystemTables.Tables)[0].Value.Span.IndexOf("held"u8) > 0));
-        Assert.Equal("not-home",
-            (await eu.SendAsync("PUT", Row, "{}", "If-None-Match: *", "Idempotency-Key: a", "Raft-Wait: 400ms")).Code);
+        Assert.Equal(
+            "not-home",
+            (await eu.SendAsync("PUT", Row, "{}", "If-None-Match: *", "Idempotency-Key: a", "Raft-Wait: 400ms")).Code
+        );
         Assert.Equal("not-home", (await eu.SendAsync("DELETE", $"{Table}/rows?all=true")).Code);
         Assert.Equal("not-home", (await eu.GetAsync(Row, "Raft-Site: home", "Raft-Wait: 400ms")).Code);
         Assert.Equal("table-conflict", (await eu.SendAsync("PUT", Table, HomeAt("us"))).Code);

@@ -24,7 +24,10 @@ public sealed class HomeTests
         var read = await us.GetAsync(Row);
         Assert.Equal(("""{"n":1}""", made["ETag"]), (read.Text, read["ETag"]));
         Assert.Equal("""{"n":1}""", (await eu.GetAsync(Row)).Text);
-        Assert.Equal((412, "precondition-failed"), Told(await us.SendAsync("PUT", Patiently, """{"n":2}""", "If-None-Match: *")));
+        Assert.Equal(
+            (412, "precondition-failed"),
+            Told(await us.SendAsync("PUT", Patiently, """{"n":2}""", "If-None-Match: *"))
+        );
 
         var changed = await us.SendAsync("PUT", Patiently, """{"n":2}""", $"If-Match: {made["ETag"]}");
         Assert.Equal(200, changed.Status);
@@ -33,15 +36,31 @@ public sealed class HomeTests
         Assert.Equal(201, (await us.SendAsync("PUT", "/v1/tables/accounts/rows/us%2Fbob", "{}")).Status);
 
         const string add = """{"op":"add","table":"accounts","key":"ada","column":"n"}""";
-        const string once = $$"""{"if":[{"table":"accounts","key":"ada","column":"n","value":2}],"then":[{{add}},{{add}}]}""";
+        const string once =
+            $$"""{"if":[{"table":"accounts","key":"ada","column":"n","value":2}],"then":[{{add}},{{add}}]}""";
         Assert.True((await us.SendAsync("POST", "/v1/txn?wait=60s", once)).Json.GetProperty("succeeded").GetBoolean());
         Assert.False((await us.SendAsync("POST", "/v1/txn?wait=60s", once)).Json.GetProperty("succeeded").GetBoolean());
         var batch = await us.SendAsync("POST", "/v1/batch?wait=60s", $$"""{"items":[{{add}}]}""");
-        Assert.Equal("""{"n":5}""", (await us.GetAsync($"{Row}?rev={batch.Json.GetProperty("items")[0].GetProperty("revision")}")).Text);
+        Assert.Equal(
+            """{"n":5}""",
+            (await us.GetAsync($"{Row}?rev={batch.Json.GetProperty("items")[0].GetProperty("revision")}")).Text
+        );
 
         // What can't go there as one request is refused.
-        Assert.Equal((503, "not-home"), Told(await us.SendAsync("POST", "/v1/txn", $$"""{"then":[{{add}},{"op":"delete","key":"a"}]}""")));
-        Assert.Equal((503, "not-home"), Told(await us.SendAsync("POST", "/v1/txn", $$"""{"if":[{"table":"accounts","key":"ada","revision":0,"op":"gt"}],"then":[{{add}}]}""")));
+        Assert.Equal(
+            (503, "not-home"),
+            Told(await us.SendAsync("POST", "/v1/txn", $$"""{"then":[{{add}},{"op":"delete","key":"a"}]}"""))
+        );
+        Assert.Equal(
+            (503, "not-home"),
+            Told(
+                await us.SendAsync(
+                    "POST",
+                    "/v1/txn",
+                    $$"""{"if":[{"table":"accounts","key":"ada","revision":0,"op":"gt"}],"then":[{{add}}]}"""
+                )
+            )
+        );
         Assert.Equal((503, "not-home"), Told(await us.SendAsync("PUT", Patiently, "{}", "Raft-Site: here")));
         Assert.Equal(200, (await us.SendAsync("DELETE", Patiently)).Status);
         Assert.Equal(404, (await us.GetAsync(Row)).Status);
@@ -63,7 +82,10 @@ public sealed class HomeTests
         foreach (var (method, target, body) in writes)
         {
             Assert.Null((await us.SendAsync(method, target, body, $"Idempotency-Key: {method}"))["Raft-Replayed"]);
-            Assert.Equal("true", (await us.SendAsync(method, target, body, $"Idempotency-Key: {method}"))["Raft-Replayed"]);
+            Assert.Equal(
+                "true",
+                (await us.SendAsync(method, target, body, $"Idempotency-Key: {method}"))["Raft-Replayed"]
+            );
         }
     }
 
@@ -98,9 +120,28 @@ public sealed class HomeTests
             await eu.SendAsync("PUT", Row, $$"""{"n":{{write}}}""");
         }
 
-        Assert.Equal(200, (await eu.SendAsync("PUT", "/v1/tables/accounts", """{"sites":["eu","us"],"conflicts":"home","home":{"":"us"}}""")).Status);
+        Assert.Equal(
+            200,
+            (
+                await eu.SendAsync(
+                    "PUT",
+                    "/v1/tables/accounts",
+                    """{"sites":["eu","us"],"conflicts":"home","home":{"":"us"}}"""
+                )
+            ).Status
+        );
         Assert.Equal((503, "not-home"), Told(await eu.SendAsync("PUT", Row, "{}", "Raft-Site: here")));
-        await UntilAsync(async () => (await us.SendAsync("PATCH", Row, """{"m":1}""", "Raft-Site: here", "Content-Type: application/merge-patch+json")).Status == 200);
+        await UntilAsync(async () =>
+            (
+                await us.SendAsync(
+                    "PATCH",
+                    Row,
+                    """{"m":1}""",
+                    "Raft-Site: here",
+                    "Content-Type: application/merge-patch+json"
+                )
+            ).Status == 200
+        );
         Assert.Equal("""{"n":19,"m":1}""", (await us.GetAsync(Row)).Text);
         await UntilAsync(async () => (await eu.SendAsync("PUT", Row, """{"n":20}""")).Status == 200);
         Assert.Equal("""{"n":20}""", (await us.GetAsync(Row)).Text);
@@ -116,19 +157,43 @@ public sealed class HomeTests
         Assert.Equal(given, HomeDefinition.Merge(mine, given, "us", "eu"));
         Assert.Equal(given, HomeDefinition.Merge(mine, given, "de", "us"));
         Assert.Equal(given, HomeDefinition.Merge(given, mine, "us", "eu"));
-        Assert.Equal("us", HomeDefinition.SiteOf([new("", "eu", 1, null), new("a", "de", 1, null), new("ab", "us", 1, null)], "abc"u8));
+        Assert.Equal(
+            "us",
+            HomeDefinition.SiteOf([new("", "eu", 1, null), new("a", "de", 1, null), new("ab", "us", 1, null)], "abc"u8)
+        );
     }
 
     private static async Task ShareAsync(TestNode eu, TestNode us, string home)
     {
-        await UntilAsync(async () => (await eu.GetAsync("/v1/sites")).Text.Contains("\"eu\"", StringComparison.Ordinal) && (await us.GetAsync("/v1/sites")).Text.Contains("\"us\"", StringComparison.Ordinal));
-        Assert.Equal(201, (await eu.SendAsync("PUT", "/v1/tables/accounts", $$"""{"sites":["eu","us"],"conflicts":"home","home":{{home}}}""")).Status);
-        await eu.SendAsync("PUT", "/v1/sites/us", $$"""{"urls":["{{us.Self.Url.GetLeftPart(UriPartial.Authority)}}"]}""");
-        await us.SendAsync("PUT", "/v1/sites/eu", $$"""{"urls":["{{eu.Self.Url.GetLeftPart(UriPartial.Authority)}}"]}""");
+        await UntilAsync(async () =>
+            (await eu.GetAsync("/v1/sites")).Text.Contains("\"eu\"", StringComparison.Ordinal)
+            && (await us.GetAsync("/v1/sites")).Text.Contains("\"us\"", StringComparison.Ordinal)
+        );
+        Assert.Equal(
+            201,
+            (
+                await eu.SendAsync(
+                    "PUT",
+                    "/v1/tables/accounts",
+                    $$"""{"sites":["eu","us"],"conflicts":"home","home":{{home}}}"""
+                )
+            ).Status
+        );
+        await eu.SendAsync(
+            "PUT",
+            "/v1/sites/us",
+            $$"""{"urls":["{{us.Self.Url.GetLeftPart(UriPartial.Authority)}}"]}"""
+        );
+        await us.SendAsync(
+            "PUT",
+            "/v1/sites/eu",
+            $$"""{"urls":["{{eu.Self.Url.GetLeftPart(UriPartial.Authority)}}"]}"""
+        );
         await UntilAsync(async () => (await us.GetAsync("/v1/tables/accounts")).Status == 200);
     }
 
     private static (int Status, string Code) Told(Answer answer) => (answer.Status, answer.Code);
 
-    private static Task UntilAsync(Func<Task<bool>> holds) => Eventually.HoldsAsync("what both sites agree on", TimeSpan.FromMinutes(1), holds);
+    private static Task UntilAsync(Func<Task<bool>> holds) =>
+        Eventually.HoldsAsync("what both sites agree on", TimeSpan.FromMinutes(1), holds);
 }

@@ -26,7 +26,8 @@ public sealed class KeepAliveModelTests
     [MemberData(nameof(Cases))]
     public void Row_lasts_a_full_term_after_its_last_keep_alive(string rule, bool removes, string formats)
     {
-        using ModelSite one = Site(0, rule, formats[0]), two = Site(1, rule, formats[0]);
+        using ModelSite one = Site(0, rule, formats[0]),
+            two = Site(1, rule, formats[0]);
         using var three = Site(2, rule, formats[1]);
         ModelSite[] sites = [one, two, three];
         Meet(sites);
@@ -39,7 +40,9 @@ public sealed class KeepAliveModelTests
     [InlineData("merge")]
     public void Row_that_a_keep_alive_brings_back_has_the_cut_off_sites_patch(string rule)
     {
-        using ModelSite one = Site(0, rule, '3'), two = Site(1, rule, '3'), three = Site(2, rule, '3');
+        using ModelSite one = Site(0, rule, '3'),
+            two = Site(1, rule, '3'),
+            three = Site(2, rule, '3');
         ModelSite[] sites = [one, two, three];
         one.Do(Put("k"));
         Meet(sites);
@@ -61,7 +64,9 @@ public sealed class KeepAliveModelTests
     [InlineData("merge")]
     public void Write_as_a_row_returns_keeps_the_cut_off_sites_patch(string rule)
     {
-        using ModelSite one = Site(0, rule, '3'), two = Site(1, rule, '3'), three = Site(2, rule, '3');
+        using ModelSite one = Site(0, rule, '3'),
+            two = Site(1, rule, '3'),
+            three = Site(2, rule, '3');
         ModelSite[] sites = [one, two, three];
         one.Do(Put("k"));
         Meet(sites);
@@ -90,7 +95,9 @@ public sealed class KeepAliveModelTests
     [MemberData(nameof(Outages))]
     public void Expired_patch_conflicts_with_one_that_was_kept_alive(string rule, bool isLater, bool hearsFirst)
     {
-        using ModelSite one = Site(0, rule, '3'), two = Site(1, rule, '3'), three = Site(2, rule, '3');
+        using ModelSite one = Site(0, rule, '3'),
+            two = Site(1, rule, '3'),
+            three = Site(2, rule, '3');
         ModelSite[] sites = [one, two, three];
         one.Do(Put("k"));
         Meet(sites);
@@ -111,7 +118,9 @@ public sealed class KeepAliveModelTests
     [InlineData("record")]
     public void Patch_of_a_returned_row_does_not_replace_an_expired_one(string rule)
     {
-        using ModelSite one = Site(0, rule, '3'), two = Site(1, rule, '3'), three = Site(2, rule, '3');
+        using ModelSite one = Site(0, rule, '3'),
+            two = Site(1, rule, '3'),
+            three = Site(2, rule, '3');
         ModelSite[] sites = [one, two, three];
         one.Do(Put("k"));
         Meet(sites);
@@ -131,7 +140,9 @@ public sealed class KeepAliveModelTests
     [InlineData(true)]
     public void Keep_alive_brings_back_all_versions_that_others_have_ended(bool wasOpen)
     {
-        using ModelSite one = Site(0, "record", '3'), two = Site(1, "record", '3'), three = Site(2, "record", '3');
+        using ModelSite one = Site(0, "record", '3'),
+            two = Site(1, "record", '3'),
+            three = Site(2, "record", '3');
         ModelSite[] sites = [one, two, three];
         one.Do(Put("k"));
         Meet(sites);
@@ -147,12 +158,16 @@ public sealed class KeepAliveModelTests
     }
 
     /// <summary>All sites have these values, the newest first. With <c>newest</c> the others have lost.</summary>
-    private static void AssertAllHave(ModelSite[] sites, string rule, string[] values) => Assert.All(sites, site =>
-    {
-        var (open, lost) = (site.Row("k").Versions, site.Lost("k"));
-        Assert.Equal(values, open.Concat(lost).Select(static one => Encoding.UTF8.GetString(one.Content.Span)));
-        Assert.Equal(rule == "newest" ? 1 : values.Length, open.Length);
-    });
+    private static void AssertAllHave(ModelSite[] sites, string rule, string[] values) =>
+        Assert.All(
+            sites,
+            site =>
+            {
+                var (open, lost) = (site.Row("k").Versions, site.Lost("k"));
+                Assert.Equal(values, open.Concat(lost).Select(static one => Encoding.UTF8.GetString(one.Content.Span)));
+                Assert.Equal(rule == "newest" ? 1 : values.Length, open.Length);
+            }
+        );
 
     private void KeepAliveOnlyAt(ModelSite site, ModelSite[] sites)
     {
@@ -181,10 +196,10 @@ public sealed class KeepAliveModelTests
             var (site, other, key) = (sites[random.Next(3)], sites[random.Next(3)], keys[random.Next(2)]);
             switch (random.Next(removes ? 15 : 12), site.Leased(key))
             {
-                case ( < 2, not null):
+                case (< 2, not null):
                     site.Do(new Operation.Patch("t", Bytes(key), Bytes($$"""{"n":{{step}}}"""), MustExist: true));
                     break;
-                case ( < 4, { } row):
+                case (< 4, { } row):
                     site.Do(new Operation.RenewExpiry(row.Lease));
                     renewed = _now;
                     break;
@@ -192,7 +207,7 @@ public sealed class KeepAliveModelTests
                     _now += random.Next(4_000_000);
                     EndDue(sites, keys);
                     break;
-                case ( >= 6 and < 12, var before) when site != other:
+                case (>= 6 and < 12, var before) when site != other:
                     site.Hear(other);
                     Assert.True(removes || site.Leased(key) is not { } now || now.Lease == (before ?? now).Lease);
                     break;

@@ -40,7 +40,13 @@ public sealed class LongTransactionTests
         using var rows = eu.Store.Read();
         var site = SiteRow.Read(rows, "us")!;
         var changes = new SitePageBuilder(
-            rows, eu.Services.Definitions, OwnSite.Read(rows)!, site, site.Id, TimeProvider.System);
+            rows,
+            eu.Services.Definitions,
+            OwnSite.Read(rows)!,
+            site,
+            site.Id,
+            TimeProvider.System
+        );
 
         List<byte[]> parts = [changes.Follow(revision).Changes.ToArray()];
         parts.AddRange(changes.ReadRest(eu.Store).Select(static part => part.ToArray()));
@@ -48,7 +54,8 @@ public sealed class LongTransactionTests
         Assert.All(parts, static part => Assert.InRange(part.Length, 0, 3 << 20));
         Assert.Equal(
             [.. Enumerable.Repeat(SiteChangeKind.Row, Rows), SiteChangeKind.Commit],
-            parts.SelectMany(static part => SiteChange.ReadAll(part)).Select(static change => change.Kind));
+            parts.SelectMany(static part => SiteChange.ReadAll(part)).Select(static change => change.Kind)
+        );
     }
 
     [Fact, Long]
@@ -77,8 +84,12 @@ public sealed class LongTransactionTests
         await ShareAsync("""{"sites":["eu","us"]}""", eu, us);
         await CutAsync(eu, us);
         var local = new LocalSite(
-            us.Consensus, us.Store, new(), TimeProvider.System,
-            static (_, weight) => weight > 100 ? "no room" : null);
+            us.Consensus,
+            us.Store,
+            new(),
+            TimeProvider.System,
+            static (_, weight) => weight > 100 ? "no room" : null
+        );
         var (changes, stop) = (new byte[StagedParts.MaxChunkBytes + 1], TestContext.Current.CancellationToken);
 
         await local.StageAsync(Site(), new StagedParts(0, Weight: 100), changes, stop);
@@ -151,7 +162,8 @@ public sealed class LongTransactionTests
             await site.SetAsync($"{row}", $$"""{"text":"{{new string((char)('a' + row), 700_000)}}"}""");
         }
 
-        var patches = Enumerable.Range(0, Rows)
+        var patches = Enumerable
+            .Range(0, Rows)
             .Select(static row => $$$"""{"op":"patch","table":"t","key":"{{{row}}}","value":{"n":1}}""");
         return $$"""{"then":[{{string.Join(',', patches)}}]}""";
     }

@@ -29,15 +29,24 @@ public sealed class LostVersionRetentionTests
         }
 
         Assert.Equal((5, 5), (node.Store.Conflicts.Open, node.Store.Conflicts.Lost["lost"]));
-        await new LostVersionRetention(node.Consensus, node.Store, TimeProvider.System) { MaxVersions = 3 }.RunAsync(TestContext.Current.CancellationToken);
+        await new LostVersionRetention(node.Consensus, node.Store, TimeProvider.System) { MaxVersions = 3 }.RunAsync(
+            TestContext.Current.CancellationToken
+        );
         Assert.Equal(["3", "4"], await KeysAsync(node, "lost", 2));
         Assert.Equal(3, node.Store.Conflicts.Lost["lost"]);
 
-        await new LostVersionRetention(node.Consensus, node.Store, TimeProvider.System) { MaxAge = TimeSpan.FromHours(-1) }.RunAsync(TestContext.Current.CancellationToken);
+        await new LostVersionRetention(node.Consensus, node.Store, TimeProvider.System)
+        {
+            MaxAge = TimeSpan.FromHours(-1),
+        }.RunAsync(TestContext.Current.CancellationToken);
         Assert.Empty(await KeysAsync(node, "lost", 5));
         Assert.Equal(["0", "1", "2", "3", "4"], await KeysAsync(node, "open", 5));
         Assert.Equal((5, 0), (node.Store.Conflicts.Open, node.Store.Conflicts.Lost.Count));
-        Assert.Contains("raftcluster_conflicts_open 5\n", (await node.GetAsync("/metrics")).Text, StringComparison.Ordinal);
+        Assert.Contains(
+            "raftcluster_conflicts_open 5\n",
+            (await node.GetAsync("/metrics")).Text,
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]
@@ -48,13 +57,17 @@ public sealed class LostVersionRetentionTests
         await node.SendAsync("PUT", "/v1/tables/lost", """{"sites":["eu","us"]}""");
         foreach (var key in (string[])["0", "1"])
         {
-            node.Consensus.Apply(EntryCodec.EncodeTransaction(
-                Transaction.Of(new Operation.Compact(node.Store.Applied.Revision))));
+            node.Consensus.Apply(
+                EntryCodec.EncodeTransaction(Transaction.Of(new Operation.Compact(node.Store.Applied.Revision)))
+            );
             await node.SendAsync("PUT", $"/v1/tables/lost/rows/{key}", """{"n":2}""");
             await MergeAsync(node, "lost", key);
         }
 
-        var lost = new LostVersionRetention(node.Consensus, node.Store, TimeProvider.System) { IsDiskLow = static () => true };
+        var lost = new LostVersionRetention(node.Consensus, node.Store, TimeProvider.System)
+        {
+            IsDiskLow = static () => true,
+        };
         for (var look = 0; look < LostVersionRetention.ChecksWhileLow; look++)
         {
             Assert.Equal(2, node.Store.Conflicts.Lost["lost"]);
@@ -107,7 +120,9 @@ public sealed class LostVersionRetentionTests
         foreach (var site in new[] { eu, us, ap })
         {
             Assert.Equal(
-                [writesBefore == 50 ? """lost eu {"n":50}""" : """lost us {"n":0}"""], await site.ConflictsAsync());
+                [writesBefore == 50 ? """lost eu {"n":50}""" : """lost us {"n":0}"""],
+                await site.ConflictsAsync()
+            );
         }
     }
 
@@ -135,7 +150,8 @@ public sealed class LostVersionRetentionTests
         await eu.WriteAsync("PUT", "/v1/sites/us", TestSites.UrlsOf(us));
         await TestSites.UntilAsync(async () => (await eu.ConflictsAsync()).Length == 3);
         await new LostVersionRetention(eu.Consensus, eu.Store, TimeProvider.System) { MaxVersions = 0 }.RunAsync(
-            TestContext.Current.CancellationToken);
+            TestContext.Current.CancellationToken
+        );
         await TestSites.LinkAsync(eu, us);
         await TestSites.MeetAsync(eu, us);
         Assert.Empty(await eu.ConflictsAsync());
@@ -188,15 +204,27 @@ public sealed class LostVersionRetentionTests
     }
 
     private static async Task<string[]> KeysAsync(TestNode node, string table, int last) =>
-        [.. (await node.GetAsync($"/v1/conflicts?table={table}")).Json.GetProperty("items").EnumerateArray().Select(item => item.GetProperty("key").GetString()!).TakeLast(last)];
+        [
+            .. (await node.GetAsync($"/v1/conflicts?table={table}"))
+                .Json.GetProperty("items")
+                .EnumerateArray()
+                .Select(item => item.GetProperty("key").GetString()!)
+                .TakeLast(last),
+        ];
 
     private static async Task MergeAsync(TestNode node, string table, string key)
     {
         var version = new RowVersion(Stamp.At(1, 77), IsDelete: false, """{"n":1}"""u8.ToArray());
         var record = new SharedRecord(Encoding.UTF8.GetBytes(key), RowVersions.Of(VersionVector.Empty, [version]));
-        Assert.IsType<Proposal.Done>(await node.Consensus.ProposeAsync(
-            EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfLeaderless, Transaction.Of(new Operation.MergeRow(table, record.ToArray()))),
-            Durability.Quorum,
-            TestContext.Current.CancellationToken));
+        Assert.IsType<Proposal.Done>(
+            await node.Consensus.ProposeAsync(
+                EntryCodec.EncodeTransactionWithFormat(
+                    EntryFormats.OfLeaderless,
+                    Transaction.Of(new Operation.MergeRow(table, record.ToArray()))
+                ),
+                Durability.Quorum,
+                TestContext.Current.CancellationToken
+            )
+        );
     }
 }

@@ -56,9 +56,12 @@ internal sealed class ModelSite : IDisposable
     private OwnSite Own => new($"s{Number}", Id, Format: _format) { Rules = _format };
 
     /// <summary>Writes a row; null removes it.</summary>
-    public void Set(string key, string? value) => Do(value is null
-        ? new Operation.Delete(Shared, Bytes(key))
-        : new Operation.Put(Shared, Bytes(key), Bytes(value), "application/json", default));
+    public void Set(string key, string? value) =>
+        Do(
+            value is null
+                ? new Operation.Delete(Shared, Bytes(key))
+                : new Operation.Put(Shared, Bytes(key), Bytes(value), "application/json", default)
+        );
 
     /// <summary>The versions of a row. Without any, it has seen what the forgotten tombstones had.</summary>
     public RowVersions Row(string key)
@@ -81,8 +84,11 @@ internal sealed class ModelSite : IDisposable
     {
         using var rows = _store.Read();
         var keys = KeyRange.Prefix((byte[])[.. SharedRows.KeyOf(Shared, Bytes(key)), 0]);
-        return [.. rows.Range(SystemTables.Conflicts, keys, Revision)
-            .Select(static row => ConflictRecord.Read(row.Value).Versions.Newest!)];
+        return
+        [
+            .. rows.Range(SystemTables.Conflicts, keys, Revision)
+                .Select(static row => ConflictRecord.Read(row.Value).Versions.Newest!),
+        ];
     }
 
     /// <summary>Its changes from a revision on; without one, a copy of the table.</summary>
@@ -123,8 +129,10 @@ internal sealed class ModelSite : IDisposable
             var table = _definitions.Find(rows, Shared, Revision)!;
             foreach (var change in SiteChange.ReadAll(page.Changes))
             {
-                if (change.Kind == SiteChangeKind.Commit
-                    || IncomingChanges.IsNew(rows, table, change.Kind, SharedRecord.Read(change.Record)))
+                if (
+                    change.Kind == SiteChangeKind.Commit
+                    || IncomingChanges.IsNew(rows, table, change.Kind, SharedRecord.Read(change.Record))
+                )
                 {
                     var isJustLost = change.Kind == SiteChangeKind.Lost && !copies;
                     parts.Add(isJustLost ? change with { Kind = SiteChangeKind.JustLost } : change);
@@ -152,8 +160,11 @@ internal sealed class ModelSite : IDisposable
             {
                 var record = SharedRecord.Read(row.Value);
                 var time = SharedRows.LatestIn(record.Versions.Seen);
-                if (record.IsTombstone && time < rows.Position.Time
-                    && heads.TrueForAll(head => row.Revision <= head?.Confirmed && time < head.Time))
+                if (
+                    record.IsTombstone
+                    && time < rows.Position.Time
+                    && heads.TrueForAll(head => row.Revision <= head?.Confirmed && time < head.Time)
+                )
                 {
                     parts.Add(new SiteChange(SiteChangeKind.Forget, Shared, row.Value));
                 }
@@ -225,7 +236,10 @@ internal sealed class ModelSite : IDisposable
 
     public void Do(params Operation[] operations)
     {
-        var transaction = EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfSharedExpiry, Transaction.Of(operations));
+        var transaction = EntryCodec.EncodeTransactionWithFormat(
+            EntryFormats.OfSharedExpiry,
+            Transaction.Of(operations)
+        );
         _log.Add(EntryOf(_clock(), transaction));
         Assert.IsType<Outcome.Transacted>(Assert.Single(_store.Apply(_store.Applied.Index + 1, 1, _log[^1])));
     }
@@ -237,5 +251,10 @@ internal sealed class ModelSite : IDisposable
     }
 
     private sealed record Link(
-        ulong Id = 0, long Position = 0, PageHead? Settled = null, SitePage? Page = null, bool Copies = false);
+        ulong Id = 0,
+        long Position = 0,
+        PageHead? Settled = null,
+        SitePage? Page = null,
+        bool Copies = false
+    );
 }

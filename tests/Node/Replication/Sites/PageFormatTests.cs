@@ -69,12 +69,20 @@ public sealed class PageFormatTests
 
         using var rows = eu.Store.Read();
         var changes = new SitePageBuilder(
-            rows, eu.Services.Definitions, OwnSite.Read(rows)!, SiteRow.Read(rows, "us")!, 1, TimeProvider.System);
+            rows,
+            eu.Services.Definitions,
+            OwnSite.Read(rows)!,
+            SiteRow.Read(rows, "us")!,
+            1,
+            TimeProvider.System
+        );
         Assert.Equal(format, changes.Follow(written).Format);
     }
 
     [Fact]
-    public void Page_newer_than_the_site_takes_stops_the_link() => Assert.Equal(
-        LinkReason.Version,
-        Assert.Throws<LinkException>(() => SitePage.Read(new byte[] { 2, 0, 0, 0, 0 }, PageFormats.First)).Reason);
+    public void Page_newer_than_the_site_takes_stops_the_link() =>
+        Assert.Equal(
+            LinkReason.Version,
+            Assert.Throws<LinkException>(() => SitePage.Read(new byte[] { 2, 0, 0, 0, 0 }, PageFormats.First)).Reason
+        );
 }

@@ -226,15 +226,17 @@ public sealed class ReturningSiteTests
     }
 
     /// <summary>Starts us on rows that are older than its process.</summary>
-    private static Task<TestNode> StartOnAsync(List<Operation> rows, TestNode other) => TestNode.LeaderAsync(
-        static options => options with { Site = "us" },
-        prepare: site =>
-        {
-            site.Consensus.StateVersion = EntryFormats.OfSpareOrigin;
-            site.Consensus.EntryTime = static () => 1_000_000;
-            site.Consensus.Apply(EntryCodec.EncodeTransaction(Transaction.Of([.. rows])));
-            site.Consensus.EntryTime = other.Consensus.EntryTime;
-        });
+    private static Task<TestNode> StartOnAsync(List<Operation> rows, TestNode other) =>
+        TestNode.LeaderAsync(
+            static options => options with { Site = "us" },
+            prepare: site =>
+            {
+                site.Consensus.StateVersion = EntryFormats.OfSpareOrigin;
+                site.Consensus.EntryTime = static () => 1_000_000;
+                site.Consensus.Apply(EntryCodec.EncodeTransaction(Transaction.Of([.. rows])));
+                site.Consensus.EntryTime = other.Consensus.EntryTime;
+            }
+        );
 
     private static string KeysOf(TestNode site) =>
         string.Join(' ', site.RowsOf().Select(static row => Encoding.UTF8.GetString(row.Key.Span)));

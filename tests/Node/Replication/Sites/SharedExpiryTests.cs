@@ -31,8 +31,10 @@ public sealed class SharedExpiryTests
         var left = (await us.GetAsync($"{Table}/rows/k"))["Raft-Ttl"];
         Assert.InRange(long.Parse(left!, System.Globalization.CultureInfo.InvariantCulture), 1, 3_600_000);
         Assert.InRange(
-            (await us.GetAsync($"{Table}/rows")).Json.GetProperty("items")[0].GetProperty("ttlMs").GetInt64(), 1,
-            3_600_000);
+            (await us.GetAsync($"{Table}/rows")).Json.GetProperty("items")[0].GetProperty("ttlMs").GetInt64(),
+            1,
+            3_600_000
+        );
 
         await us.WriteAsync("PATCH", $"{Table}/rows/k", """{"b":2}""", "Content-Type: application/merge-patch+json");
         await us.SetAsync("kept", """{"a":2}""");
@@ -78,7 +80,9 @@ public sealed class SharedExpiryTests
 
         var site = hasMet ? us : eu;
         await site.WriteAsync(
-            "DELETE", $"/v1/leases/{LeaseRecord.IdOf(Assert.Single(site.RowsOf(SystemTables.Leases)).Key.Span)}");
+            "DELETE",
+            $"/v1/leases/{LeaseRecord.IdOf(Assert.Single(site.RowsOf(SystemTables.Leases)).Key.Span)}"
+        );
         await LinkAsync(eu, us);
         await MeetAsync(eu, us);
         foreach (var each in new[] { eu, us })
@@ -86,7 +90,9 @@ public sealed class SharedExpiryTests
             Assert.Contains("\"us\":1", (await each.GetAsync($"{Table}/rows/k")).Text, StringComparison.Ordinal);
             Assert.Equal(0, DeadlineOf(each, "k"));
             Assert.DoesNotContain(
-                await each.ConflictsAsync(), version => !version.StartsWith("lost eu {", StringComparison.Ordinal));
+                await each.ConflictsAsync(),
+                version => !version.StartsWith("lost eu {", StringComparison.Ordinal)
+            );
         }
     }
 
@@ -244,7 +250,8 @@ public sealed class SharedExpiryTests
         await ShareAsync("""{"sites":["eu","us"],"conflicts":"home","home":{"":"eu"}}""", eu, us);
         var puts = "abc".Select(key => $$"""{"op":"put","table":"t","key":"{{key}}","value":{},"ttl":"1h"}""");
         await UntilAsync(async () =>
-            (await eu.SendAsync("POST", "/v1/txn", $$"""{"then":[{{string.Join(',', puts)}}]}""")).Status == 200);
+            (await eu.SendAsync("POST", "/v1/txn", $$"""{"then":[{{string.Join(',', puts)}}]}""")).Status == 200
+        );
         await us.SeesAsync("c", "{}");
         us.Services.WriteMemoryLimits.MaxKeyBytes = RemovalMemory.OfLeasedRow(1);
 
@@ -260,8 +267,9 @@ public sealed class SharedExpiryTests
         await using var eu = await StartAsync("eu");
         await using var us = await StartAsync("us");
         await ShareAsync("""{"sites":["eu","us"],"conflicts":"home","home":{"":"eu"}}""", eu, us);
-        await UntilAsync(
-            async () => (await eu.SendAsync("PUT", $"{Table}/rows/k?ttl=1h", """{"n":1}""")).Status == 201);
+        await UntilAsync(async () =>
+            (await eu.SendAsync("PUT", $"{Table}/rows/k?ttl=1h", """{"n":1}""")).Status == 201
+        );
         await eu.WriteAsync("PUT", Table, """{"sites":["eu","us"],"conflicts":"home","home":{"":"us"}}""");
         await UntilAsync(async () => (await us.SendAsync("PUT", $"{Table}/rows/other", "{}")).Status is 200 or 201);
         await CutAsync(eu, us);
@@ -287,9 +295,11 @@ public sealed class SharedExpiryTests
         await CutAsync(eu, us);
         var (first, row) = (DeadlineOf(eu, "k"), Assert.Single(eu.RowsOf()));
         await ExpireAsync(us, "k");
-        await (byEtcd
-            ? eu.WriteAsync("POST", "/v3/lease/keepalive", $$"""{"ID":"{{row.Lease}}"}""")
-            : eu.WriteAsync("PUT", $"/v1/leases/{row.Lease}"));
+        await (
+            byEtcd
+                ? eu.WriteAsync("POST", "/v3/lease/keepalive", $$"""{"ID":"{{row.Lease}}"}""")
+                : eu.WriteAsync("PUT", $"/v1/leases/{row.Lease}")
+        );
         Assert.Equal(row.Revision, Assert.Single(eu.RowsOf()).Revision);
         await LinkAsync(eu, us);
         await MeetAsync(eu, us);
@@ -354,8 +364,8 @@ public sealed class SharedExpiryTests
         site.WriteAsync("DELETE", $"/v1/leases/{Find(site, key)!.Lease}");
 
     private static long DeadlineOf(TestNode site, string key) =>
-        site.RowsOf(SystemTables.Leases).Find(
-            lease => LeaseRecord.IdOf(lease.Key.Span) == Find(site, key)?.Lease) is { } found
+        site.RowsOf(SystemTables.Leases).Find(lease => LeaseRecord.IdOf(lease.Key.Span) == Find(site, key)?.Lease)
+            is { } found
             ? ExpiryLeases.ExpiryOf(0, LeaseRecord.Read(found.Value.Span)).Deadline
             : 0;
 }

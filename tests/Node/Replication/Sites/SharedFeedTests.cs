@@ -25,7 +25,8 @@ public sealed class SharedFeedTests
         var all = await ChangesAsync(us, $"from={from}");
         Assert.Equal(
             ["insert t eu", "update t us", "delete t eu", "insert kv "],
-            all.Where(static change => !change.Contains('$', StringComparison.Ordinal)));
+            all.Where(static change => !change.Contains('$', StringComparison.Ordinal))
+        );
         Assert.Equal(3, all.Count(static change => change.Contains("$versions", StringComparison.Ordinal)));
         Assert.Equal(3, (await ChangesAsync(us, $"from={from}&table=$versions")).Length);
     }
@@ -74,14 +75,24 @@ public sealed class SharedFeedTests
         await eu.SetAsync("z", "{}");
         var before = eu.Store.Applied.Revision;
         var first = await eu.SendAsync(
-            "DELETE", $"{Table}/rows?prefix=k", null, "Idempotency-Key: once", "Raft-Wait: 60s");
+            "DELETE",
+            $"{Table}/rows?prefix=k",
+            null,
+            "Idempotency-Key: once",
+            "Raft-Wait: 60s"
+        );
         Assert.Equal((200, before + 4), (first.Status, first.Revision));
         Assert.Equal(20, first.Json.GetProperty("deleted").GetInt32());
         Assert.Single(eu.RowsOf());
 
         await FillAsync();
         var again = await eu.SendAsync(
-            "DELETE", $"{Table}/rows?prefix=k", null, "Idempotency-Key: once", "Raft-Wait: 60s");
+            "DELETE",
+            $"{Table}/rows?prefix=k",
+            null,
+            "Idempotency-Key: once",
+            "Raft-Wait: 60s"
+        );
         Assert.Equal((200, 21), (again.Status, eu.RowsOf().Count));
 
         async Task FillAsync()
@@ -94,11 +105,13 @@ public sealed class SharedFeedTests
     }
 
     private static async Task<string[]> ChangesAsync(TestNode site, string query) =>
-    [
-        .. (await site.GetAsync($"/v1/changes?{query}", "Accept: application/json")).Json.GetProperty(
-            "events").EnumerateArray()
-            .SelectMany(static one => one.GetProperty("changes").EnumerateArray())
-            .Select(static one =>
-                $"{one.GetProperty("op")} {one.GetProperty("table")} {(one.TryGetProperty("site", out var name) ? name : default)}"),
-    ];
+        [
+            .. (await site.GetAsync($"/v1/changes?{query}", "Accept: application/json"))
+                .Json.GetProperty("events")
+                .EnumerateArray()
+                .SelectMany(static one => one.GetProperty("changes").EnumerateArray())
+                .Select(static one =>
+                    $"{one.GetProperty("op")} {one.GetProperty("table")} {(one.TryGetProperty("site", out var name) ? name : default)}"
+                ),
+        ];
 }

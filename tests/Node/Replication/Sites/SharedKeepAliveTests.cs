@@ -89,7 +89,8 @@ public sealed class SharedKeepAliveTests
         Assert.Equal(2, (await eu.ConflictsAsync()).Length);
         Assert.All(
             eu.RowsOf(SystemTables.Leases),
-            lease => Assert.Equal(LeaseOf(eu).Expiry, ExpiryLeases.ExpiryOf(0, LeaseRecord.Read(lease.Value.Span))));
+            lease => Assert.Equal(LeaseOf(eu).Expiry, ExpiryLeases.ExpiryOf(0, LeaseRecord.Read(lease.Value.Span)))
+        );
     }
 
     [Fact]
@@ -257,7 +258,10 @@ public sealed class SharedKeepAliveTests
     [InlineData(false, 0, false)]
     [InlineData(true, 2, false)] // The other sites would have ended the row long ago.
     public async Task Sharing_renews_a_row_that_an_earlier_leader_may_have_kept_alive(
-        bool elects, int hoursLater, bool isRenewed)
+        bool elects,
+        int hoursLater,
+        bool isRenewed
+    )
     {
         await using var eu = await StartAsync("eu");
         await using var us = await StartAsync("us");

@@ -64,12 +64,14 @@ public sealed class SharedLimitsTests
     {
         await using var eu = await TestSites.StartAsync("eu");
         await eu.WriteAsync("PUT", TestSites.Table, table);
-        var items = keys.Split(' ').Select(static key =>
-        {
-            var json = JsonElement.Parse($$$"""{"op":"patch","table":"t","key":"{{{key}}}","value":{"n":1}}""");
-            Assert.Null(BatchItem.Read(json, "item", 1000, out var item));
-            return item;
-        }).ToList();
+        var items = keys.Split(' ')
+            .Select(static key =>
+            {
+                var json = JsonElement.Parse($$$"""{"op":"patch","table":"t","key":"{{{key}}}","value":{"n":1}}""");
+                Assert.Null(BatchItem.Read(json, "item", 1000, out var item));
+                return item;
+            })
+            .ToList();
         var growth = new PendingGrowth(eu.Services, items[0].Length);
 
         Assert.Equal(waits, string.Join(' ', items.Select(growth.Add)));
@@ -87,7 +89,11 @@ public sealed class SharedLimitsTests
         eu.Consensus.Proposing = transaction => formats.Add(EntryCodec.FormatOf(transaction.Span));
 
         await eu.WriteAsync(
-            "PATCH", $"{TestSites.Table}/rows/k", """{"n":1}""", "Content-Type: application/merge-patch+json");
+            "PATCH",
+            $"{TestSites.Table}/rows/k",
+            """{"n":1}""",
+            "Content-Type: application/merge-patch+json"
+        );
 
         Assert.Equal(isBounded, formats.Max() == EntryFormats.OfBoundedPatches);
     }
@@ -104,7 +110,9 @@ public sealed class SharedLimitsTests
         foreach (var change in (string[])["""{"b":1}""", second])
         {
             await TestSites.ProposeAsync(
-                eu, new Operation.Patch("t", Bytes("k"), Bytes(change), MustExist: true) { MaxItems = 2 });
+                eu,
+                new Operation.Patch("t", Bytes("k"), Bytes(change), MustExist: true) { MaxItems = 2 }
+            );
         }
 
         Assert.Equal(row, Text(Assert.Single(eu.RowsOf()).Value));
@@ -112,10 +120,12 @@ public sealed class SharedLimitsTests
 
     private static TableDefinition Definition()
     {
-        using var json = JsonDocument.Parse("""
+        using var json = JsonDocument.Parse(
+            """
             {"sites":["a","b"],"conflicts":"merge",
             "columns":[{"name":"s","type":"array","merge":"set"},{"name":"m","type":"object","merge":"map"}]}
-            """);
+            """
+        );
         Assert.Null(DefinitionReader.Read("t", json.RootElement, out var definition));
         return definition;
     }

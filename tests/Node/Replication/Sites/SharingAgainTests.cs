@@ -150,7 +150,8 @@ public sealed class SharingAgainTests
         Assert.Equal((0, ""), await RunAsync(eu, "table unshare t"));
         Assert.Equal(
             (0, "raftctl: t has lost the merge rules of n (sum): they go only with --conflicts merge"),
-            await RunAsync(eu, "table share t --with us --conflicts record"));
+            await RunAsync(eu, "table share t --with us --conflicts record")
+        );
     }
 
     [Fact]
@@ -160,11 +161,14 @@ public sealed class SharingAgainTests
         await eu.WriteAsync("PUT", "/v1/sites/us", UrlsOf(eu));
         await eu.WriteAsync("PUT", Table, WithSum);
         Assert.StartsWith(
-            "raftctl: t has lost the merge rules of n (sum)", (await RunAsync(eu, "table unshare t")).Said,
-            StringComparison.Ordinal);
+            "raftctl: t has lost the merge rules of n (sum)",
+            (await RunAsync(eu, "table unshare t")).Said,
+            StringComparison.Ordinal
+        );
         Assert.Equal(
             (0, "raftctl: no column of t is a sum, a set or a map, so the newest value of each column wins"),
-            await RunAsync(eu, "table share t --with us --conflicts merge"));
+            await RunAsync(eu, "table share t --with us --conflicts merge")
+        );
     }
 
     private static async Task LeaveAsync(TestNode leaving, params TestNode[] others)
@@ -173,7 +177,8 @@ public sealed class SharingAgainTests
         foreach (var site in others)
         {
             await UntilAsync(async () =>
-                (await site.GetAsync(Table)).Json.GetProperty("sites").GetArrayLength() == others.Length);
+                (await site.GetAsync(Table)).Json.GetProperty("sites").GetArrayLength() == others.Length
+            );
         }
     }
 

@@ -18,7 +18,11 @@ public sealed class SiteInputTests
     public async Task Wrong_sites_and_definitions_are_refused()
     {
         await using var node = await TestNode.LeaderAsync();
-        Assert.Contains("site name", (await node.SendAsync("PUT", Path, """{"sites":["eu","us"]}""")).Text, StringComparison.Ordinal);
+        Assert.Contains(
+            "site name",
+            (await node.SendAsync("PUT", Path, """{"sites":["eu","us"]}""")).Text,
+            StringComparison.Ordinal
+        );
         await node.WriteAsync("PUT", "/v1/sites/eu", """{"own":true}""");
         Assert.Equal("conflict", (await node.SendAsync("PUT", "/v1/sites/eu", UrlsOf(node))).Code);
         Assert.Equal("urls[0]", (await node.SendAsync("PUT", "/v1/sites/us", """{"urls":["us:8001/v1"]}""")).Field);
@@ -28,7 +32,10 @@ public sealed class SiteInputTests
         Assert.Equal("sites", (await node.SendAsync("PUT", "/v1/tables/kv", """{"sites":["eu","us"]}""")).Field);
         for (var site = 2; site <= 9; site++)
         {
-            Assert.Equal(site <= 8 ? 201 : 409, (await node.SendAsync("PUT", $"/v1/sites/s{site}", UrlsOf(node))).Status);
+            Assert.Equal(
+                site <= 8 ? 201 : 409,
+                (await node.SendAsync("PUT", $"/v1/sites/s{site}", UrlsOf(node))).Status
+            );
         }
     }
 
@@ -87,8 +94,17 @@ public sealed class SiteInputTests
     {
         await using var eu = await StartAsync("eu");
         await eu.WriteAsync("PUT", Path, """{"sites":["eu","us"],"conflicts":"merge"}""");
-        await eu.SetAsync("1", $$"""{"{{new string('n', 70_000)}}":0,{{string.Join(',', Enumerable.Range(0, 66_000).Select(name => $"\"{name}\":0"))}}}""");
-        Assert.Equal(66_001, (await eu.GetAsync($"{Path}/rows/1?conflicts=true")).Json.GetProperty("versions")[0].GetProperty("value").GetPropertyCount());
+        await eu.SetAsync(
+            "1",
+            $$"""{"{{new string('n', 70_000)}}":0,{{string.Join(',', Enumerable.Range(0, 66_000).Select(name => $"\"{name}\":0"))}}}"""
+        );
+        Assert.Equal(
+            66_001,
+            (await eu.GetAsync($"{Path}/rows/1?conflicts=true"))
+                .Json.GetProperty("versions")[0]
+                .GetProperty("value")
+                .GetPropertyCount()
+        );
     }
 
     [Fact]
@@ -105,14 +121,30 @@ public sealed class SiteInputTests
         Assert.ThrowsAny<JsonException>(() => Check(Tell("1", "{")));
         var unread = Tell("1", "{}") with { Record = new byte[] { 9, 9, 9 } };
         Assert.Equal(LinkReason.Malformed, Assert.Throws<LinkException>(() => Check(unread)).Reason);
-        Assert.Equal(LinkReason.Malformed, Assert.Throws<LinkException>(() => IncomingChanges.ListOf(unread.Record)).Reason);
         Assert.Equal(
-            LinkReason.Version, Assert.Throws<LinkException>(() => SitePage.Read(new byte[] { 4, 0, 0, 0, 0 })).Reason);
-        Assert.Equal(LinkReason.Malformed, Assert.Throws<LinkException>(() => SitePage.Read(new byte[] { 1, 9, 0, 0, 0 })).Reason);
+            LinkReason.Malformed,
+            Assert.Throws<LinkException>(() => IncomingChanges.ListOf(unread.Record)).Reason
+        );
+        Assert.Equal(
+            LinkReason.Version,
+            Assert.Throws<LinkException>(() => SitePage.Read(new byte[] { 4, 0, 0, 0, 0 })).Reason
+        );
+        Assert.Equal(
+            LinkReason.Malformed,
+            Assert.Throws<LinkException>(() => SitePage.Read(new byte[] { 1, 9, 0, 0, 0 })).Reason
+        );
     }
 
-    private static SiteChange Tell(string key, string value, long time = 5) => new(
-        SiteChangeKind.Row,
-        "t",
-        new SharedRecord(Encoding.UTF8.GetBytes(key), RowVersions.Of(VersionVector.Empty, [new RowVersion(Stamp.At(time, 1), IsDelete: false, Encoding.UTF8.GetBytes(value))])).ToArray());
+    private static SiteChange Tell(string key, string value, long time = 5) =>
+        new(
+            SiteChangeKind.Row,
+            "t",
+            new SharedRecord(
+                Encoding.UTF8.GetBytes(key),
+                RowVersions.Of(
+                    VersionVector.Empty,
+                    [new RowVersion(Stamp.At(time, 1), IsDelete: false, Encoding.UTF8.GetBytes(value))]
+                )
+            ).ToArray()
+        );
 }

@@ -17,7 +17,11 @@ public sealed class SiteLinkTests
         await ShareAsync(Two, eu, us);
         for (var part = 0; part < 6; part++)
         {
-            var puts = Enumerable.Range(part * 1000, 1000).Select(key => $$$"""{"op":"put","table":"t","key":"{{{key}}}{{{new string('k', 900)}}}","value":{}}""");
+            var puts = Enumerable
+                .Range(part * 1000, 1000)
+                .Select(key =>
+                    $$$"""{"op":"put","table":"t","key":"{{{key}}}{{{new string('k', 900)}}}","value":{}}"""
+                );
             await eu.WriteAsync("POST", "/v1/txn", $$"""{"then":[{{string.Join(',', puts)}}]}""");
         }
 
@@ -48,7 +52,10 @@ public sealed class SiteLinkTests
 
         await LinkAsync(us, asia);
         await asia.SeesAsync("answer", "{}");
-        Assert.Equal(["both", "question", "answer"], asia.RowsOf().OrderBy(row => row.Revision).Select(row => System.Text.Encoding.UTF8.GetString(row.Key.Span)));
+        Assert.Equal(
+            ["both", "question", "answer"],
+            asia.RowsOf().OrderBy(row => row.Revision).Select(row => System.Text.Encoding.UTF8.GetString(row.Key.Span))
+        );
         Assert.Equal(["""lost eu {"by":"eu"}"""], await asia.ConflictsAsync());
         Assert.Equal(100, (await asia.GetAsync(Table)).Json.GetProperty("maxRows").GetInt32());
     }
@@ -61,7 +68,11 @@ public sealed class SiteLinkTests
         const string texts = """{"name":"a","type":"string"},{"name":"b","type":"string"}""";
         await eu.WriteAsync("PUT", Table, $$"""{"columns":[{{texts}},{"name":"n","type":"number"}]}""");
         await eu.SetAsync("1", """{"a":"old","b":"old","n":10}""");
-        await ShareAsync($$"""{"sites":["eu","us"],"conflicts":"merge","columns":[{{texts}},{"name":"n","type":"number","merge":"sum"}]}""", eu, us);
+        await ShareAsync(
+            $$"""{"sites":["eu","us"],"conflicts":"merge","columns":[{{texts}},{"name":"n","type":"number","merge":"sum"}]}""",
+            eu,
+            us
+        );
         await CutAsync(eu, us);
         await us.SetAsync("1", """{"a":"us","b":"us","n":9}""");
         await eu.SetAsync("1", """{"a":"old","b":"eu","n":8}""");
@@ -106,10 +117,16 @@ public sealed class SiteLinkTests
             var policy = new RetentionPolicy(TimeSpan.FromDays(1), null) { SiteBacklog = TimeSpan.FromDays(7) };
             Assert.InRange(Compaction.FloorOf(rows, [], policy, DateTimeOffset.UtcNow.AddDays(6)), 0, cut);
             Assert.Equal(
-                rows.Position.Revision, Compaction.FloorOf(rows, [], policy, DateTimeOffset.UtcNow.AddDays(8)));
+                rows.Position.Revision,
+                Compaction.FloorOf(rows, [], policy, DateTimeOffset.UtcNow.AddDays(8))
+            );
         }
 
-        await eu.Consensus.ProposeAsync(EntryCodec.EncodeTransaction(Compaction.Of(cut + 3)), default, TestContext.Current.CancellationToken);
+        await eu.Consensus.ProposeAsync(
+            EntryCodec.EncodeTransaction(Compaction.Of(cut + 3)),
+            default,
+            TestContext.Current.CancellationToken
+        );
         await LinkAsync(eu, us);
         await us.SeesAsync("gone", null);
         Assert.Equal(2, Assert.Single(us.RowsOf().CountBy(row => row.Revision)).Value);
@@ -154,6 +171,9 @@ public sealed class SiteLinkTests
         await us.WriteAsync("PUT", Table, """{"sites":["us","eu"],"conflicts":"record"}""");
         await us.WriteAsync("PUT", "/v1/sites/us", """{"join":"t"}""");
         await UntilAsync(async () => (await us.ConflictsAsync()).Length == 3);
-        Assert.Equal(["""lost eu {"n":1}""", """open eu {"n":3}""", """open us {"n":2}"""], (await us.ConflictsAsync()).Order(StringComparer.Ordinal));
+        Assert.Equal(
+            ["""lost eu {"n":1}""", """open eu {"n":3}""", """open us {"n":2}"""],
+            (await us.ConflictsAsync()).Order(StringComparer.Ordinal)
+        );
     }
 }

@@ -13,15 +13,19 @@ public sealed class SiteModelTests
     [InlineData("newest", true)]
     [InlineData("record", true)]
     [InlineData("merge", true)]
-    public void Sites_keep_each_write_and_agree_in_any_story(string rule, bool restores) => Gen.Int.Seeded().Sample(
-        seed =>
-        {
-            if (Play(rule, restores, seed, traces: false) is not null)
-            {
-                Assert.Fail(Play(rule, restores, seed, traces: true)!);
-            }
-        },
-        iter: 25);
+    public void Sites_keep_each_write_and_agree_in_any_story(string rule, bool restores) =>
+        Gen
+            .Int.Seeded()
+            .Sample(
+                seed =>
+                {
+                    if (Play(rule, restores, seed, traces: false) is not null)
+                    {
+                        Assert.Fail(Play(rule, restores, seed, traces: true)!);
+                    }
+                },
+                iter: 25
+            );
 
     [Fact]
     public void Change_that_only_replaces_a_version_names_the_replacing_site()

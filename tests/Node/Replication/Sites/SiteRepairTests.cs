@@ -39,8 +39,9 @@ public sealed class SiteRepairTests
         }
 
         await LinkAsync(eu, older);
-        await UntilAsync(
-            () => Task.FromResult(eu.RowsOf().Count == 10 + writesSince && older.RowsOf().Count == 10 + writesSince));
+        await UntilAsync(() =>
+            Task.FromResult(eu.RowsOf().Count == 10 + writesSince && older.RowsOf().Count == 10 + writesSince)
+        );
         Assert.NotEqual(OwnOf(us).Id, OwnOf(older).Id);
         Assert.Equal(OwnOf(us).Lineage, OwnOf(older).Lineage);
     }
@@ -77,7 +78,8 @@ public sealed class SiteRepairTests
                 site.Consensus.Apply(EntryCodec.EncodeTransaction(Transaction.Of(due)));
                 Assert.Single(site.RowsOf());
                 site.Consensus.EntryTime = eu.Consensus.EntryTime;
-            });
+            }
+        );
         await UntilAsync(() => Task.FromResult(restored.RowsOf().Count == 0));
 
         await LinkAsync(eu, restored);
@@ -90,7 +92,9 @@ public sealed class SiteRepairTests
     public async Task Deleted_row_stays_deleted_after_a_replacement_and_a_restore()
     {
         await using var us = await StartAsync(
-            "us", static options => options with { SiteBacklog = TimeSpan.FromSeconds(1) });
+            "us",
+            static options => options with { SiteBacklog = TimeSpan.FromSeconds(1) }
+        );
         List<Operation> backup;
         await using (var first = await StartAsync("eu"))
         {
@@ -99,8 +103,9 @@ public sealed class SiteRepairTests
             await us.SetAsync("stays", "{}");
             backup = Replayable(us);
             await us.SetAsync("gone", null);
-            await UntilAsync(
-                () => Task.FromResult(us.RowsOf(SystemTables.Versions) is [{ Key.Length: 2 }, { Key.Length: 7 }]));
+            await UntilAsync(() =>
+                Task.FromResult(us.RowsOf(SystemTables.Versions) is [{ Key.Length: 2 }, { Key.Length: 7 }])
+            );
         }
 
         await using var eu = await StartAsync("eu");
@@ -129,7 +134,9 @@ public sealed class SiteRepairTests
         Assert.Matches("^us: the rows are the same; compared [34], repaired 1 here and 2 there$", said);
         Assert.Equal(0, code);
         Assert.All(
-            [eu, us], site => Assert.Equal(["at-eu", "at-us", "both"], site.RowsOf().Select(row => Text(row.Key))));
+            [eu, us],
+            site => Assert.Equal(["at-eu", "at-us", "both"], site.RowsOf().Select(row => Text(row.Key)))
+        );
         Assert.Equal((0, "eu: the rows are the same; compared 4, repaired 0 here and 0 there"), await CompareAsync(us));
         Assert.Equal(404, (await eu.SendAsync("POST", "/v1/sites/mars/compare")).Status);
     }
@@ -148,7 +155,8 @@ public sealed class SiteRepairTests
         await ProposeAsync(
             us,
             new Operation.Put("t", Bytes("k"), Bytes("{}"), "application/json"),
-            new Operation.Put(SystemTables.Versions, stored.Key, without.ToArray(), null));
+            new Operation.Put(SystemTables.Versions, stored.Key, without.ToArray(), null)
+        );
 
         Assert.Equal((0, "eu: the rows are the same; compared 1, repaired 0 here and 0 there"), await CompareAsync(us));
         Assert.NotEqual(0, Assert.Single(us.RowsOf()).Lease);
@@ -169,9 +177,13 @@ public sealed class SiteRepairTests
         foreach (var (site, other) in new[] { (eu, "us"), (us, "eu") })
         {
             Assert.Equal(
-                (8, $"{other}: not all tables were compared; compared 1, repaired 0 here and 0 there\n"
-                    + $"{other}: not compared: r, since {why}"),
-                await CompareAsync(site));
+                (
+                    8,
+                    $"{other}: not all tables were compared; compared 1, repaired 0 here and 0 there\n"
+                        + $"{other}: not compared: r, since {why}"
+                ),
+                await CompareAsync(site)
+            );
             var found = (await site.LinkStateAsync()).GetProperty("comparison").GetProperty("here");
             Assert.Equal($$"""[{"table":"r","why":"{{why}}"}]""", found.GetProperty("skippedTables").GetRawText());
         }

@@ -21,7 +21,12 @@ public sealed class SiteSecurityTests : IDisposable
     {
         await using var eu = await StartAsync("eu");
         await using var us = await StartAsync("us");
-        await eu.WriteAsync("PUT", "/v1/tables/t", """{"sites":["eu","us"],"conflicts":"home","home":{"":"eu"}}""", Admin);
+        await eu.WriteAsync(
+            "PUT",
+            "/v1/tables/t",
+            """{"sites":["eu","us"],"conflicts":"home","home":{"":"eu"}}""",
+            Admin
+        );
         await eu.WriteAsync("PUT", "/v1/tables/other", """{"sites":["eu","asia"]}""", Admin);
         await eu.WriteAsync("PUT", "/v1/sites/us", $$"""{"urls":["{{us.Http.BaseAddress}}"]}""", Admin);
         await us.WriteAsync("PUT", "/v1/sites/eu", $$"""{"urls":["{{eu.Http.BaseAddress}}"]}""", Admin);
@@ -33,9 +38,21 @@ public sealed class SiteSecurityTests : IDisposable
         await GiveAsync(eu, "web", """{"role":"write","on":["other"]}""");
         await us.WaitsAsync("refused", "the token 'web'", Admin);
         var token = await GiveAsync(eu, "us", """{"role":"site"}""");
-        await TestSites.UntilAsync(async () => (await us.SendAsync("PUT", "/v1/tables/t/rows/1", "{}", Admin)).Status is 200 or 201);
+        await TestSites.UntilAsync(async () =>
+            (await us.SendAsync("PUT", "/v1/tables/t/rows/1", "{}", Admin)).Status is 200 or 201
+        );
 
-        foreach (var path in (string[])["kv/a", "tables/other/rows/1", "tables/$tokens/rows", "sites/asia/changes", "changes?table=t", "snapshot"])
+        foreach (
+            var path in (string[])
+                [
+                    "kv/a",
+                    "tables/other/rows/1",
+                    "tables/$tokens/rows",
+                    "sites/asia/changes",
+                    "changes?table=t",
+                    "snapshot",
+                ]
+        )
         {
             Assert.Equal(403, (await eu.GetAsync($"/v1/{path}", $"Authorization: Bearer {token}")).Status);
         }
@@ -43,19 +60,32 @@ public sealed class SiteSecurityTests : IDisposable
         // The home sees only the site's token, so the caller's limits must hold before the request goes there.
         var made = await us.SendAsync("PUT", "/v1/tokens/narrow", """{"role":"write","on":["t/2"]}""", Admin);
         var narrow = $"Authorization: Bearer {made.Json.GetProperty("token")}";
-        Assert.Equal(403, (await us.SendAsync("POST", "/v1/txn", """{"then":[{"op":"delete","table":"t","key":"1"}]}""", narrow)).Status);
-        Assert.Equal(403, (await us.SendAsync("POST", "/v1/batch", """{"items":[{"op":"delete","table":"t","key":"1"}]}""", narrow)).Status);
+        Assert.Equal(
+            403,
+            (
+                await us.SendAsync("POST", "/v1/txn", """{"then":[{"op":"delete","table":"t","key":"1"}]}""", narrow)
+            ).Status
+        );
+        Assert.Equal(
+            403,
+            (
+                await us.SendAsync("POST", "/v1/batch", """{"items":[{"op":"delete","table":"t","key":"1"}]}""", narrow)
+            ).Status
+        );
 
         // The home sees one token, and still keeps the keys of callers for different rows apart.
         var other = await us.SendAsync("PUT", "/v1/tokens/other", """{"role":"write","on":["t/3"]}""", Admin);
         await us.WriteAsync("PUT", "/v1/tables/t/rows/2", "{}", narrow, "Idempotency-Key: same");
-        await us.WriteAsync("PUT", "/v1/tables/t/rows/3", "{}",
-            $"Authorization: Bearer {other.Json.GetProperty("token")}", "Idempotency-Key: same");
-        foreach (var (key, caller) in new[]
-        {
-            (2, narrow),
-            (3, $"Authorization: Bearer {other.Json.GetProperty("token")}"),
-        })
+        await us.WriteAsync(
+            "PUT",
+            "/v1/tables/t/rows/3",
+            "{}",
+            $"Authorization: Bearer {other.Json.GetProperty("token")}",
+            "Idempotency-Key: same"
+        );
+        foreach (
+            var (key, caller) in new[] { (2, narrow), (3, $"Authorization: Bearer {other.Json.GetProperty("token")}") }
+        )
         {
             var items = $$"""{"items":[{"op":"delete","table":"t","key":"{{key}}","idempotencyKey":"item"}]}""";
             var item = (await us.SendAsync("POST", "/v1/batch?wait=60s", items, caller)).Json.GetProperty("items")[0];
@@ -66,17 +96,37 @@ public sealed class SiteSecurityTests : IDisposable
         const string Put = """{"then":[{"op":"put","table":"t","key":"4","value":{}}]}""";
         await us.WriteAsync("POST", "/v1/txn", Put, Admin, "Idempotency-Key: txn");
         await eu.WriteAsync("PUT", "/v1/tables/more", """{"sites":["eu","us"]}""", Admin);
-        Assert.Equal("true",
-            (await us.SendAsync("POST", "/v1/txn?wait=60s", Put, Admin, "Idempotency-Key: txn"))["Raft-Replayed"]);
+        Assert.Equal(
+            "true",
+            (await us.SendAsync("POST", "/v1/txn?wait=60s", Put, Admin, "Idempotency-Key: txn"))["Raft-Replayed"]
+        );
 
         foreach (var (table, status) in new[] { ("t", 200), ("other", 403), ("kv", 403) })
         {
             var delete = $$"""[{"op":"delete","table":"{{table}}","key":"1"}]""";
-            Assert.Equal(status, (await eu.SendAsync("POST", "/v1/txn", $$"""{"then":{{delete}}}""", $"Authorization: Bearer {token}")).Status);
-            Assert.Equal(status, (await eu.SendAsync("POST", "/v1/batch", $$"""{"items":{{delete}}}""", $"Authorization: Bearer {token}")).Status);
+            Assert.Equal(
+                status,
+                (
+                    await eu.SendAsync("POST", "/v1/txn", $$"""{"then":{{delete}}}""", $"Authorization: Bearer {token}")
+                ).Status
+            );
+            Assert.Equal(
+                status,
+                (
+                    await eu.SendAsync(
+                        "POST",
+                        "/v1/batch",
+                        $$"""{"items":{{delete}}}""",
+                        $"Authorization: Bearer {token}"
+                    )
+                ).Status
+            );
         }
 
-        Assert.Equal(404, (await eu.GetAsync("/v1/sites/us/changes?copy=other", $"Authorization: Bearer {token}")).Status);
+        Assert.Equal(
+            404,
+            (await eu.GetAsync("/v1/sites/us/changes?copy=other", $"Authorization: Bearer {token}")).Status
+        );
     }
 
     [Theory]
@@ -91,7 +141,9 @@ public sealed class SiteSecurityTests : IDisposable
 
     private async Task<string> GiveAsync(TestNode eu, string name, string terms)
     {
-        var token = (await eu.SendAsync("PUT", $"/v1/tokens/{name}", terms, Admin)).Json.GetProperty("token").GetString()!;
+        var token = (await eu.SendAsync("PUT", $"/v1/tokens/{name}", terms, Admin))
+            .Json.GetProperty("token")
+            .GetString()!;
         await File.WriteAllTextAsync(In("next"), $"eu {token}\n");
         File.Move(In("next"), In("us.tokens"), overwrite: true);
         return token;
@@ -105,9 +157,23 @@ public sealed class SiteSecurityTests : IDisposable
         File.WriteAllText(In($"{site}.tokens"), "");
         File.Copy(In($"{site}/ca.crt"), In($"{site}.ca"));
         var security = new NodeSecurity(
-            NodeCertificates.Open(new TlsOptions(In($"{site}/n1.crt"), In($"{site}/n1.key"), In($"{site}/ca.crt")), TimeProvider.System, NullLogger.Instance),
-            AdminTokens.Open(In($"{site}.admin"), TimeProvider.System, NullLogger.Instance));
-        return TestSites.StartAsync(site, options => options with { Security = security, SiteTokens = In($"{site}.tokens"), SiteAuthorities = In($"{site}.ca") });
+            NodeCertificates.Open(
+                new TlsOptions(In($"{site}/n1.crt"), In($"{site}/n1.key"), In($"{site}/ca.crt")),
+                TimeProvider.System,
+                NullLogger.Instance
+            ),
+            AdminTokens.Open(In($"{site}.admin"), TimeProvider.System, NullLogger.Instance)
+        );
+        return TestSites.StartAsync(
+            site,
+            options =>
+                options with
+                {
+                    Security = security,
+                    SiteTokens = In($"{site}.tokens"),
+                    SiteAuthorities = In($"{site}.ca"),
+                }
+        );
     }
 
     private string In(string name) => Path.Combine(_folder, name);

@@ -35,10 +35,14 @@ internal sealed class SiteStory : IDisposable
         if (Sites[site].Row(key).Newest is { } written && written.Stamp != before.Newest?.Stamp)
         {
             // Without a record it replaces the forgotten tombstones. A merged row may show a value under a later stamp.
-            var replaced = _writes.Where(one => one.Key == key).Select(static one => one.Version)
-                .Where(one => before.Newest is { } shown
-                    ? !one.IsDelete && Text(one.Content) == Text(shown.Content)
-                    : one.IsDelete && before.Seen.Has(one.Stamp))
+            var replaced = _writes
+                .Where(one => one.Key == key)
+                .Select(static one => one.Version)
+                .Where(one =>
+                    before.Newest is { } shown
+                        ? !one.IsDelete && Text(one.Content) == Text(shown.Content)
+                        : one.IsDelete && before.Seen.Has(one.Stamp)
+                )
                 .Concat(before.Versions);
             _writes.Add(new Write(key, written, [.. replaced.Select(static one => one.Stamp)]));
             Note(site, "writes");
@@ -95,13 +99,20 @@ internal sealed class SiteStory : IDisposable
 
     public void Dispose() => Array.ForEach(Sites, static site => site.Dispose());
 
-    private static string Show(IEnumerable<RowVersion> versions) => string.Join(' ', versions.Select(
-        static one => $"{(one.IsDelete ? "delete" : Text(one.Content))}@{one.Stamp.Origin:x}:{one.Stamp.Time}"));
+    private static string Show(IEnumerable<RowVersion> versions) =>
+        string.Join(
+            ' ',
+            versions.Select(static one =>
+                $"{(one.IsDelete ? "delete" : Text(one.Content))}@{one.Stamp.Origin:x}:{one.Stamp.Time}"
+            )
+        );
 
     private string? FaultOf(string key, List<Write> writes)
     {
-        var rows = Sites.Select(site => site.Row(key).Versions.ToList())
-            .Select(static row => row is [{ IsDelete: true }] ? [] : row).ToList();
+        var rows = Sites
+            .Select(site => site.Row(key).Versions.ToList())
+            .Select(static row => row is [{ IsDelete: true }] ? [] : row)
+            .ToList();
         var lost = Sites.Select(site => site.Lost(key)).ToList();
         var replaced = writes.SelectMany(static write => write.Replaced).ToHashSet();
         var surely = writes.Where(static write => !write.MayBeGone).ToList();
@@ -115,16 +126,24 @@ internal sealed class SiteStory : IDisposable
             return "a replaced version is back";
         }
 
-        if (surely.Select(static write => write.Version).Any(one => !one.IsDelete && !replaced.Contains(one.Stamp)
-            && lost.Exists(kept => !kept.Concat(rows[0]).Any(shown => Text(shown.Content) == Text(one.Content)))))
+        if (
+            surely
+                .Select(static write => write.Version)
+                .Any(one =>
+                    !one.IsDelete
+                    && !replaced.Contains(one.Stamp)
+                    && lost.Exists(kept => !kept.Concat(rows[0]).Any(shown => Text(shown.Content) == Text(one.Content)))
+                )
+        )
         {
             return "a write is neither the row nor a conflict";
         }
 
         // With merge, or after a copy, a site may still list a replaced version, or a delete that another agrees with.
         var agree = writes.Count(static write => write.Version.IsDelete) > 1;
-        var owed = lost.Select(
-            kept => kept.Where(one => !_mayListMore || !(replaced.Contains(one.Stamp) || (agree && one.IsDelete))));
+        var owed = lost.Select(kept =>
+            kept.Where(one => !_mayListMore || !(replaced.Contains(one.Stamp) || (agree && one.IsDelete)))
+        );
         return owed.Select(Show).Distinct().Count() > 1 ? "the lost versions differ" : null;
     }
 

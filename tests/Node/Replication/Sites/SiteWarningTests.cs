@@ -96,8 +96,10 @@ public sealed class SiteWarningTests
         await us.SetAsync("late", "{}");
         await us.SetAsync("later", "{}");
         await us.Consensus.ProposeAsync(
-            EntryCodec.EncodeTransaction(Compaction.Of(us.Store.Applied.Revision)), default,
-            TestContext.Current.CancellationToken);
+            EntryCodec.EncodeTransaction(Compaction.Of(us.Store.Applied.Revision)),
+            default,
+            TestContext.Current.CancellationToken
+        );
 
         await LinkAsync(eu, us);
         await eu.SeesAsync("late", "{}");
@@ -125,7 +127,8 @@ public sealed class SiteWarningTests
         Assert.Collection(
             node.Logged.Lines,
             line => Assert.Contains("was defined: the rows keep their values of n,", line, StringComparison.Ordinal),
-            line => Assert.Contains("was defined: rows still have values of n", line, StringComparison.Ordinal));
+            line => Assert.Contains("was defined: rows still have values of n", line, StringComparison.Ordinal)
+        );
     }
 
     [Fact]
@@ -140,7 +143,8 @@ public sealed class SiteWarningTests
         Assert.StartsWith(
             "the table unsure was defined: n is the number of voters, and the table is placed",
             Assert.Single(node.Logged.Lines),
-            StringComparison.Ordinal);
+            StringComparison.Ordinal
+        );
     }
 
     [Fact]
@@ -152,9 +156,13 @@ public sealed class SiteWarningTests
         await node.WriteAsync("DELETE", "/v1/sites/us");
 
         Assert.Contains(
-            node.Logged.Lines, line => line.StartsWith("the site us was removed", StringComparison.Ordinal));
+            node.Logged.Lines,
+            line => line.StartsWith("the site us was removed", StringComparison.Ordinal)
+        );
     }
 
-    private static Task WarnsAsync(TestNode site, string start) => UntilAsync(
-        async () => await site.WarningsAsync() is [var only] && only.StartsWith(start, StringComparison.Ordinal));
+    private static Task WarnsAsync(TestNode site, string start) =>
+        UntilAsync(async () =>
+            await site.WarningsAsync() is [var only] && only.StartsWith(start, StringComparison.Ordinal)
+        );
 }

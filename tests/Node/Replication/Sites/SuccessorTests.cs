@@ -302,7 +302,11 @@ public sealed class SuccessorTests
 
     /// <returns>What us had while both shared the old table.</returns>
     private static async Task<List<Operation>> BackUpAndDropAsync(
-        TestNode eu, bool isRestored, bool hadCopied, bool andMakeAnew)
+        TestNode eu,
+        bool isRestored,
+        bool hadCopied,
+        bool andMakeAnew
+    )
     {
         await using var us = await StartAsync("us");
         await ShareOldAsync(Two, eu, us);

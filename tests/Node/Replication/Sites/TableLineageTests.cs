@@ -15,8 +15,9 @@ public sealed class TableLineageTests
         var later = Begin(Eu + 2, Begin(Eu + 1).With(Begin(Us + 1))).With(Begin(Us + 2));
         Assert.Equal(
             """{"base":"0000000100000002","edition":1,"merged":["0000000100000002","0000000200000002"],"left":"""
-            + """[{"base":"0000000100000001","edition":1},{"base":"0000000200000001","edition":1}]}""",
-            later.ToText());
+                + """[{"base":"0000000100000001","edition":1},{"base":"0000000200000001","edition":1}]}""",
+            later.ToText()
+        );
     }
 
     [Theory]

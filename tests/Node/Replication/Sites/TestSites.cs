@@ -15,7 +15,9 @@ internal static class TestSites
 
     private static long _time = SitePageBuilder.Now(TimeProvider.System);
 
-    /// <summary>Starts a site. One counter gives the entries of all sites their times, so the later write wins.</summary>
+    /// <summary>
+    /// Starts a site. One counter gives the entries of all sites their times, so the later write wins.
+    /// </summary>
     public static async Task<TestNode> StartAsync(string name, Func<NodeOptions, NodeOptions>? change = null)
     {
         var site = await TestNode.LeaderAsync(options => (change?.Invoke(options) ?? options) with { Site = name });
@@ -31,16 +33,23 @@ internal static class TestSites
     {
         await sites[0].WriteAsync("PUT", Table, definition);
         await LinkAsync(sites);
-        await UntilAsync(() => Task.FromResult(sites.All(site =>
-        {
-            using var rows = site.Store.Read();
-            return SiteRow.ReadAll(rows).Others.All(other => other.Copied.Any(copy => copy.Table == "t"));
-        })));
+        await UntilAsync(() =>
+            Task.FromResult(
+                sites.All(site =>
+                {
+                    using var rows = site.Store.Read();
+                    return SiteRow.ReadAll(rows).Others.All(other => other.Copied.Any(copy => copy.Table == "t"));
+                })
+            )
+        );
     }
 
     public static Task LinkAsync(params TestNode[] sites) => PointAsync(sites, isCut: false);
 
-    /// <summary>Points the links between sites back at themselves. An answer that is on its way is dropped, since the site's row has changed.</summary>
+    /// <summary>
+    /// Points the links between sites back at themselves. An answer that is on its way is dropped, since the site's row
+    /// has changed.
+    /// </summary>
     public static Task CutAsync(params TestNode[] sites) => PointAsync(sites, isCut: true);
 
     /// <summary>Cuts two sites, and waits out the requests under way, which would still bring definitions.</summary>
@@ -48,32 +57,48 @@ internal static class TestSites
     {
         await CutAsync(one, other);
         await UntilAsync(async () =>
-            await one.WhyItWaitsAsync(other) is not null && await other.WhyItWaitsAsync(one) is not null);
+            await one.WhyItWaitsAsync(other) is not null && await other.WhyItWaitsAsync(one) is not null
+        );
     }
 
     /// <summary>Why a site's link to another one waits; null when it does not.</summary>
     public static async Task<string?> WhyItWaitsAsync(this TestNode site, TestNode other) =>
-        (await site.GetAsync("/v1/sites")).Json.GetProperty("items").EnumerateArray()
-        .Single(link => link.GetProperty("name").GetString() == OwnOf(other).Name).GetProperty("waits").GetString();
+        (await site.GetAsync("/v1/sites"))
+            .Json.GetProperty("items")
+            .EnumerateArray()
+            .Single(link => link.GetProperty("name").GetString() == OwnOf(other).Name)
+            .GetProperty("waits")
+            .GetString();
 
     /// <summary>Waits until a site's link to another one waits, and says so with these words.</summary>
     public static Task SaysAsync(TestNode site, TestNode other, string words) =>
         UntilAsync(async () => (await site.WhyItWaitsAsync(other))?.Contains(words, StringComparison.Ordinal) == true);
 
-    public static string UrlsOf(TestNode site) => $$"""{"urls":["{{site.Self.Url.GetLeftPart(UriPartial.Authority)}}"]}""";
+    public static string UrlsOf(TestNode site) =>
+        $$"""{"urls":["{{site.Self.Url.GetLeftPart(UriPartial.Authority)}}"]}""";
 
-    public static async Task WriteAsync(this TestNode site, string verb, string target, string? body = null, params string[] headers)
+    public static async Task WriteAsync(
+        this TestNode site,
+        string verb,
+        string target,
+        string? body = null,
+        params string[] headers
+    )
     {
         var answer = await site.SendAsync(verb, target, body, [.. headers, "Raft-Wait: 60s"]);
         Assert.True(answer.Status is 200 or 201, answer.Text);
     }
 
     /// <summary>Writes a row of the table; null removes it.</summary>
-    public static Task SetAsync(this TestNode site, string key, string? value) => site.WriteAsync(value is null ? "DELETE" : "PUT", $"{Table}/rows/{key}", value);
+    public static Task SetAsync(this TestNode site, string key, string? value) =>
+        site.WriteAsync(value is null ? "DELETE" : "PUT", $"{Table}/rows/{key}", value);
 
     /// <summary>Waits for a row of the table; null waits until there is none.</summary>
     public static Task SeesAsync(this TestNode site, string key, string? value) =>
-        UntilAsync(async () => await site.GetAsync($"{Table}/rows/{key}") is var row && (value is null ? row.Status == 404 : row.Text == value));
+        UntilAsync(async () =>
+            await site.GetAsync($"{Table}/rows/{key}") is var row
+            && (value is null ? row.Status == 404 : row.Text == value)
+        );
 
     /// <summary>
     /// Waits until each of two sites has all that the other has written, and what followed from that.
@@ -90,19 +115,26 @@ internal static class TestSites
         }
     }
 
-    /// <summary>Waits until the link to the first other site waits for a reason, and says so with these words.</summary>
-    public static Task WaitsAsync(this TestNode site, string reason, string words, params string[] headers) => UntilAsync(async () =>
-        await site.LinkStateAsync(headers) is var link
-        && link.GetProperty("reason").GetString() == reason
-        && link.GetProperty("waits").GetString()!.Contains(words, StringComparison.Ordinal));
+    /// <summary>
+    /// Waits until the link to the first other site waits for a reason, and says so with these words.
+    /// </summary>
+    public static Task WaitsAsync(this TestNode site, string reason, string words, params string[] headers) =>
+        UntilAsync(async () =>
+            await site.LinkStateAsync(headers) is var link
+            && link.GetProperty("reason").GetString() == reason
+            && link.GetProperty("waits").GetString()!.Contains(words, StringComparison.Ordinal)
+        );
 
-    public static async Task<JsonElement> LinkStateAsync(this TestNode site, params string[] headers) => (await site.GetAsync("/v1/sites", headers)).Json.GetProperty("items")[0];
+    public static async Task<JsonElement> LinkStateAsync(this TestNode site, params string[] headers) =>
+        (await site.GetAsync("/v1/sites", headers)).Json.GetProperty("items")[0];
 
     public static async Task<string[]> WarningsAsync(this TestNode site) =>
-    [
-        .. (await site.GetAsync("/v1/sites")).Json.GetProperty("warnings").EnumerateArray()
-            .Select(static warning => warning.GetString()!),
-    ];
+        [
+            .. (await site.GetAsync("/v1/sites"))
+                .Json.GetProperty("warnings")
+                .EnumerateArray()
+                .Select(static warning => warning.GetString()!),
+        ];
 
     /// <summary>The site that writes the table's rows, as a site knows it.</summary>
     public static async Task<string?> HomeAsync(this TestNode site) =>
@@ -110,10 +142,15 @@ internal static class TestSites
 
     /// <summary>The conflicts of the table, as <c>state site value</c>.</summary>
     public static async Task<string[]> ConflictsAsync(this TestNode site) =>
-    [
-        .. (await site.GetAsync("/v1/conflicts?table=t")).Json.GetProperty("items").EnumerateArray().SelectMany(item => item.GetProperty("versions").EnumerateArray())
-            .Select(version => $"{version.GetProperty("state")} {version.GetProperty("site")} {version.GetProperty("value").GetRawText()}"),
-    ];
+        [
+            .. (await site.GetAsync("/v1/conflicts?table=t"))
+                .Json.GetProperty("items")
+                .EnumerateArray()
+                .SelectMany(item => item.GetProperty("versions").EnumerateArray())
+                .Select(version =>
+                    $"{version.GetProperty("state")} {version.GetProperty("site")} {version.GetProperty("value").GetRawText()}"
+                ),
+        ];
 
     public static List<Row> RowsOf(this TestNode site, string table = "t")
     {
@@ -129,12 +166,18 @@ internal static class TestSites
 
     /// <summary>All that a site has, as a copy of its folder would.</summary>
     public static List<Operation> Replayable(TestNode site) =>
-    [
-        .. new[] { SystemTables.Sites, SystemTables.Lineages, SystemTables.Tables, SystemTables.Versions, "t" }
-            .SelectMany(
-                table =>
-                    site.RowsOf(table).Select(row => new Operation.Put(table, row.Key, row.Value, row.ContentType))),
-    ];
+        [
+            .. new[]
+            {
+                SystemTables.Sites,
+                SystemTables.Lineages,
+                SystemTables.Tables,
+                SystemTables.Versions,
+                "t",
+            }.SelectMany(table =>
+                site.RowsOf(table).Select(row => new Operation.Put(table, row.Key, row.Value, row.ContentType))
+            ),
+        ];
 
     /// <summary>Starts the site <c>us</c> with what it had earlier.</summary>
     public static async Task<TestNode> SetBackAsync(List<Operation> rows)
@@ -148,19 +191,23 @@ internal static class TestSites
 
     public static async Task ProposeAsync(TestNode site, params Operation[] operations) =>
         Assert.IsType<Proposal.Done>(
-        await site.Consensus.ProposeAsync(
-            EntryCodec.EncodeTransaction(Transaction.Of(operations)), Durability.Quorum,
-            TestContext.Current.CancellationToken));
+            await site.Consensus.ProposeAsync(
+                EntryCodec.EncodeTransaction(Transaction.Of(operations)),
+                Durability.Quorum,
+                TestContext.Current.CancellationToken
+            )
+        );
 
     public static Task HasSitesAsync(TestNode site, string sites) =>
         UntilAsync(async () => await SitesAsync(site) == sites);
 
     public static async Task<string> SitesAsync(TestNode site) =>
         (await site.GetAsync(Table)).Json.TryGetProperty("sites", out var sites)
-        ? string.Join(' ', sites.EnumerateArray().Select(static name => name.GetString()))
-        : "";
+            ? string.Join(' ', sites.EnumerateArray().Select(static name => name.GetString()))
+            : "";
 
-    public static Task UntilAsync(Func<Task<bool>> holds) => Eventually.HoldsAsync("the sites have got there", TimeSpan.FromMinutes(1), holds);
+    public static Task UntilAsync(Func<Task<bool>> holds) =>
+        Eventually.HoldsAsync("the sites have got there", TimeSpan.FromMinutes(1), holds);
 
     private static async Task PointAsync(TestNode[] sites, bool isCut)
     {

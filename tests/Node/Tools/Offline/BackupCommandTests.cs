@@ -50,11 +50,22 @@ public sealed class BackupCommandTests : IAsyncLifetime
         var (code, output, error) = await RunAsync("verify", Full, First, Second, "--scratch", _folder.Path);
         Assert.Equal((ExitCode.Ok, ""), (code, error));
         Assert.Contains("rows       kv 1, users 1; 3 versions in history", output, StringComparison.Ordinal);
-        Assert.Contains("sound: every row was read, and the state hash is the one specified", output, StringComparison.Ordinal);
-        Assert.DoesNotContain(Directory.EnumerateDirectories(_folder.Path), folder => folder.Contains("raftcluster-verify", StringComparison.Ordinal));
+        Assert.Contains(
+            "sound: every row was read, and the state hash is the one specified",
+            output,
+            StringComparison.Ordinal
+        );
+        Assert.DoesNotContain(
+            Directory.EnumerateDirectories(_folder.Path),
+            folder => folder.Contains("raftcluster-verify", StringComparison.Ordinal)
+        );
 
         Assert.Equal(ExitCode.Ok, (await RunAsync("verify", Second)).Code);
-        Assert.Contains("sound, by its checksums", (await RunAsync("verify", Full, "--quick")).Output, StringComparison.Ordinal);
+        Assert.Contains(
+            "sound, by its checksums",
+            (await RunAsync("verify", Full, "--quick")).Output,
+            StringComparison.Ordinal
+        );
     }
 
     [Theory]
@@ -87,18 +98,34 @@ public sealed class BackupCommandTests : IAsyncLifetime
             Assert.Equal(("n1", 2, "raft"), (identity.Node, identity.Epoch, identity.Cluster));
             Assert.NotEqual(BackupFiles.Header.ClusterId, identity.ClusterId);
             Assert.Equal(["n1=http://127.0.0.1:9001/127.0.0.1:9002"], identity.Members);
-            await using var storage = await NodeStorage.OpenAsync(Data, [new Member("n1", new Uri("http://127.0.0.1:9001"), new("127.0.0.1", 9002))]);
+            await using var storage = await NodeStorage.OpenAsync(
+                Data,
+                [new Member("n1", new Uri("http://127.0.0.1:9001"), new("127.0.0.1", 9002))]
+            );
             Assert.Equal(_reached, storage.Rows.Applied);
             Assert.Equal(5, storage.Newest.Configuration.StateVersion);
-            Assert.Equal((_reached.Index, _reached.Term), (storage.Log.LastIndex, storage.Log.TermAt(storage.Log.LastIndex)));
+            Assert.Equal(
+                (_reached.Index, _reached.Term),
+                (storage.Log.LastIndex, storage.Log.TermAt(storage.Log.LastIndex))
+            );
             Assert.Equal(BackupFiles.Header.CurrentTerm, storage.Votes.Term);
         }
 
         // Another one of the same backup is another cluster again.
-        Assert.Equal(ExitCode.Ok, (await RunAsync("restore", Full, "--data", _folder.Sub("other"), "--node", "n1")).Code);
+        Assert.Equal(
+            ExitCode.Ok,
+            (await RunAsync("restore", Full, "--data", _folder.Sub("other"), "--node", "n1")).Code
+        );
         Assert.NotEqual(
-            await File.ReadAllTextAsync(Path.Combine(Data, "identity.json"), TestContext.Current.CancellationToken) is var one ? one[one.IndexOf("clusterId", StringComparison.Ordinal)..][..40] : "",
-            await File.ReadAllTextAsync(_folder.Sub("other/identity.json"), TestContext.Current.CancellationToken) is var two ? two[two.IndexOf("clusterId", StringComparison.Ordinal)..][..40] : "");
+            await File.ReadAllTextAsync(Path.Combine(Data, "identity.json"), TestContext.Current.CancellationToken)
+                is var one
+                ? one[one.IndexOf("clusterId", StringComparison.Ordinal)..][..40]
+                : "",
+            await File.ReadAllTextAsync(_folder.Sub("other/identity.json"), TestContext.Current.CancellationToken)
+                is var two
+                ? two[two.IndexOf("clusterId", StringComparison.Ordinal)..][..40]
+                : ""
+        );
     }
 
     [Theory]
@@ -152,10 +179,30 @@ public sealed class BackupCommandTests : IAsyncLifetime
     [Theory]
     [InlineData("backup needs verify or restore")]
     [InlineData("backup verify needs the file of a backup", "verify")]
-    [InlineData("--to-revision 'x' is not a revision", "restore", "f", "--data", "d", "--node", "n", "--to-revision", "x")]
+    [InlineData(
+        "--to-revision 'x' is not a revision",
+        "restore",
+        "f",
+        "--data",
+        "d",
+        "--node",
+        "n",
+        "--to-revision",
+        "x"
+    )]
     [InlineData("--data is missing", "restore", "f", "--node", "n")]
     [InlineData("--node is missing or no name", "restore", "f", "--data", "d")]
-    [InlineData("--http 'ftp://a' is no http://HOST:PORT", "restore", "f", "--data", "d", "--node", "n", "--http", "ftp://a")]
+    [InlineData(
+        "--http 'ftp://a' is no http://HOST:PORT",
+        "restore",
+        "f",
+        "--data",
+        "d",
+        "--node",
+        "n",
+        "--http",
+        "ftp://a"
+    )]
     [InlineData("--peer 'x' is no HOST:PORT", "restore", "f", "--data", "d", "--node", "n", "--peer", "x")]
     [InlineData("--qick is not an option here; did you mean --quick?", "verify", "f", "--qick")]
     [InlineData("--data is specified twice", "restore", "f", "--data", "d", "--data", "d")]
@@ -184,8 +231,19 @@ public sealed class BackupCommandTests : IAsyncLifetime
         Assert.False(Directory.Exists(Data));
     }
 
-    private Task<(int Code, string Output, string Error)> RestoreAsync(params string[] words) => RunAsync(
-        ["restore", .. words, "--data", Data, "--node", "n1", "--http", "http://127.0.0.1:9001", "--peer", "127.0.0.1:9002"]);
+    private Task<(int Code, string Output, string Error)> RestoreAsync(params string[] words) =>
+        RunAsync([
+            "restore",
+            .. words,
+            "--data",
+            Data,
+            "--node",
+            "n1",
+            "--http",
+            "http://127.0.0.1:9001",
+            "--peer",
+            "127.0.0.1:9002",
+        ]);
 
     private static async Task<(int Code, string Output, string Error)> RunAsync(params string[] words)
     {

@@ -14,14 +14,16 @@ using ExitCode = RaftCluster.Node.ExitCode;
 namespace RaftCluster.Tests.Node.Tools.Offline;
 
 /// <summary>
-/// What makes a data folder without a node, killed right before each call by which it brings something to the disk: the first
-/// of them, the second, and so on until it comes to its end. Only the runs that are cut off need a process of their own.
+/// What makes a data folder without a node, killed right before each call by which it brings something to the disk: the
+/// first of them, the second, and so on until it comes to its end. Only the runs that are cut off need a process of
+/// their own.
 /// </summary>
 public sealed class CutOffTests : IAsyncLifetime
 {
     private const int Killed = 128 + 9;
     private const string Program = "cut";
-    private const DiskCalls All = DiskCalls.Write | DiskCalls.PositionedWrite | DiskCalls.Sync | DiskCalls.DataSync | DiskCalls.Rename;
+    private const DiskCalls All =
+        DiskCalls.Write | DiskCalls.PositionedWrite | DiskCalls.Sync | DiskCalls.DataSync | DiskCalls.Rename;
 
     private readonly TemporaryFolder _folder = new();
     private IReadOnlyDictionary<string, string> _environment = new Dictionary<string, string>();
@@ -49,7 +51,10 @@ public sealed class CutOffTests : IAsyncLifetime
     {
         var whole = _folder.Sub("n2");
         await LostCluster.MakeAsync(whole, "n2", term: 3, entries: 9);
-        var before = await File.ReadAllBytesAsync(Path.Combine(whole, "identity.json"), TestContext.Current.CancellationToken);
+        var before = await File.ReadAllBytesAsync(
+            Path.Combine(whole, "identity.json"),
+            TestContext.Current.CancellationToken
+        );
         var met = new HashSet<string>();
         foreach (var (number, cut) in Cuts("identity.json", "configuration").Index())
         {
@@ -64,10 +69,18 @@ public sealed class CutOffTests : IAsyncLifetime
             Assert.Equal(ExitCode.Ok, await RecoverCommand.RunAsync(recover[1..], TextWriter.Null, TextWriter.Null));
 
             // Two epochs, when the first attempt had come as far as the identity: either way a new one.
-            var identity = NodeIdentity.Read(await File.ReadAllBytesAsync(Path.Combine(data, "identity.json"), TestContext.Current.CancellationToken))!;
+            var identity = NodeIdentity.Read(
+                await File.ReadAllBytesAsync(Path.Combine(data, "identity.json"), TestContext.Current.CancellationToken)
+            )!;
             Assert.InRange(identity.Epoch, 2, 3);
             Assert.Equal(["n2=http://127.0.0.1:8002/127.0.0.1:7002"], identity.Members);
-            Assert.Equal(before, await File.ReadAllBytesAsync(Path.Combine(data, "before-epoch-2", "identity.json"), TestContext.Current.CancellationToken));
+            Assert.Equal(
+                before,
+                await File.ReadAllBytesAsync(
+                    Path.Combine(data, "before-epoch-2", "identity.json"),
+                    TestContext.Current.CancellationToken
+                )
+            );
             await using (var storage = await NodeStorage.OpenAsync(data, LostCluster.Members))
             {
                 Assert.Equal("n2", Assert.Single(storage.Newest.Configuration.Members).Id);
@@ -104,10 +117,17 @@ public sealed class CutOffTests : IAsyncLifetime
             }
             else if (!isEmpty)
             {
-                Assert.Contains("no identity.json: its owner is unknown", DataFolder.Open(data, out _)?.Message, StringComparison.Ordinal);
+                Assert.Contains(
+                    "no identity.json: its owner is unknown",
+                    DataFolder.Open(data, out _)?.Message,
+                    StringComparison.Ordinal
+                );
             }
 
-            Assert.Equal(isEmpty ? ExitCode.Ok : ExitCode.DataFolder, await BackupCommand.RunAsync(restore[1..], TextWriter.Null, TextWriter.Null));
+            Assert.Equal(
+                isEmpty ? ExitCode.Ok : ExitCode.DataFolder,
+                await BackupCommand.RunAsync(restore[1..], TextWriter.Null, TextWriter.Null)
+            );
             Assert.Equal(before, await File.ReadAllBytesAsync(backup, TestContext.Current.CancellationToken));
             Directory.Delete(_folder.Sub($"{number}"), recursive: true);
         }
@@ -131,15 +151,33 @@ public sealed class CutOffTests : IAsyncLifetime
         return storage.Rows.Applied;
     }
 
-    /// <summary>RocksDB makes more calls in one run than in the next, so counting may step over one. The renames that decide are aimed at by name.</summary>
+    /// <summary>
+    /// RocksDB makes more calls in one run than in the next, so counting may step over one. The renames that decide are
+    /// aimed at by name.
+    /// </summary>
     private static IEnumerable<(string? Renamed, int Number)> Cuts(params string?[] renamed) =>
-        renamed.Select(file => (file, 1)).Concat(Enumerable.InfiniteSequence(1, 1).Select(number => ((string?)null, number)));
+        renamed
+            .Select(file => (file, 1))
+            .Concat(Enumerable.InfiniteSequence(1, 1).Select(number => ((string?)null, number)));
 
     /// <summary>Runs it until right before a call on files of a folder.</summary>
-    /// <returns>Its exit code: that of one that was killed, or the one of success, when it made fewer such calls.</returns>
-    private async Task<int> CutAsync(string data, (string? Renamed, int Number) cut, HashSet<string> met, string[] words)
+    /// <returns>
+    /// Its exit code: that of one that was killed, or the one of success, when it made fewer such calls.
+    /// </returns>
+    private async Task<int> CutAsync(
+        string data,
+        (string? Renamed, int Number) cut,
+        HashSet<string> met,
+        string[] words
+    )
     {
-        NodeShim.EndBefore(_folder.Path, Program, cut.Renamed is null ? All : DiskCalls.Rename, cut.Renamed ?? data, cut.Number);
+        NodeShim.EndBefore(
+            _folder.Path,
+            Program,
+            cut.Renamed is null ? All : DiskCalls.Rename,
+            cut.Renamed ?? data,
+            cut.Number
+        );
         var code = await RunAsync(words);
         if (code == Killed)
         {
@@ -167,7 +205,8 @@ public sealed class CutOffTests : IAsyncLifetime
         using var process = Process.Start(start)!;
         var (output, error) = (
             process.StandardOutput.ReadToEndAsync(TestContext.Current.CancellationToken),
-            process.StandardError.ReadToEndAsync(TestContext.Current.CancellationToken));
+            process.StandardError.ReadToEndAsync(TestContext.Current.CancellationToken)
+        );
         TestContext.Current.TestOutputHelper?.WriteLine(await output + await error);
         await process.WaitForExitAsync(TestContext.Current.CancellationToken);
         return process.ExitCode;

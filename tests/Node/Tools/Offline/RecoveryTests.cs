@@ -20,14 +20,28 @@ public sealed class RecoveryTests : IDisposable
     [InlineData(3, 8, 3, 9, "n2")]
     [InlineData(4, 5, 3, 9, "n1")]
     [InlineData(2, 99, 3, 1, "n2")]
-    public async Task The_newest_is_told_as_raft_tells_it(long term1, int entries1, long term2, int entries2, string newest)
+    public async Task The_newest_is_told_as_raft_tells_it(
+        long term1,
+        int entries1,
+        long term2,
+        int entries2,
+        string newest
+    )
     {
         await MakeAsync("n1", term1, entries1);
         await MakeAsync("n2", term2, entries2);
         var (code, output, _) = await RunAsync("--data", $"{_folder.Sub("n1")},{_folder.Sub("n2")}", "--json");
         Assert.Equal(ExitCode.Ok, code);
-        Assert.Equal(newest, JsonDocument.Parse(output).RootElement.GetProperty("folders").EnumerateArray()
-            .Single(folder => folder.GetProperty("newest").GetBoolean()).GetProperty("node").GetString());
+        Assert.Equal(
+            newest,
+            JsonDocument
+                .Parse(output)
+                .RootElement.GetProperty("folders")
+                .EnumerateArray()
+                .Single(folder => folder.GetProperty("newest").GetBoolean())
+                .GetProperty("node")
+                .GetString()
+        );
     }
 
     [Fact]
@@ -47,7 +61,13 @@ public sealed class RecoveryTests : IDisposable
         Assert.NotEqual(identity.ClusterId, after.ClusterId);
         Assert.Equal(["n2=http://127.0.0.1:8002/127.0.0.1:7002"], after.Members);
         Assert.Equal(before.Where(InLog), Files("n2").Where(InLog));
-        Assert.Equal(identity.ToJson(), await File.ReadAllBytesAsync(Path.Combine(data, "before-epoch-2", "identity.json"), TestContext.Current.CancellationToken));
+        Assert.Equal(
+            identity.ToJson(),
+            await File.ReadAllBytesAsync(
+                Path.Combine(data, "before-epoch-2", "identity.json"),
+                TestContext.Current.CancellationToken
+            )
+        );
         Assert.True(File.Exists(Path.Combine(data, "before-epoch-2", "recovery.json")));
 
         await using var storage = await NodeStorage.OpenAsync(data, LostCluster.Members);
@@ -85,7 +105,11 @@ public sealed class RecoveryTests : IDisposable
 
         var alone = await RunAsync("--data", _folder.Sub("n1"), "--i-accept-data-loss");
         Assert.Equal(ExitCode.DataFolder, alone.Code);
-        Assert.Contains("none of these folders can be used: restore a backup instead; nothing was changed", alone.Error, StringComparison.Ordinal);
+        Assert.Contains(
+            "none of these folders can be used: restore a backup instead; nothing was changed",
+            alone.Error,
+            StringComparison.Ordinal
+        );
         Assert.False(Directory.Exists(_folder.Sub("n1/before-epoch-2")));
     }
 
@@ -94,7 +118,10 @@ public sealed class RecoveryTests : IDisposable
     {
         await MakeAsync("n1", 3, 5);
         await MakeAsync("n2", 3, 5);
-        File.WriteAllBytes(_folder.Sub("n2/identity.json"), (Identity("n2") with { ClusterId = "00000000000000ff" }).ToJson());
+        File.WriteAllBytes(
+            _folder.Sub("n2/identity.json"),
+            (Identity("n2") with { ClusterId = "00000000000000ff" }).ToJson()
+        );
         var strangers = await RunAsync("--data", $"{_folder.Sub("n1")},{_folder.Sub("n2")}", "--i-accept-data-loss");
         Assert.Equal(ExitCode.DataFolder, strangers.Code);
         Assert.Contains("of different clusters", strangers.Error, StringComparison.Ordinal);
@@ -115,7 +142,12 @@ public sealed class RecoveryTests : IDisposable
     [InlineData("--data is missing")]
     [InlineData("--data names a folder twice", "--data", "a,./a")]
     [InlineData("'b' belongs to no option", "--data", "a", "b")]
-    [InlineData("--i-accept-dataloss is not an option here; did you mean --i-accept-data-loss?", "--data", "a", "--i-accept-dataloss")]
+    [InlineData(
+        "--i-accept-dataloss is not an option here; did you mean --i-accept-data-loss?",
+        "--data",
+        "a",
+        "--i-accept-dataloss"
+    )]
     public async Task A_wrong_command_line_is_told(string expected, params string[] words)
     {
         var (code, _, error) = await RunAsync(words);
@@ -123,7 +155,8 @@ public sealed class RecoveryTests : IDisposable
         Assert.Contains(expected, error, StringComparison.Ordinal);
     }
 
-    private static bool InLog(KeyValuePair<string, string> file) => file.Key.Contains("/log/", StringComparison.Ordinal);
+    private static bool InLog(KeyValuePair<string, string> file) =>
+        file.Key.Contains("/log/", StringComparison.Ordinal);
 
     private static async Task<(int Code, string Output, string Error)> RunAsync(params string[] words)
     {
@@ -133,12 +166,18 @@ public sealed class RecoveryTests : IDisposable
         return (code, output.ToString(), error.ToString());
     }
 
-    private NodeIdentity Identity(string node) => NodeIdentity.Read(File.ReadAllBytes(_folder.Sub($"{node}/identity.json")))!;
+    private NodeIdentity Identity(string node) =>
+        NodeIdentity.Read(File.ReadAllBytes(_folder.Sub($"{node}/identity.json")))!;
 
-    private Dictionary<string, string> Files(string node) => new DirectoryInfo(_folder.Sub(node))
-        .EnumerateFiles("*", SearchOption.AllDirectories)
-        .OrderBy(file => file.FullName, StringComparer.Ordinal)
-        .ToDictionary(file => file.FullName, file => Convert.ToHexString(System.Security.Cryptography.SHA256.HashData(File.ReadAllBytes(file.FullName))));
+    private Dictionary<string, string> Files(string node) =>
+        new DirectoryInfo(_folder.Sub(node))
+            .EnumerateFiles("*", SearchOption.AllDirectories)
+            .OrderBy(file => file.FullName, StringComparer.Ordinal)
+            .ToDictionary(
+                file => file.FullName,
+                file =>
+                    Convert.ToHexString(System.Security.Cryptography.SHA256.HashData(File.ReadAllBytes(file.FullName)))
+            );
 
     private void Damage(string what)
     {
@@ -146,7 +185,10 @@ public sealed class RecoveryTests : IDisposable
         switch (what)
         {
             case "log":
-                Flip(Directory.GetFiles(Path.Combine(data, "log"), "*.log").Order(StringComparer.Ordinal).First(), 4096 + 60);
+                Flip(
+                    Directory.GetFiles(Path.Combine(data, "log"), "*.log").Order(StringComparer.Ordinal).First(),
+                    4096 + 60
+                );
                 break;
             case "rows":
                 foreach (var table in Directory.GetFiles(Path.Combine(data, "store"), "*.sst"))
@@ -177,11 +219,16 @@ public sealed class RecoveryTests : IDisposable
         File.WriteAllBytes(file, bytes);
     }
 
-    private Task MakeAsync(string node, long term, int entries) => LostCluster.MakeAsync(_folder.Sub(node), node, term, entries);
+    private Task MakeAsync(string node, long term, int entries) =>
+        LostCluster.MakeAsync(_folder.Sub(node), node, term, entries);
 }
 
 file static class Pointers
 {
     public static StorePointer WithDamage(this StorePointer pointer, string reason) =>
-        pointer with { Phase = RebuildPhase.Noted, Reason = reason };
+        pointer with
+        {
+            Phase = RebuildPhase.Noted,
+            Reason = reason,
+        };
 }

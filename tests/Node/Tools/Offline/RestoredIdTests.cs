@@ -99,7 +99,10 @@ public sealed class RestoredIdTests : IDisposable
     {
         await using var node = await TestNode.LeaderAsync();
         await node.Consensus.ProposeAsync(
-            Notes.EncodeIdOffset(Year2020), Durability.Quorum, TestContext.Current.CancellationToken);
+            Notes.EncodeIdOffset(Year2020),
+            Durability.Quorum,
+            TestContext.Current.CancellationToken
+        );
 
         var granted = await node.SendAsync("PUT", "/v1/locks/jobs?owner=me&ttl=1h");
         var fence = granted.Json.GetProperty("fence").GetInt64();
@@ -121,7 +124,8 @@ public sealed class RestoredIdTests : IDisposable
             "POST",
             "/v1/txn",
             """{"then":[{"op":"get","table":"$notes","key":"id-offset\u000012345678"}],"else":[{"op":"delete","key":"a"}]}""",
-            "Content-Type: application/json");
+            "Content-Type: application/json"
+        );
 
         Assert.Equal(400, answer.Status);
         Assert.Contains("NUL", answer.Text, StringComparison.Ordinal);
@@ -134,7 +138,9 @@ public sealed class RestoredIdTests : IDisposable
     }
 
     private static async Task<string> RunAsync(
-        Func<string[], TextWriter, TextWriter, Task<int>> run, params string[] words)
+        Func<string[], TextWriter, TextWriter, Task<int>> run,
+        params string[] words
+    )
     {
         using var output = new StringWriter();
         Assert.True(await run(words, output, output) == ExitCode.Ok, output.ToString());
@@ -147,7 +153,10 @@ public sealed class RestoredIdTests : IDisposable
     private async Task<NodeStorage> RestoreAsync(string name, params string[] words)
     {
         var data = _folder.Sub($"{name}.data");
-        await RunAsync(BackupCommand.RunAsync, ["restore", _folder.Sub(name), "--node", "n1", "--data", data, .. words]);
+        await RunAsync(
+            BackupCommand.RunAsync,
+            ["restore", _folder.Sub(name), "--node", "n1", "--data", data, .. words]
+        );
         return await NodeStorage.OpenAsync(data, LostCluster.Members);
     }
 }

@@ -18,13 +18,14 @@ public sealed class RevisionRaiseTests : IDisposable
 
     private readonly TemporaryFolder _folder = new();
 
-    public static TheoryData<bool, string[], bool> Cases => new()
-    {
-        { false, [], false },
-        { false, ["--raise-revision"], true },
-        { true, [], true },
-        { true, ["--keep-revision"], false },
-    };
+    public static TheoryData<bool, string[], bool> Cases =>
+        new()
+        {
+            { false, [], false },
+            { false, ["--raise-revision"], true },
+            { true, [], true },
+            { true, ["--keep-revision"], false },
+        };
 
     private string Data => _folder.Sub("data");
 
@@ -55,21 +56,31 @@ public sealed class RevisionRaiseTests : IDisposable
         }
 
         await CheckAsync(
-            BackupCommand.RunAsync, ["restore", _folder.Sub("full"), _folder.Sub("more"), "--node", "n1", .. words],
-            isUsed, raises);
+            BackupCommand.RunAsync,
+            ["restore", _folder.Sub("full"), _folder.Sub("more"), "--node", "n1", .. words],
+            isUsed,
+            raises
+        );
     }
 
     [Theory]
     [MemberData(nameof(Cases))]
     public async Task Recovery_raises_for_etcd_clients_unless_an_option_decides(
-        bool isUsed, string[] words, bool raises)
+        bool isUsed,
+        string[] words,
+        bool raises
+    )
     {
         await LostCluster.MakeAsync(Data, "n1", term: 3, entries: 2);
         if (isUsed)
         {
             // As after a kill: the log has the note, and the rows don't.
             await using var lost = await NodeStorage.OpenAsync(Data, LostCluster.Members);
-            var note = EntryCodec.ComposeEntry(RequestId.None, 1, EntryCodec.EncodeTransaction(Notes.RecordEtcdClients));
+            var note = EntryCodec.ComposeEntry(
+                RequestId.None,
+                1,
+                EntryCodec.EncodeTransaction(Notes.RecordEtcdClients)
+            );
             Assert.True(await lost.Log.SyncAsync(lost.Log.Append(3, LogEntryKind.Command, note)));
         }
 
@@ -83,7 +94,11 @@ public sealed class RevisionRaiseTests : IDisposable
         Assert.Equal(
             ExitCode.Usage,
             await RecoverCommand.RunAsync(
-                ["--data", Data, "--raise-revision", "--keep-revision"], TextWriter.Null, error));
+                ["--data", Data, "--raise-revision", "--keep-revision"],
+                TextWriter.Null,
+                error
+            )
+        );
         Assert.Contains("exclude each other", error.ToString(), StringComparison.Ordinal);
     }
 
@@ -99,16 +114,23 @@ public sealed class RevisionRaiseTests : IDisposable
         Assert.True(first >= revision + (10 * Second));
         Assert.True(RevisionRaise.TargetOf(position, saved.AddSeconds(15)) >= first + (5 * Second));
         Assert.True(
-            RevisionRaise.TargetOf(position, DateTimeOffset.UnixEpoch.AddDays(1)) >= revision + (1000 * Second));
+            RevisionRaise.TargetOf(position, DateTimeOffset.UnixEpoch.AddDays(1)) >= revision + (1000 * Second)
+        );
     }
 
     private async Task CheckAsync(
-        Func<string[], TextWriter, TextWriter, Task<int>> run, string[] words, bool isUsed, bool raises)
+        Func<string[], TextWriter, TextWriter, Task<int>> run,
+        string[] words,
+        bool isUsed,
+        bool raises
+    )
     {
         using var output = new StringWriter();
         Assert.True(await run([.. words, "--data", Data, "--json"], output, output) == ExitCode.Ok, output.ToString());
         Assert.Equal(
-            raises, JsonDocument.Parse(output.ToString()).RootElement.TryGetProperty("raisedTo", out var told));
+            raises,
+            JsonDocument.Parse(output.ToString()).RootElement.TryGetProperty("raisedTo", out var told)
+        );
 
         await using var storage = await NodeStorage.OpenAsync(Data, LostCluster.Members);
         while (!raises && storage.Rows.Applied.Index < storage.Log.LastIndex)
@@ -120,7 +142,9 @@ public sealed class RevisionRaiseTests : IDisposable
 
         using var rows = storage.Rows.Read();
         Assert.Equal(
-            raises ? (told.GetInt64(), told.GetInt64()) : (2, 0), (rows.Position.Revision, rows.OldestRevision));
+            raises ? (told.GetInt64(), told.GetInt64()) : (2, 0),
+            (rows.Position.Revision, rows.OldestRevision)
+        );
         Assert.Equal((2, isUsed), (rows.SizeOf("kv").Rows, Notes.HasEtcdClients(rows)));
         Assert.Equal(storage.Log.LastIndex, rows.Position.Index);
     }

@@ -4,7 +4,13 @@ using Grpc.Core;
 namespace RaftCluster.Cli;
 
 /// <summary>An error that ends an import from etcd.</summary>
-internal sealed class EtcdException(int exitCode, string code, string message, string? hint = null, Exception? cause = null) : Exception(message, cause)
+internal sealed class EtcdException(
+    int exitCode,
+    string code,
+    string message,
+    string? hint = null,
+    Exception? cause = null
+) : Exception(message, cause)
 {
     internal Failure Failure => new(exitCode, code, Message, hint);
 
@@ -16,15 +22,30 @@ internal sealed class EtcdException(int exitCode, string code, string message, s
         if (IsUntrusted(failed))
         {
             return new(
-                ExitCodes.Unavailable, "distrusted", $"{server} shows a certificate that is not trusted: {failed.Status.Detail}", "ETCDCTL_CACERT names the file of the CA that signed it.", failed);
+                ExitCodes.Unavailable,
+                "distrusted",
+                $"{server} shows a certificate that is not trusted: {failed.Status.Detail}",
+                "ETCDCTL_CACERT names the file of the CA that signed it.",
+                failed
+            );
         }
 
         var said = failed.Status.Detail is { Length: > 0 } detail ? detail : failed.StatusCode.ToString();
         return failed.StatusCode switch
         {
             StatusCode.Unavailable or StatusCode.DeadlineExceeded or StatusCode.Internal => new(
-                ExitCodes.Unavailable, "unavailable", $"{server} does not respond: {said}", "Run the command again to resume.", failed),
-            StatusCode.Unauthenticated or StatusCode.PermissionDenied => new(ExitCodes.Rejected, "forbidden", $"{server} rejects the request: {said}", cause: failed),
+                ExitCodes.Unavailable,
+                "unavailable",
+                $"{server} does not respond: {said}",
+                "Run the command again to resume.",
+                failed
+            ),
+            StatusCode.Unauthenticated or StatusCode.PermissionDenied => new(
+                ExitCodes.Rejected,
+                "forbidden",
+                $"{server} rejects the request: {said}",
+                cause: failed
+            ),
             _ => new(ExitCodes.Rejected, "refused", $"{server} rejects the request: {said}", cause: failed),
         };
     }

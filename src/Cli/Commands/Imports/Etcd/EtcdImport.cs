@@ -45,15 +45,22 @@ internal sealed class EtcdImport
     private bool _wasEqual;
     private volatile bool _isFollowing;
 
-    internal EtcdImport(CommandContext context, RaftClusterClient client, EtcdNodes source, EtcdNodes target, EtcdPlan plan, TimeSpan timeLimit)
+    internal EtcdImport(
+        CommandContext context,
+        RaftClusterClient client,
+        EtcdNodes source,
+        EtcdNodes target,
+        EtcdPlan plan,
+        TimeSpan timeLimit
+    )
     {
         _context = context;
-_client = client;
-_source = source;
-_target = target;
-_plan = plan;
-_timeLimit = timeLimit;
-_time = context.Terminal.Time;
+        _client = client;
+        _source = source;
+        _target = target;
+        _plan = plan;
+        _timeLimit = timeLimit;
+        _time = context.Terminal.Time;
         _leases = new EtcdLeases(source, target, _time);
         _writer = new EtcdWriter(target, _leases, Reject, context.Terminal.Error.WriteLine);
         _transfer = new EtcdTransfer(plan, source, target, _leases, _writer);
@@ -82,10 +89,14 @@ _time = context.Terminal.Time;
         try
         {
             var there = await _transfer.ReadSourceHeaderAsync(stop.Token);
-var here = await _transfer.ReadTargetHeaderAsync(stop.Token);
+            var here = await _transfer.ReadTargetHeaderAsync(stop.Token);
             if (there.ClusterId == here.ClusterId)
             {
-                throw new EtcdException(ExitCodes.Usage, "same-cluster", "--from-etcd names the cluster itself that it is to be copied to");
+                throw new EtcdException(
+                    ExitCodes.Usage,
+                    "same-cluster",
+                    "--from-etcd names the cluster itself that it is to be copied to"
+                );
             }
 
             await RaiseAsync(there.Revision, stop.Token);
@@ -133,7 +144,7 @@ var here = await _transfer.ReadTargetHeaderAsync(stop.Token);
     private async Task<int> RunPassAsync(CancellationToken stop)
     {
         var startedAt = _time.GetTimestamp();
-var lost = _leases.Lost;
+        var lost = _leases.Lost;
         var revision = (await _transfer.ReadSourceHeaderAsync(stop)).Revision;
         _transfer.StartAt(revision);
         _rejected.Clear();
@@ -150,12 +161,13 @@ var lost = _leases.Lost;
         var stopRequested = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         await using var interruption = _context.Cancellation.Register(stopRequested.SetResult);
         var isCounted = false;
-var stopRequestedAt = 0L;
-var leasesAt = 0L;
+        var stopRequestedAt = 0L;
+        var leasesAt = 0L;
         while (true)
         {
             var isLast = stopRequested.Task.IsCompleted || _plan.EndsWhenEqual;
-            stopRequestedAt = stopRequestedAt == 0 && stopRequested.Task.IsCompleted ? _time.GetTimestamp() : stopRequestedAt;
+            stopRequestedAt =
+                stopRequestedAt == 0 && stopRequested.Task.IsCompleted ? _time.GetTimestamp() : stopRequestedAt;
             var revision = (await _transfer.ReadSourceHeaderAsync(stop)).Revision;
             if (isLast || leasesAt == 0 || _time.GetElapsedTime(leasesAt) >= _reportInterval)
             {
@@ -163,9 +175,7 @@ var leasesAt = 0L;
                 leasesAt = _time.GetTimestamp();
             }
 
-            while (await _transfer.ReplayChangesAsync(watch, stop))
-            {
-            }
+            while (await _transfer.ReplayChangesAsync(watch, stop)) { }
 
             ThrowIfOutOfSync(startedAt, lost);
             if (revision > _raised - (RevisionStep / 2))
@@ -193,13 +203,23 @@ var leasesAt = 0L;
                 throw new EtcdException(
                     ExitCodes.Interrupted,
                     "not-equal",
-                    string.Create(CultureInfo.InvariantCulture, $"etcd is {revision - _transfer.Reached} revisions ahead, so both are not equal"),
-                    "Programs that still write to etcd must stop first. Run the command again to resume.");
+                    string.Create(
+                        CultureInfo.InvariantCulture,
+                        $"etcd is {revision - _transfer.Reached} revisions ahead, so both are not equal"
+                    ),
+                    "Programs that still write to etcd must stop first. Run the command again to resume."
+                );
             }
 
-            _progress.Show(_ => $"{(_transfer.Reached >= revision ? "equal" : "behind"),-7} revision {revision:N0} of etcd, {_leases.Count:N0} leases");
+            _progress.Show(_ =>
+                $"{(_transfer.Reached >= revision ? "equal" : "behind"), -7} revision {revision:N0} of etcd, {_leases.Count:N0} leases"
+            );
             var pause = Task.Delay(_period, _time, stop);
-            _ = await Task.WhenAny(watch.Responses.WaitToReadAsync(stop).AsTask(), pause, stopRequestedAt > 0 ? pause : stopRequested.Task);
+            _ = await Task.WhenAny(
+                watch.Responses.WaitToReadAsync(stop).AsTask(),
+                pause,
+                stopRequestedAt > 0 ? pause : stopRequested.Task
+            );
             if (watch.Responses.Completion.IsCompleted)
             {
                 await watch.Responses.Completion;
@@ -248,7 +268,8 @@ var leasesAt = 0L;
                 ExitCodes.Rejected,
                 "refused",
                 $"the row '{RowText.Escaped(key.ToStringUtf8())}' can't be written: {why}",
-                "--skip-refused names such rows, and continues without them.");
+                "--skip-refused names such rows, and continues without them."
+            );
         }
 
         if (_rejected.Add(key))
@@ -275,9 +296,16 @@ var leasesAt = 0L;
             if (isLast || ((isFirst || _transfer.Reached != _reportedRevision) && IsReportDue()))
             {
                 _reportedRevision = _transfer.Reached;
-                WriteJson(new EtcdLine("equal", _transfer.Reached, null, _leases.Count, Refused: _rejected.Count > 0
-                    ? _rejected.Count
-                    : null, Ended: isLast ? true : null));
+                WriteJson(
+                    new EtcdLine(
+                        "equal",
+                        _transfer.Reached,
+                        null,
+                        _leases.Count,
+                        Refused: _rejected.Count > 0 ? _rejected.Count : null,
+                        Ended: isLast ? true : null
+                    )
+                );
             }
 
             return;
@@ -291,12 +319,18 @@ var leasesAt = 0L;
         _progress.End();
         var others = _transfer.Others > 0 ? $"; {_transfer.Others} other rows stay" : "";
         var rejected = _rejected.Count > 0 ? $"; {_rejected.Count} rows were refused" : "";
-        await _context.Terminal.Out.WriteLineAsync(string.Create(
-            CultureInfo.InvariantCulture, $"Equal at revision {_transfer.Reached} of etcd, with {_leases.Count} leases{others}{rejected}."));
+        await _context.Terminal.Out.WriteLineAsync(
+            string.Create(
+                CultureInfo.InvariantCulture,
+                $"Equal at revision {_transfer.Reached} of etcd, with {_leases.Count} leases{others}{rejected}."
+            )
+        );
         await _context.Terminal.Out.FlushAsync();
-        await _context.Terminal.Error.WriteLineAsync(isLast
-            ? "If no client writes to etcd any more, give its clients the new address now."
-            : "Later changes are copied, too. To switch: stop the programs that write to etcd, press Ctrl-C here, and wait until this says 'Equal' again.");
+        await _context.Terminal.Error.WriteLineAsync(
+            isLast
+                ? "If no client writes to etcd any more, give its clients the new address now."
+                : "Later changes are copied, too. To switch: stop the programs that write to etcd, press Ctrl-C here, and wait until this says 'Equal' again."
+        );
     }
 
     private bool IsReportDue()

@@ -33,44 +33,76 @@ internal sealed class EtcdLeases(EtcdNodes source, EtcdNodes target, TimeProvide
     /// <summary>Grants and revokes leases in the target to match etcd.</summary>
     internal async Task CopyAsync(CancellationToken stop)
     {
-        var there = await source.CallAsync((invoker, options) => new Lease.LeaseClient(invoker).LeaseLeasesAsync(new LeaseLeasesRequest(), options), stop);
+        var there = await source.CallAsync(
+            (invoker, options) => new Lease.LeaseClient(invoker).LeaseLeasesAsync(new LeaseLeasesRequest(), options),
+            stop
+        );
         var ids = there.Leases.Select(static lease => lease.ID).ToHashSet();
         await GrantMissingAsync(ids, stop);
-        await ForEachAsync(_mirrored.Keys.Where(id => !ids.Contains(id)), async (id, token) =>
-        {
-            _ = _mirrored.TryRemove(id, out _);
-            try
+        await ForEachAsync(
+            _mirrored.Keys.Where(id => !ids.Contains(id)),
+            async (id, token) =>
             {
-                _ = await target.CallAsync((invoker, options) => new Lease.LeaseClient(invoker).LeaseRevokeAsync(new LeaseRevokeRequest { ID = id }, options), token);
-            }
-            catch (RpcException gone) when (gone.StatusCode == StatusCode.NotFound)
-            {
-                // It ended by itself.
-            }
-        }, stop);
+                _ = _mirrored.TryRemove(id, out _);
+                try
+                {
+                    _ = await target.CallAsync(
+                        (invoker, options) =>
+                            new Lease.LeaseClient(invoker).LeaseRevokeAsync(
+                                new LeaseRevokeRequest { ID = id },
+                                options
+                            ),
+                        token
+                    );
+                }
+                catch (RpcException gone) when (gone.StatusCode == StatusCode.NotFound)
+                {
+                    // It ended by itself.
+                }
+            },
+            stop
+        );
     }
 
     /// <summary>Grants those of the given leases that exist in etcd but not yet in the target.</summary>
-    internal Task GrantMissingAsync(IEnumerable<long> ids, CancellationToken stop) => ForEachAsync(ids.Where(id => !Has(id)), async (id, token) =>
-    {
-        var there = await source.CallAsync((invoker, options) => new Lease.LeaseClient(invoker).LeaseTimeToLiveAsync(new LeaseTimeToLiveRequest { ID = id }, options), token);
-        if (there.TTL < 0 || there.GrantedTTL <= 0)
-        {
-            return; // It has ended, and its rows go in a moment.
-        }
+    internal Task GrantMissingAsync(IEnumerable<long> ids, CancellationToken stop) =>
+        ForEachAsync(
+            ids.Where(id => !Has(id)),
+            async (id, token) =>
+            {
+                var there = await source.CallAsync(
+                    (invoker, options) =>
+                        new Lease.LeaseClient(invoker).LeaseTimeToLiveAsync(
+                            new LeaseTimeToLiveRequest { ID = id },
+                            options
+                        ),
+                    token
+                );
+                if (there.TTL < 0 || there.GrantedTTL <= 0)
+                {
+                    return; // It has ended, and its rows go in a moment.
+                }
 
-        try
-        {
-            var request = new LeaseGrantRequest { ID = id, TTL = there.GrantedTTL };
-            _ = await target.CallAsync((invoker, options) => new Lease.LeaseClient(invoker).LeaseGrantAsync(request, options), token);
-        }
-        catch (RpcException known) when (known.StatusCode == StatusCode.FailedPrecondition && known.Status.Detail.Contains("lease already exists", StringComparison.Ordinal))
-        {
-            // An earlier import created it, or this one did and lost the response.
-        }
+                try
+                {
+                    var request = new LeaseGrantRequest { ID = id, TTL = there.GrantedTTL };
+                    _ = await target.CallAsync(
+                        (invoker, options) => new Lease.LeaseClient(invoker).LeaseGrantAsync(request, options),
+                        token
+                    );
+                }
+                catch (RpcException known)
+                    when (known.StatusCode == StatusCode.FailedPrecondition
+                        && known.Status.Detail.Contains("lease already exists", StringComparison.Ordinal)
+                    )
+                {
+                    // An earlier import created it, or this one did and lost the response.
+                }
 
-        _mirrored[id] = new Held(TimeSpan.FromSeconds(there.GrantedTTL), 0);
-    }, stop);
+                _mirrored[id] = new Held(TimeSpan.FromSeconds(there.GrantedTTL), 0);
+            },
+            stop
+        );
 
     /// <summary>Renews the leases until cancelled.</summary>
     internal async Task RenewLoopAsync(CancellationToken stop)
@@ -96,13 +128,19 @@ internal sealed class EtcdLeases(EtcdNodes source, EtcdNodes target, TimeProvide
     /// <param name="stop">Cancels the call.</param>
     internal async Task RenewAsync(bool everyOne, CancellationToken stop)
     {
-        var due = _mirrored.Where(lease => everyOne || lease.Value.IsDue(time)).Select(static lease => lease.Key).ToList();
+        var due = _mirrored
+            .Where(lease => everyOne || lease.Value.IsDue(time))
+            .Select(static lease => lease.Key)
+            .ToList();
         if (due.Count == 0)
         {
             return;
         }
 
-        using var stream = await target.OpenAsync((invoker, options) => new Lease.LeaseClient(invoker).LeaseKeepAlive(options), stop);
+        using var stream = await target.OpenAsync(
+            (invoker, options) => new Lease.LeaseClient(invoker).LeaseKeepAlive(options),
+            stop
+        );
         var sending = SendAsync(stream.RequestStream, due, stop);
         while (await stream.ResponseStream.MoveNext(stop))
         {
@@ -123,7 +161,11 @@ internal sealed class EtcdLeases(EtcdNodes source, EtcdNodes target, TimeProvide
         await sending;
     }
 
-    private static async Task SendAsync(IClientStreamWriter<LeaseKeepAliveRequest> stream, List<long> ids, CancellationToken stop)
+    private static async Task SendAsync(
+        IClientStreamWriter<LeaseKeepAliveRequest> stream,
+        List<long> ids,
+        CancellationToken stop
+    )
     {
         foreach (var id in ids)
         {
@@ -133,8 +175,16 @@ internal sealed class EtcdLeases(EtcdNodes source, EtcdNodes target, TimeProvide
         await stream.CompleteAsync();
     }
 
-    private static Task ForEachAsync(IEnumerable<long> ids, Func<long, CancellationToken, ValueTask> body, CancellationToken stop) =>
-        Parallel.ForEachAsync(ids.ToList(), new ParallelOptions { MaxDegreeOfParallelism = MaxConcurrency, CancellationToken = stop }, body);
+    private static Task ForEachAsync(
+        IEnumerable<long> ids,
+        Func<long, CancellationToken, ValueTask> body,
+        CancellationToken stop
+    ) =>
+        Parallel.ForEachAsync(
+            ids.ToList(),
+            new ParallelOptions { MaxDegreeOfParallelism = MaxConcurrency, CancellationToken = stop },
+            body
+        );
 
     /// <summary>A mirrored lease.</summary>
     /// <param name="Ttl">How long it lasts without a keep-alive.</param>

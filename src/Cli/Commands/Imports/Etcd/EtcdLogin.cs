@@ -47,12 +47,13 @@ internal sealed record EtcdLogin
 
     /// <summary>Uses the same credentials as the other commands use for the cluster.</summary>
     /// <exception cref="IOException">A file can't be read, or holds something else.</exception>
-    internal static EtcdLogin Of(RaftClusterOptions own) => new()
-    {
-        Authorities = own.Authorities,
-        Certificate = ReadCertificate(own.CertificateFile, own.KeyFile, "--cert and --cert-key"),
-        Token = own.Token,
-    };
+    internal static EtcdLogin Of(RaftClusterOptions own) =>
+        new()
+        {
+            Authorities = own.Authorities,
+            Certificate = ReadCertificate(own.CertificateFile, own.KeyFile, "--cert and --cert-key"),
+            Token = own.Token,
+        };
 
     /// <summary>Creates an HTTP handler that connects with these certificates.</summary>
     internal SocketsHttpHandler Handler()
@@ -92,7 +93,7 @@ internal sealed record EtcdLogin
         try
         {
             var text = PemFile.TextOf(TextFile.ReadBytes(file));
-var chain = new X509Certificate2Collection();
+            var chain = new X509Certificate2Collection();
             chain.ImportFromPem(text);
             var own = X509Certificate2.CreateFromPem(text, PemFile.TextOf(TextFile.ReadBytes(keyFile ?? file)));
             return SslStreamCertificateContext.Create(own, chain, offline: true);

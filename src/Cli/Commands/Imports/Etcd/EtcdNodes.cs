@@ -13,7 +13,13 @@ namespace RaftCluster.Cli;
 /// <param name="login">The credentials.</param>
 /// <param name="timeLimit">How long to keep retrying.</param>
 /// <param name="terminal">Provides the clock.</param>
-internal sealed class EtcdNodes(string name, ImmutableArray<Uri> endpoints, EtcdLogin login, TimeSpan timeLimit, Terminal terminal) : IDisposable
+internal sealed class EtcdNodes(
+    string name,
+    ImmutableArray<Uri> endpoints,
+    EtcdLogin login,
+    TimeSpan timeLimit,
+    Terminal terminal
+) : IDisposable
 {
     /// <summary>
     /// The maximum response size. A single row always fits, because etcd by default accepts no request this large.
@@ -35,7 +41,8 @@ internal sealed class EtcdNodes(string name, ImmutableArray<Uri> endpoints, Etcd
     internal string Name => name;
 
     /// <summary>Whether a write with an unknown outcome may still be applied.</summary>
-    internal bool HasUnknown => Volatile.Read(ref _unknownAt) is > 0 and var at && terminal.Time.GetElapsedTime(at) < RequestTimeout;
+    internal bool HasUnknown =>
+        Volatile.Read(ref _unknownAt) is > 0 and var at && terminal.Time.GetElapsedTime(at) < RequestTimeout;
 
     /// <summary>When a write's outcome was last unknown; 0 for never.</summary>
     internal long UnknownAt => Volatile.Read(ref _unknownAt);
@@ -46,7 +53,11 @@ internal sealed class EtcdNodes(string name, ImmutableArray<Uri> endpoints, Etcd
     /// <param name="isWrite">Whether the call is a write, so that an unknown outcome must be recorded.</param>
     /// <exception cref="RpcException">It was rejected.</exception>
     /// <exception cref="EtcdException">No node responded.</exception>
-    internal async Task<T> CallAsync<T>(Func<CallInvoker, CallOptions, AsyncUnaryCall<T>> start, CancellationToken stop, bool isWrite = false)
+    internal async Task<T> CallAsync<T>(
+        Func<CallInvoker, CallOptions, AsyncUnaryCall<T>> start,
+        CancellationToken stop,
+        bool isWrite = false
+    )
     {
         var begun = terminal.Time.GetTimestamp();
         var hasLoggedIn = false;
@@ -73,7 +84,8 @@ internal sealed class EtcdNodes(string name, ImmutableArray<Uri> endpoints, Etcd
                 MoveToNextNode(at);
                 await Task.Delay(_pause, terminal.Time, stop);
             }
-            catch (RpcException old) when (old.StatusCode == StatusCode.Unauthenticated && login.User is not null && !hasLoggedIn)
+            catch (RpcException old)
+                when (old.StatusCode == StatusCode.Unauthenticated && login.User is not null && !hasLoggedIn)
             {
                 // etcd does not recognize a token that has been idle for a while, or that another node issued.
                 hasLoggedIn = true;
@@ -99,14 +111,20 @@ internal sealed class EtcdNodes(string name, ImmutableArray<Uri> endpoints, Etcd
         open(Invoker(Volatile.Read(ref _at)), await OptionsAsync(null, stop));
 
     /// <summary>Whether a failure is transient, so that a retry may succeed.</summary>
-    internal static bool IsTransient(RpcException failed) => !EtcdException.IsUntrusted(failed) && failed.StatusCode switch
-    {
-        StatusCode.Unavailable or StatusCode.DeadlineExceeded or StatusCode.Cancelled => true,
-        StatusCode.ResourceExhausted => failed.Status.Detail.Contains("too many requests", StringComparison.Ordinal),
-        // A connection that ended.
-        StatusCode.Internal or StatusCode.Unknown => failed.InnerException is HttpRequestException or IOException || failed.Status.DebugException is HttpRequestException or IOException,
-        _ => false,
-    };
+    internal static bool IsTransient(RpcException failed) =>
+        !EtcdException.IsUntrusted(failed)
+        && failed.StatusCode switch
+        {
+            StatusCode.Unavailable or StatusCode.DeadlineExceeded or StatusCode.Cancelled => true,
+            StatusCode.ResourceExhausted => failed.Status.Detail.Contains(
+                "too many requests",
+                StringComparison.Ordinal
+            ),
+            // A connection that ended.
+            StatusCode.Internal or StatusCode.Unknown => failed.InnerException is HttpRequestException or IOException
+                || failed.Status.DebugException is HttpRequestException or IOException,
+            _ => false,
+        };
 
     /// <summary>Moves to the next node, unless another call has already done so.</summary>
     internal void MoveToNextNode(int at) => Interlocked.CompareExchange(ref _at, (at + 1) % endpoints.Length, at);
@@ -131,7 +149,9 @@ internal sealed class EtcdNodes(string name, ImmutableArray<Uri> endpoints, Etcd
         {
             var request = new AuthenticateRequest { Name = user, Password = login.Password };
             var options = new CallOptions(deadline: DateTime.UtcNow + RequestTimeout, cancellationToken: stop);
-            _token = (await new Auth.AuthClient(Invoker(Volatile.Read(ref _at))).AuthenticateAsync(request, options)).Token;
+            _token = (
+                await new Auth.AuthClient(Invoker(Volatile.Read(ref _at))).AuthenticateAsync(request, options)
+            ).Token;
         }
 
         var headers = new Metadata { { "hasleader", "true" } };
@@ -147,13 +167,18 @@ internal sealed class EtcdNodes(string name, ImmutableArray<Uri> endpoints, Etcd
     {
         lock (_gate)
         {
-            return (_channels[at] ??= GrpcChannel.ForAddress(endpoints[at], new GrpcChannelOptions
-            {
-                HttpHandler = login.Handler(),
-                DisposeHttpClient = true,
-                MaxReceiveMessageSize = MaxResponseLength,
-                MaxSendMessageSize = null,
-            })).CreateCallInvoker();
+            return (
+                _channels[at] ??= GrpcChannel.ForAddress(
+                    endpoints[at],
+                    new GrpcChannelOptions
+                    {
+                        HttpHandler = login.Handler(),
+                        DisposeHttpClient = true,
+                        MaxReceiveMessageSize = MaxResponseLength,
+                        MaxSendMessageSize = null,
+                    }
+                )
+            ).CreateCallInvoker();
         }
     }
 }

@@ -11,22 +11,26 @@ internal sealed class EtcdOptions
     /// <summary>An election in etcd takes some seconds at worst.</summary>
     private static readonly TimeSpan _defaultTimeout = TimeSpan.FromSeconds(30);
 
-    internal Option<string?> From { get; } = new("--from-etcd")
-    {
-        Description = "Copies a running etcd (3.4 or later): the addresses of its nodes, comma separated.",
-        HelpName = "urls",
-    };
+    internal Option<string?> From { get; } =
+        new("--from-etcd")
+        {
+            Description = "Copies a running etcd (3.4 or later): the addresses of its nodes, comma separated.",
+            HelpName = "urls",
+        };
 
-    internal Option<OtherRows?> Others { get; } = new("--others")
-    {
-        Description = "With --from-etcd: whether to keep or delete rows here that etcd does not have. Default: exit if there is one.",
-        HelpName = "keep|delete",
-    };
+    internal Option<OtherRows?> Others { get; } =
+        new("--others")
+        {
+            Description =
+                "With --from-etcd: whether to keep or delete rows here that etcd does not have. Default: exit if there is one.",
+            HelpName = "keep|delete",
+        };
 
-    internal Option<bool> UntilEqual { get; } = new("--until-equal")
-    {
-        Description = "With --from-etcd: exits as soon as both are equal. Default: keep following changes.",
-    };
+    internal Option<bool> UntilEqual { get; } =
+        new("--until-equal")
+        {
+            Description = "With --from-etcd: exits as soon as both are equal. Default: keep following changes.",
+        };
 
     /// <summary>Validates the command line. Returns the error, or null.</summary>
     /// <param name="result">The command line.</param>
@@ -38,21 +42,21 @@ internal sealed class EtcdOptions
         if (result.GetResult(From) is not { Implicit: false } from)
         {
             if (!hasFile)
-{
-return "The file is missing; '-' is standard input, and --from-etcd takes a running etcd.";
-}
+            {
+                return "The file is missing; '-' is standard input, and --from-etcd takes a running etcd.";
+            }
 
-if (result.GetResult(Others) is { Implicit: false })
-{
-return "--others goes with --from-etcd.";
-}
+            if (result.GetResult(Others) is { Implicit: false })
+            {
+                return "--others goes with --from-etcd.";
+            }
 
-if (result.GetResult(UntilEqual) is { Implicit: false })
-{
-return "--until-equal goes with --from-etcd.";
-}
+            if (result.GetResult(UntilEqual) is { Implicit: false })
+            {
+                return "--until-equal goes with --from-etcd.";
+            }
 
-return null;
+            return null;
         }
 
         foreach (var option in ofFiles)
@@ -64,25 +68,35 @@ return null;
         }
 
         if (hasFile)
-{
-return "Either a file is imported or --from-etcd.";
-}
+        {
+            return "Either a file is imported or --from-etcd.";
+        }
 
-if (from is { Tokens: [var urls] } && EndpointsOf(urls.Value) is null)
-{
-return $"--from-etcd: '{urls.Value}' is no list of addresses; write http://host:port.";
-}
+        if (from is { Tokens: [var urls] } && EndpointsOf(urls.Value) is null)
+        {
+            return $"--from-etcd: '{urls.Value}' is no list of addresses; write http://host:port.";
+        }
 
-return null;
+        return null;
     }
 
     /// <summary>Runs the import.</summary>
-    internal async Task<int> RunAsync(CommandContext context, RaftClusterClient client, GlobalOptions globals, EtcdPlan plan)
+    internal async Task<int> RunAsync(
+        CommandContext context,
+        RaftClusterClient client,
+        GlobalOptions globals,
+        EtcdPlan plan
+    )
     {
         var timeLimit = context.IsTimeoutSpecified ? context.Timeout : _defaultTimeout;
         var own = globals.ClientOptions(context.Parsed, context.Terminal, context.Nodes);
         using var source = new EtcdNodes(
-            "etcd", EndpointsOf(context.Parsed.GetRequiredValue(From)!)!.Value, EtcdLogin.OfEnvironment(context.Terminal), timeLimit, context.Terminal);
+            "etcd",
+            EndpointsOf(context.Parsed.GetRequiredValue(From)!)!.Value,
+            EtcdLogin.OfEnvironment(context.Terminal),
+            timeLimit,
+            context.Terminal
+        );
         using var target = new EtcdNodes("the cluster", context.Nodes, EtcdLogin.Of(own), timeLimit, context.Terminal);
         return await new EtcdImport(context, client, source, target, plan, timeLimit).RunAsync();
     }
@@ -93,8 +107,15 @@ return null;
         foreach (var name in text.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries))
         {
             // etcdctl takes addresses without a scheme, too.
-            if (!Uri.TryCreate(name.Contains("://", StringComparison.Ordinal) ? name : $"http://{name}", UriKind.Absolute, out var url)
-                || url.Scheme is not ("http" or "https") || url.PathAndQuery != "/")
+            if (
+                !Uri.TryCreate(
+                    name.Contains("://", StringComparison.Ordinal) ? name : $"http://{name}",
+                    UriKind.Absolute,
+                    out var url
+                )
+                || url.Scheme is not ("http" or "https")
+                || url.PathAndQuery != "/"
+            )
             {
                 return null;
             }

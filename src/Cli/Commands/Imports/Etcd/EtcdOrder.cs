@@ -45,16 +45,18 @@ internal sealed class EtcdOrder(EtcdValues values, long upTo)
     /// </summary>
     internal (IEnumerable<EtcdChange> Changes, int Count) Missing()
     {
-        _steps.Sort(static (one, other) => (one.SourceRevision, one.Version).CompareTo((other.SourceRevision, other.Version)));
+        _steps.Sort(
+            static (one, other) => (one.SourceRevision, one.Version).CompareTo((other.SourceRevision, other.Version))
+        );
         var first = _steps.Count;
-var before = 0L;
-var highest = 0L;
+        var before = 0L;
+        var highest = 0L;
         for (int at = 0, begin = 0; at < _steps.Count; at++)
         {
             if (_steps[at].SourceRevision != _steps[begin].SourceRevision)
             {
                 begin = at;
-before = highest;
+                before = highest;
             }
 
             if (_steps[at].TargetRevision <= before)
@@ -66,8 +68,15 @@ before = highest;
             highest = Math.Max(highest, _steps[at].TargetRevision);
         }
 
-        var changes = _steps.Skip(first).Select(step =>
-            new EtcdChange(step.SourceRevision, step.Row.Key, values.Read(step.Row.Value), step.Row.Lease, step.Version));
+        var changes = _steps
+            .Skip(first)
+            .Select(step => new EtcdChange(
+                step.SourceRevision,
+                step.Row.Key,
+                values.Read(step.Row.Value),
+                step.Row.Lease,
+                step.Version
+            ));
         return (changes, _steps.Count - first);
     }
 

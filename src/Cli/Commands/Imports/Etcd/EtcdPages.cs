@@ -17,10 +17,18 @@ internal sealed class EtcdPages(EtcdNodes nodes)
     {
         while (true)
         {
-            var request = new RangeRequest { Key = range.Start, RangeEnd = range.End, Limit = Volatile.Read(ref _limit) };
+            var request = new RangeRequest
+            {
+                Key = range.Start,
+                RangeEnd = range.End,
+                Limit = Volatile.Read(ref _limit),
+            };
             try
             {
-                var page = await nodes.CallAsync((invoker, options) => new KV.KVClient(invoker).RangeAsync(request, options), stop);
+                var page = await nodes.CallAsync(
+                    (invoker, options) => new KV.KVClient(invoker).RangeAsync(request, options),
+                    stop
+                );
                 if (page.Kvs.Count > 0)
                 {
                     var each = (page.CalculateSize() / page.Kvs.Count) + 1;
@@ -37,23 +45,35 @@ internal sealed class EtcdPages(EtcdNodes nodes)
     }
 
     /// <summary>Returns the part of a range after a page; null if nothing remains.</summary>
-    internal static EtcdRange? Remaining(EtcdRange range, RangeResponse page) => page.More
-        ? range with { Start = ByteString.CopyFrom([.. page.Kvs[^1].Key.Span, 0]) }
-        : null;
+    internal static EtcdRange? Remaining(EtcdRange range, RangeResponse page) =>
+        page.More ? range with { Start = ByteString.CopyFrom([.. page.Kvs[^1].Key.Span, 0]) } : null;
 
     /// <summary>How many rows a range has, and the newest revision.</summary>
     /// <param name="range">The keys.</param>
     /// <param name="revision">The revision to count at; 0 for the current one.</param>
     /// <param name="stop">Cancels the call.</param>
-    internal Task<RangeResponse> CountAsync(EtcdRange range, long revision, CancellationToken stop) => nodes.CallAsync(
-        (invoker, options) => new KV.KVClient(invoker).RangeAsync(
-            new RangeRequest { Key = range.Start, RangeEnd = range.End, Revision = revision, CountOnly = true }, options),
-        stop);
+    internal Task<RangeResponse> CountAsync(EtcdRange range, long revision, CancellationToken stop) =>
+        nodes.CallAsync(
+            (invoker, options) =>
+                new KV.KVClient(invoker).RangeAsync(
+                    new RangeRequest
+                    {
+                        Key = range.Start,
+                        RangeEnd = range.End,
+                        Revision = revision,
+                        CountOnly = true,
+                    },
+                    options
+                ),
+            stop
+        );
 
     /// <summary>The cluster's newest revision, as a majority confirms it.</summary>
     internal async Task<ResponseHeader> ReadHeaderAsync(EtcdRange range, CancellationToken stop)
     {
         var request = new RangeRequest { Key = range.Start, CountOnly = true };
-        return (await nodes.CallAsync((invoker, options) => new KV.KVClient(invoker).RangeAsync(request, options), stop)).Header;
+        return (
+            await nodes.CallAsync((invoker, options) => new KV.KVClient(invoker).RangeAsync(request, options), stop)
+        ).Header;
     }
 }

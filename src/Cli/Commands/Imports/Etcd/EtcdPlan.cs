@@ -29,11 +29,17 @@ internal sealed record EtcdPlan(string Prefix, string? To, OtherRows? Others, bo
     internal EtcdRange Target { get; } = EtcdRange.Of(To ?? Prefix);
 
     /// <summary>Maps a key in etcd to its key in the target.</summary>
-    internal ByteString KeyOf(ByteString key) => To is null ? key : ByteString.CopyFrom([.. System.Text.Encoding.UTF8.GetBytes(To), .. key.Span[_prefixLength..]]);
+    internal ByteString KeyOf(ByteString key) =>
+        To is null
+            ? key
+            : ByteString.CopyFrom([.. System.Text.Encoding.UTF8.GetBytes(To), .. key.Span[_prefixLength..]]);
 
     /// <summary>Maps a part of the source range to its range in the target.</summary>
     /// <param name="part">The part.</param>
     /// <param name="remaining">The rest of the source range after the part; null if there is none.</param>
-    internal EtcdRange TargetOf(EtcdRange part, EtcdRange? remaining) => new(
-        part.Start == Source.Start ? Target.Start : KeyOf(part.Start), remaining is { } rest ? KeyOf(rest.Start) : Target.End);
+    internal EtcdRange TargetOf(EtcdRange part, EtcdRange? remaining) =>
+        new(
+            part.Start == Source.Start ? Target.Start : KeyOf(part.Start),
+            remaining is { } rest ? KeyOf(rest.Start) : Target.End
+        );
 }

@@ -10,7 +10,12 @@ namespace RaftCluster.Cli;
 /// replays the changes since it started. It reads no rows at old revisions, so etcd may be compacted meanwhile.
 /// </summary>
 internal sealed class EtcdTransfer(
-    EtcdPlan plan, EtcdNodes source, EtcdNodes target, EtcdLeases leases, EtcdWriter writer)
+    EtcdPlan plan,
+    EtcdNodes source,
+    EtcdNodes target,
+    EtcdLeases leases,
+    EtcdWriter writer
+)
 {
     private const int MaxChanges = 10_000;
     private const long MaxBytes = 8 << 20;
@@ -30,7 +35,9 @@ internal sealed class EtcdTransfer(
     internal long Others { get; private set; }
 
     /// <summary>Compares all rows, and writes what is missing up to the revision at which the copy began.</summary>
-    /// <param name="reportProgress">Receives the progress in rows. Reading counts as the first half of the work.</param>
+    /// <param name="reportProgress">
+    /// Receives the progress in rows. Reading counts as the first half of the work.
+    /// </param>
     /// <param name="stop">Cancels the call.</param>
     internal async Task CompareAsync(Action<long> reportProgress, CancellationToken stop)
     {
@@ -39,7 +46,7 @@ internal sealed class EtcdTransfer(
         var order = new EtcdOrder(values, Reached);
         var isEmpty = (await _targetPages.CountAsync(plan.Target, 0, stop)).Count == 0;
         var rows = 0L;
-        for (var left = (EtcdRange?)plan.Source; left is { } part;)
+        for (var left = (EtcdRange?)plan.Source; left is { } part; )
         {
             var page = await _sourcePages.ReadAsync(part, stop);
             left = EtcdPages.Remaining(part, page);
@@ -59,16 +66,18 @@ internal sealed class EtcdTransfer(
     {
         var changes = new List<EtcdChange>();
         var bytes = 0L;
-var reached = Reached;
+        var reached = Reached;
         while (changes.Count < MaxChanges && bytes < MaxBytes && watch.TryRead(out var response))
         {
             foreach (var change in response.Events.Where(change => plan.Source.Has(change.Kv.Key)))
             {
                 var row = change.Kv;
-var key = plan.KeyOf(change.Kv.Key);
-                changes.Add(change.Type == Event.Types.EventType.Delete
-                    ? EtcdChange.Delete(row.ModRevision, key)
-                    : new EtcdChange(row.ModRevision, key, row.Value, row.Lease, row.Version));
+                var key = plan.KeyOf(change.Kv.Key);
+                changes.Add(
+                    change.Type == Event.Types.EventType.Delete
+                        ? EtcdChange.Delete(row.ModRevision, key)
+                        : new EtcdChange(row.ModRevision, key, row.Value, row.Lease, row.Version)
+                );
                 bytes += row.Value.Length;
             }
 
@@ -96,7 +105,12 @@ var key = plan.KeyOf(change.Kv.Key);
         try
         {
             var there = (await _sourcePages.CountAsync(plan.Source, Reached, stop)).Count;
-            return (there, plan.Others == OtherRows.Keep || rejected > 0 ? there : (await _targetPages.CountAsync(plan.Target, 0, stop)).Count);
+            return (
+                there,
+                plan.Others == OtherRows.Keep || rejected > 0
+                    ? there
+                    : (await _targetPages.CountAsync(plan.Target, 0, stop)).Count
+            );
         }
         catch (RpcException compacted) when (compacted.StatusCode == StatusCode.OutOfRange)
         {
@@ -105,13 +119,16 @@ var key = plan.KeyOf(change.Kv.Key);
     }
 
     /// <summary>How many rows there are to copy.</summary>
-    internal Task<RangeResponse> CountSourceAsync(CancellationToken stop) => _sourcePages.CountAsync(plan.Source, 0, stop);
+    internal Task<RangeResponse> CountSourceAsync(CancellationToken stop) =>
+        _sourcePages.CountAsync(plan.Source, 0, stop);
 
     /// <summary>etcd's newest revision, and its cluster's id.</summary>
-    internal Task<ResponseHeader> ReadSourceHeaderAsync(CancellationToken stop) => _sourcePages.ReadHeaderAsync(plan.Source, stop);
+    internal Task<ResponseHeader> ReadSourceHeaderAsync(CancellationToken stop) =>
+        _sourcePages.ReadHeaderAsync(plan.Source, stop);
 
     /// <summary>The target's newest revision, and its cluster's id.</summary>
-    internal Task<ResponseHeader> ReadTargetHeaderAsync(CancellationToken stop) => _targetPages.ReadHeaderAsync(plan.Target, stop);
+    internal Task<ResponseHeader> ReadTargetHeaderAsync(CancellationToken stop) =>
+        _targetPages.ReadHeaderAsync(plan.Target, stop);
 
     private static ulong HashOf(ByteString key) => BitConverter.ToUInt64(SHA256.HashData(key.Span));
 
@@ -122,8 +139,11 @@ var key = plan.KeyOf(change.Kv.Key);
     {
         var rows = page.Kvs.ToDictionary(row => plan.KeyOf(row.Key));
         _copied.UnionWith(rows.Keys.Select(HashOf));
-        await leases.GrantMissingAsync(page.Kvs.Where(static row => row.Lease > 0).Select(static row => row.Lease).Distinct(), stop);
-        for (var left = part; left is { } range;)
+        await leases.GrantMissingAsync(
+            page.Kvs.Where(static row => row.Lease > 0).Select(static row => row.Lease).Distinct(),
+            stop
+        );
+        for (var left = part; left is { } range; )
         {
             var found = await _targetPages.ReadAsync(range, stop);
             var deletes = new List<EtcdChange>();
@@ -149,7 +169,8 @@ var key = plan.KeyOf(change.Kv.Key);
         }
     }
 
-    private bool IsEqual(KeyValue there, KeyValue here) => there.Value == here.Value
+    private bool IsEqual(KeyValue there, KeyValue here) =>
+        there.Value == here.Value
         && (leases.Has(there.Lease) ? there.Lease : 0) == here.Lease
         && (there.Version == here.Version || !writer.KeepsVersions);
 
@@ -170,7 +191,8 @@ var key = plan.KeyOf(change.Kv.Key);
                 ExitCodes.Rejected,
                 "other-rows",
                 $"there is a row '{RowText.Escaped(row.Key.ToStringUtf8())}' here that etcd does not have",
-                "With '--others delete' such rows are deleted: an interrupted import leaves some. With '--others keep' they stay.");
+                "With '--others delete' such rows are deleted: an interrupted import leaves some. With '--others keep' they stay."
+            );
         }
 
         if (plan.Others == OtherRows.Keep)

@@ -20,24 +20,36 @@ internal sealed class EtcdUsers(EtcdNodes source, EtcdNodes target, Action<strin
     private readonly HashSet<string> _reported = [];
 
     /// <summary>Copies what the target lacks. Rejections are reported, and the import continues.</summary>
-    internal Task CopyAsync(CancellationToken stop) => TryAsync("Users and roles are", async () =>
-    {
-        foreach (var role in (await CallAsync(
-            source, (auth, options) => auth.RoleListAsync(new Nothing(), options), stop)).Items)
-        {
-            await TryAsync($"The role '{RowText.Escaped(role)}' is", () => CopyRoleAsync(role, stop));
-        }
+    internal Task CopyAsync(CancellationToken stop) =>
+        TryAsync(
+            "Users and roles are",
+            async () =>
+            {
+                foreach (
+                    var role in (
+                        await CallAsync(source, (auth, options) => auth.RoleListAsync(new Nothing(), options), stop)
+                    ).Items
+                )
+                {
+                    await TryAsync($"The role '{RowText.Escaped(role)}' is", () => CopyRoleAsync(role, stop));
+                }
 
-        foreach (var user in (await CallAsync(
-            source, (auth, options) => auth.UserListAsync(new Nothing(), options), stop)).Items)
-        {
-            await TryAsync($"The user '{RowText.Escaped(user)}' is", () => CopyUserAsync(user, stop));
-        }
-    });
+                foreach (
+                    var user in (
+                        await CallAsync(source, (auth, options) => auth.UserListAsync(new Nothing(), options), stop)
+                    ).Items
+                )
+                {
+                    await TryAsync($"The user '{RowText.Escaped(user)}' is", () => CopyUserAsync(user, stop));
+                }
+            }
+        );
 
     private static Task<T> CallAsync<T>(
-        EtcdNodes nodes, Func<Auth.AuthClient, CallOptions, AsyncUnaryCall<T>> ask, CancellationToken stop) =>
-        nodes.CallAsync((invoker, options) => ask(new Auth.AuthClient(invoker), options), stop);
+        EtcdNodes nodes,
+        Func<Auth.AuthClient, CallOptions, AsyncUnaryCall<T>> ask,
+        CancellationToken stop
+    ) => nodes.CallAsync((invoker, options) => ask(new Auth.AuthClient(invoker), options), stop);
 
     private async Task CopyRoleAsync(string role, CancellationToken stop)
     {
@@ -54,7 +66,8 @@ internal sealed class EtcdUsers(EtcdNodes source, EtcdNodes target, Action<strin
         {
             _roles.Remove(role);
             ReportOnce(
-                $"The role '{RowText.Escaped(role)}' stays as it is: it has permissions here that it lacks in etcd.");
+                $"The role '{RowText.Escaped(role)}' stays as it is: it has permissions here that it lacks in etcd."
+            );
             return;
         }
 
@@ -70,30 +83,42 @@ internal sealed class EtcdUsers(EtcdNodes source, EtcdNodes target, Action<strin
     private async Task CopyUserAsync(string user, CancellationToken stop)
     {
         var named = new Named { Name = user };
-var shown = RowText.Escaped(user);
+        var shown = RowText.Escaped(user);
         var there = (await CallAsync(source, (auth, options) => auth.UserGetAsync(named, options), stop)).Items;
-        var made = new NewUser { Name = user, Options = new UserOptions { NoPassword = true } };
+        var made = new NewUser
+        {
+            Name = user,
+            Options = new UserOptions { NoPassword = true },
+        };
         if (await AddAsync((auth, options) => auth.UserAddAsync(made, options), stop))
         {
             ReportOnce(
                 $"The user '{shown}' is here without a password, which etcd does not reveal: 'etcdctl user passwd "
-                + $"{shown}' sets it.");
+                    + $"{shown}' sets it."
+            );
         }
 
         // Every token may monitor, and nodes call etcd's root admin.
         var here = (await CallAsync(target, (auth, options) => auth.UserGetAsync(named, options), stop)).Items;
         if (here.Except(there).Any(role => role != "monitor" && !(role == "admin" && there.Contains(Root))))
         {
-            ReportOnce($"The user '{shown}' stays as it is: a token of that name has roles here that it lacks in etcd.");
+            ReportOnce(
+                $"The user '{shown}' stays as it is: a token of that name has roles here that it lacks in etcd."
+            );
             return;
         }
 
-        foreach (var role in there.Where(
-            role => role == Root ? !here.Contains("admin") || there.Contains("admin") : !here.Contains(role)))
+        foreach (
+            var role in there.Where(role =>
+                role == Root ? !here.Contains("admin") || there.Contains("admin") : !here.Contains(role)
+            )
+        )
         {
             if (!_roles.Contains(role))
             {
-                ReportOnce($"The user '{shown}' does not get the role '{RowText.Escaped(role)}', which was not copied.");
+                ReportOnce(
+                    $"The user '{shown}' does not get the role '{RowText.Escaped(role)}', which was not copied."
+                );
                 continue;
             }
 
@@ -104,7 +129,9 @@ var shown = RowText.Escaped(user);
 
     /// <returns>False if it already existed.</returns>
     private async Task<bool> AddAsync(
-        Func<Auth.AuthClient, CallOptions, AsyncUnaryCall<Nothing>> add, CancellationToken stop)
+        Func<Auth.AuthClient, CallOptions, AsyncUnaryCall<Nothing>> add,
+        CancellationToken stop
+    )
     {
         try
         {
@@ -125,7 +152,9 @@ var shown = RowText.Escaped(user);
         }
         catch (RpcException rejected) when (!EtcdException.IsUntrusted(rejected))
         {
-            ReportOnce($"{subject} left out: {EtcdNodes.NameOf(rejected)} says: {RowText.Escaped(rejected.Status.Detail)}");
+            ReportOnce(
+                $"{subject} left out: {EtcdNodes.NameOf(rejected)} says: {RowText.Escaped(rejected.Status.Detail)}"
+            );
         }
     }
 

@@ -31,9 +31,9 @@ internal sealed class EtcdWatch : IAsyncDisposable
     internal EtcdWatch(EtcdNodes nodes, long from, TimeSpan timeLimit, TimeProvider time, CancellationToken stop)
     {
         _nodes = nodes;
-_next = from;
-_timeLimit = timeLimit;
-_time = time;
+        _next = from;
+        _timeLimit = timeLimit;
+        _time = time;
         _stop = CancellationTokenSource.CreateLinkedTokenSource(stop);
         _reading = ReadAsync(_stop.Token);
     }
@@ -67,22 +67,40 @@ _time = time;
         {
             try
             {
-                using var stream = await _nodes.OpenAsync((invoker, options) => new Watch.WatchClient(invoker).Watch(options), stop);
+                using var stream = await _nodes.OpenAsync(
+                    (invoker, options) => new Watch.WatchClient(invoker).Watch(options),
+                    stop
+                );
                 await stream.RequestStream.WriteAsync(
                     new WatchRequest
                     {
-                        CreateRequest = new WatchCreateRequest { Key = EtcdRange.First, RangeEnd = EtcdRange.NoEnd, StartRevision = _next, Fragment = true },
+                        CreateRequest = new WatchCreateRequest
+                        {
+                            Key = EtcdRange.First,
+                            RangeEnd = EtcdRange.NoEnd,
+                            StartRevision = _next,
+                            Fragment = true,
+                        },
                     },
-                    stop);
+                    stop
+                );
                 while (await stream.ResponseStream.MoveNext(stop))
                 {
                     var response = stream.ResponseStream.Current;
                     brokenSince = null;
                     if (response.Canceled)
                     {
-                        _responses.Writer.Complete(response.CompactRevision > 0
-                            ? new ResyncRequiredException($"etcd compacted its history up to revision {response.CompactRevision} before it was read")
-                            : new EtcdException(ExitCodes.Rejected, "refused", $"{_nodes.Name} ended the watch: {response.CancelReason}"));
+                        _responses.Writer.Complete(
+                            response.CompactRevision > 0
+                                ? new ResyncRequiredException(
+                                    $"etcd compacted its history up to revision {response.CompactRevision} before it was read"
+                                )
+                                : new EtcdException(
+                                    ExitCodes.Rejected,
+                                    "refused",
+                                    $"{_nodes.Name} ended the watch: {response.CancelReason}"
+                                )
+                        );
                         return;
                     }
 
@@ -100,7 +118,8 @@ _time = time;
                     }
                 }
             }
-            catch (Exception ended) when (stop.IsCancellationRequested && ended is RpcException or OperationCanceledException)
+            catch (Exception ended)
+                when (stop.IsCancellationRequested && ended is RpcException or OperationCanceledException)
             {
                 _responses.Writer.Complete(new OperationCanceledException(stop));
                 return;
@@ -109,7 +128,10 @@ _time = time;
             {
                 _nodes.ResetLogin();
             }
-            catch (RpcException failed) when (!EtcdNodes.IsTransient(failed) || _time.GetElapsedTime(brokenSince ??= _time.GetTimestamp()) >= _timeLimit)
+            catch (RpcException failed)
+                when (!EtcdNodes.IsTransient(failed)
+                    || _time.GetElapsedTime(brokenSince ??= _time.GetTimestamp()) >= _timeLimit
+                )
             {
                 _responses.Writer.Complete(EtcdException.Of(_nodes.Name, failed));
                 return;

@@ -12,7 +12,11 @@ namespace RaftCluster.Cli;
 /// <param name="rejected">Called with a row that can't be written, and the reason. It throws to end the import.</param>
 /// <param name="warn">Prints a warning about what the copy will lack.</param>
 internal sealed class EtcdWriter(
-    EtcdNodes target, EtcdLeases leases, Action<ByteString, string> rejected, Action<string> warn)
+    EtcdNodes target,
+    EtcdLeases leases,
+    Action<ByteString, string> rejected,
+    Action<string> warn
+)
 {
     private const int MaxChanges = 1024;
     private const int MaxOfTransaction = 128;
@@ -40,7 +44,7 @@ internal sealed class EtcdWriter(
     private static IEnumerable<List<EtcdChange>> Batches(IEnumerable<EtcdChange> changes)
     {
         var part = new List<EtcdChange>();
-var bytes = 0;
+        var bytes = 0;
         foreach (var change in changes)
         {
             while (part.Count == MaxChanges || (part.Count > 0 && bytes + LengthOf(change) > MaxBytes))
@@ -68,15 +72,20 @@ var bytes = 0;
     /// <summary>Whether an error is specific to one row, so that the others can still be written.</summary>
     private static bool IsRowError(RpcException wrong) =>
         wrong.StatusCode is StatusCode.InvalidArgument or StatusCode.FailedPrecondition
-        || (wrong.StatusCode == StatusCode.ResourceExhausted
-            && wrong.Status.Detail.Contains("larger than max", StringComparison.Ordinal));
+        || (
+            wrong.StatusCode == StatusCode.ResourceExhausted
+            && wrong.Status.Detail.Contains("larger than max", StringComparison.Ordinal)
+        );
 
     private Task MakeLeasesAsync(List<EtcdChange> part, CancellationToken stop) =>
-        leases.GrantMissingAsync(part.Select(static change => change.Lease).Where(static lease => lease > 0).Distinct(), stop);
+        leases.GrantMissingAsync(
+            part.Select(static change => change.Lease).Where(static lease => lease > 0).Distinct(),
+            stop
+        );
 
     private async Task WriteBatchAsync(List<EtcdChange> part, CancellationToken stop)
     {
-        for (var tries = 1; part.Count > 0;)
+        for (var tries = 1; part.Count > 0; )
         {
             try
             {
@@ -115,17 +124,24 @@ var bytes = 0;
     private async Task<int> ImportAsync(List<EtcdChange> part, CancellationToken stop)
     {
         var request = new ImportRequest();
-        request.Changes.AddRange(part.Select((change, at) => new ImportedChange
-        {
-            Key = change.Key,
-            Value = change.Value,
-            Lease = LeaseOf(change),
-            Version = change.Version,
-            BeginsRevision = at > 0 && part[at - 1].Revision != change.Revision,
-        }));
+        request.Changes.AddRange(
+            part.Select(
+                (change, at) =>
+                    new ImportedChange
+                    {
+                        Key = change.Key,
+                        Value = change.Value,
+                        Lease = LeaseOf(change),
+                        Version = change.Version,
+                        BeginsRevision = at > 0 && part[at - 1].Revision != change.Revision,
+                    }
+            )
+        );
         var response = await target.CallAsync(
-            (invoker, options) => new Migration.MigrationClient(invoker).ImportAsync(request, options), stop,
-            isWrite: true);
+            (invoker, options) => new Migration.MigrationClient(invoker).ImportAsync(request, options),
+            stop,
+            isWrite: true
+        );
         return response.Written;
     }
 
@@ -135,7 +151,7 @@ var bytes = 0;
     {
         var changes = part.TakeWhile(change => change.Revision == part[0].Revision).Take(MaxOfTransaction).ToList();
         var deletes = new TxnRequest();
-var puts = new TxnRequest();
+        var puts = new TxnRequest();
         foreach (var change in changes)
         {
             if (change.Version <= 1)
@@ -145,17 +161,27 @@ var puts = new TxnRequest();
 
             if (change.Version >= 1)
             {
-                puts.Success.Add(new RequestOp
-                {
-                    RequestPut = new PutRequest { Key = change.Key, Value = change.Value, Lease = LeaseOf(change) },
-                });
+                puts.Success.Add(
+                    new RequestOp
+                    {
+                        RequestPut = new PutRequest
+                        {
+                            Key = change.Key,
+                            Value = change.Value,
+                            Lease = LeaseOf(change),
+                        },
+                    }
+                );
             }
         }
 
         foreach (var request in new[] { deletes, puts }.Where(static request => request.Success.Count > 0))
         {
             _ = await target.CallAsync(
-                (invoker, options) => new KV.KVClient(invoker).TxnAsync(request, options), stop, isWrite: true);
+                (invoker, options) => new KV.KVClient(invoker).TxnAsync(request, options),
+                stop,
+                isWrite: true
+            );
         }
 
         return changes.Count;

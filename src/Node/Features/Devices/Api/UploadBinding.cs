@@ -32,9 +32,12 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
 
     private static readonly (JsonValueKind Kind, JsonTokenType Token)[] _kinds =
     [
-        (JsonValueKind.Object, JsonTokenType.StartObject), (JsonValueKind.Array, JsonTokenType.StartArray),
-        (JsonValueKind.String, JsonTokenType.String), (JsonValueKind.Number, JsonTokenType.Number),
-        (JsonValueKind.True, JsonTokenType.True), (JsonValueKind.False, JsonTokenType.False),
+        (JsonValueKind.Object, JsonTokenType.StartObject),
+        (JsonValueKind.Array, JsonTokenType.StartArray),
+        (JsonValueKind.String, JsonTokenType.String),
+        (JsonValueKind.Number, JsonTokenType.Number),
+        (JsonValueKind.True, JsonTokenType.True),
+        (JsonValueKind.False, JsonTokenType.False),
     ];
 
     private readonly Moment _moment = request.CaptureMoment();
@@ -60,27 +63,36 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
         }
 
         var upload = new Operation.Upload(
-            SenderOf(), request.Node.Options.MaxValue, [.. _tables.Values], writes.MoveToImmutable(), [.. rejected]);
+            SenderOf(),
+            request.Node.Options.MaxValue,
+            [.. _tables.Values],
+            writes.MoveToImmutable(),
+            [.. rejected]
+        );
 
         // A missing table must still be missing: this node may be behind, and a rejection is stored permanently.
         var required = _found.Select(static table => new TableRequirement(table.Key, table.Value?.Revision ?? 0));
         return new Transaction([.. required], [], [upload], []);
     }
 
-    private static string Shortened(string detail) => detail.Length <= MaxDetailLength
-        ? detail
-        : string.Concat(detail.EnumerateRunes().Take(MaxDetailLength)) + "…";
+    private static string Shortened(string detail) =>
+        detail.Length <= MaxDetailLength ? detail : string.Concat(detail.EnumerateRunes().Take(MaxDetailLength)) + "…";
 
-    private static string? CheckForm(StatedRow row) => row switch
-    {
-        { Table: TableNames.KeyValue } => "kv has no columns to merge: use a table",
-        _ when (TableChecks.Check("table", row.Table) ?? TableChecks.CheckWritable("table", row.Table)
-            ?? Keys.Check("key", row.Key, mayBeEmpty: false, row.Table)) is { } problem => problem.Detail,
-        { Base: null, Value: null } => "base and value are both null",
-        { Base.ValueKind: not JsonValueKind.Object } => "base is a JSON object, or null for an insert",
-        { Value.ValueKind: not JsonValueKind.Object } => "value is a JSON object, or null for a delete",
-        _ => null,
-    };
+    private static string? CheckForm(StatedRow row) =>
+        row switch
+        {
+            { Table: TableNames.KeyValue } => "kv has no columns to merge: use a table",
+            _ when (
+                    TableChecks.Check("table", row.Table)
+                    ?? TableChecks.CheckWritable("table", row.Table)
+                    ?? Keys.Check("key", row.Key, mayBeEmpty: false, row.Table)
+                )
+                    is { } problem => problem.Detail,
+            { Base: null, Value: null } => "base and value are both null",
+            { Base.ValueKind: not JsonValueKind.Object } => "base is a JSON object, or null for an insert",
+            { Value.ValueKind: not JsonValueKind.Object } => "value is a JSON object, or null for a delete",
+            _ => null,
+        };
 
     /// <summary>
     /// Checks only the columns that changed, so that an app may continue to send a column that was removed.
@@ -102,7 +114,9 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
                 : at < 0 && member.Value.ValueKind == JsonValueKind.Null;
             if (!isUnchanged)
             {
-                return at < 0 ? definition.UnknownColumn(member.Name) : RowInput.Check(definition.Columns[at], member.Value);
+                return at < 0
+                    ? definition.UnknownColumn(member.Name)
+                    : RowInput.Check(definition.Columns[at], member.Value);
             }
         }
 
@@ -115,14 +129,19 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
 
     private UploadSender? SenderOf()
     {
-        if (input.Sender is not { } sender
+        if (
+            input.Sender is not { } sender
             || request.Caller is not { Right: not Right.Admin } caller
-            || _moment.StateVersion < EntryFormats.OfDeviceQuotas)
+            || _moment.StateVersion < EntryFormats.OfDeviceQuotas
+        )
         {
             return input.Sender;
         }
 
-        return sender with { Limit = new DeviceQuota(caller.Name, MaximumDevices, MaximumOutcomeBytes) };
+        return sender with
+        {
+            Limit = new DeviceQuota(caller.Name, MaximumDevices, MaximumOutcomeBytes),
+        };
     }
 
     private (RejectionKind, string)? Bind(StatedWrite write, List<UploadRow> bound)
@@ -195,15 +214,22 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
             _tables[row.Table] = new UploadTable(
                 row.Table,
                 definition.IsFree ? default(ImmutableArray<TableColumn>) : [.. definition.Columns.Select(ColumnOf)],
-                MakesKeys: definition.Key == TableKey.Revision);
+                MakesKeys: definition.Key == TableKey.Revision
+            );
         }
 
         bound.Add(new UploadRow(_tables.IndexOf(row.Table), row.Key, TextOf(row.Base), TextOf(row.Value), generated));
         return null;
 
-        static long LengthOf(TableDefinition definition) => definition.IsFree ? 0 : definition.Columns.Sum(
-            static column => 16L + column.Utf8Name.Length + (column.Earlier?.Length ?? 0)
-                + ((column.Default as ColumnDefault.Constant)?.Json.Length ?? 0));
+        static long LengthOf(TableDefinition definition) =>
+            definition.IsFree
+                ? 0
+                : definition.Columns.Sum(static column =>
+                    16L
+                    + column.Utf8Name.Length
+                    + (column.Earlier?.Length ?? 0)
+                    + ((column.Default as ColumnDefault.Constant)?.Json.Length ?? 0)
+                );
     }
 
     private TableColumn ColumnOf(Column column)
@@ -223,20 +249,24 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
             (byte)(kinds | (column.Nullable ? 1 << (int)JsonValueKind.Null : 0)),
             column.Earlier,
             byDefault,
-            IsGenerated(column));
+            IsGenerated(column)
+        );
     }
 
-    private byte[] Generate(TableDefinition definition) => !definition.Columns.Any(IsGenerated)
-        ? []
-        : JsonText.Write(json =>
-        {
-            json.WriteStartObject();
-            foreach (var column in definition.Columns.Where(IsGenerated))
+    private byte[] Generate(TableDefinition definition) =>
+        !definition.Columns.Any(IsGenerated)
+            ? []
+            : JsonText.Write(json =>
             {
-                json.WriteString(
-                    column.Utf8Name, column.Default is ColumnDefault.Now ? _moment.Now : _moment.NewUuid());
-            }
+                json.WriteStartObject();
+                foreach (var column in definition.Columns.Where(IsGenerated))
+                {
+                    json.WriteString(
+                        column.Utf8Name,
+                        column.Default is ColumnDefault.Now ? _moment.Now : _moment.NewUuid()
+                    );
+                }
 
-            json.WriteEndObject();
-        });
+                json.WriteEndObject();
+            });
 }

@@ -33,7 +33,7 @@ internal sealed record UploadInput(UploadSender? Sender, StatedWrite[] Writes)
     {
         var reader = new ObjectReader(json);
         var device = ReadId(reader, "device");
-var number = reader.Integer("number", 0, long.MaxValue - 1);
+        var number = reader.Integer("number", 0, long.MaxValue - 1);
         if (device is null != number is null)
         {
             reader.Fail(device is null ? "device" : "number", "is missing: device and number go together");
@@ -55,14 +55,16 @@ var number = reader.Integer("number", 0, long.MaxValue - 1);
         return reader.Fault;
     }
 
-    private static StatedWrite ReadWrite(ObjectReader reader) => new(
-        Required(reader, "id", ReadId(reader, "id")) ?? "", reader.Flag("wins"), ReadList(reader, "rows", ReadRow));
+    private static StatedWrite ReadWrite(ObjectReader reader) =>
+        new(Required(reader, "id", ReadId(reader, "id")) ?? "", reader.Flag("wins"), ReadList(reader, "rows", ReadRow));
 
-    private static StatedRow ReadRow(ObjectReader reader) => new(
-        Required(reader, "table", reader.Text("table")) ?? "",
-        Required(reader, "key", reader.Utf8("key")) ?? [],
-        UnlessNull(reader.Optional("base")),
-        UnlessNull(reader.Required("value")));
+    private static StatedRow ReadRow(ObjectReader reader) =>
+        new(
+            Required(reader, "table", reader.Text("table")) ?? "",
+            Required(reader, "key", reader.Utf8("key")) ?? [],
+            UnlessNull(reader.Optional("base")),
+            UnlessNull(reader.Required("value"))
+        );
 
     private static JsonElement? UnlessNull(JsonElement? json) => json?.ValueKind == JsonValueKind.Null ? null : json;
 

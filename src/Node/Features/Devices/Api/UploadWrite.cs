@@ -7,18 +7,19 @@ namespace RaftCluster.Node.Features.Devices;
 internal sealed class UploadWrite(UploadInput input) : Write
 {
     /// <summary>The code of a rejection.</summary>
-    public static ProblemCode CodeOf(RejectionKind kind) => kind switch
-    {
-        RejectionKind.Conflict => ProblemCode.Conflict,
-        RejectionKind.Malformed => ProblemCode.Malformed,
-        RejectionKind.Forbidden => ProblemCode.Forbidden,
-        RejectionKind.TableAbsent => ProblemCode.TableAbsent,
-        RejectionKind.TooLarge => ProblemCode.TooLarge,
-        RejectionKind.Fenced => ProblemCode.Fenced,
-        RejectionKind.NotHome => ProblemCode.NotHome,
-        RejectionKind.ConflictOpen => ProblemCode.ConflictOpen,
-        _ => throw new InvariantException($"no code for {kind}"),
-    };
+    public static ProblemCode CodeOf(RejectionKind kind) =>
+        kind switch
+        {
+            RejectionKind.Conflict => ProblemCode.Conflict,
+            RejectionKind.Malformed => ProblemCode.Malformed,
+            RejectionKind.Forbidden => ProblemCode.Forbidden,
+            RejectionKind.TableAbsent => ProblemCode.TableAbsent,
+            RejectionKind.TooLarge => ProblemCode.TooLarge,
+            RejectionKind.Fenced => ProblemCode.Fenced,
+            RejectionKind.NotHome => ProblemCode.NotHome,
+            RejectionKind.ConflictOpen => ProblemCode.ConflictOpen,
+            _ => throw new InvariantException($"no code for {kind}"),
+        };
 
     /// <inheritdoc/>
     /// <remarks><see cref="UploadBinding"/> checks each row, because a forbidden one rejects only its write.</remarks>
@@ -53,12 +54,14 @@ internal sealed class UploadWrite(UploadInput input) : Write
         };
     }
 
-    private static Problem OutOfStep(OperationResult.Uploaded last) => new(
-        ProblemCode.OutOfStep,
-        $"the device's last upload here has the number {last.Number}, and this one neither repeats nor follows it: "
-        + "the cluster was restored, or the device's file was copied; nothing changed",
-        "number")
-    {
-        LastUpload = (last.Number, last.Number == 0 ? null : last.Hash.ToString()),
-    };
+    private static Problem OutOfStep(OperationResult.Uploaded last) =>
+        new(
+            ProblemCode.OutOfStep,
+            $"the device's last upload here has the number {last.Number}, and this one neither repeats nor follows it: "
+                + "the cluster was restored, or the device's file was copied; nothing changed",
+            "number"
+        )
+        {
+            LastUpload = (last.Number, last.Number == 0 ? null : last.Hash.ToString()),
+        };
 }

@@ -79,7 +79,9 @@ internal static class PostUpload
 
         return options.Durability == Durability.Leader
             ? Problem.Malformed(
-                HeaderNames.Durability, "Raft-Durability can't be leader: an upload is answered once it is decided")
+                HeaderNames.Durability,
+                "Raft-Durability can't be leader: an upload is answered once it is decided"
+            )
             : null;
     }
 }

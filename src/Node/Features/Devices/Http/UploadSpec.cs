@@ -12,54 +12,90 @@ internal static class UploadSpec
 {
     private static readonly Schema _id = Text.Between(1, UploadInput.MaxIdLength);
 
-    private static readonly Schema _row = Named("UploadRow", ObjectOf(
-        Required("table", Text),
-        Required("key", Text),
-        Optional("base", AnyObject.OrNull(), "The row as the device saw it; null for an insert."),
-        Required("value", AnyObject.OrNull(), "What the device made of it; null for a delete.")));
-
-    private static readonly Schema _write = Named("UploadWrite", ObjectOf(
-        Required("id", _id, "Names the write in the answer."),
-        Optional("wins", Bool, "The write also replaces what the device has not seen."),
-        Required("rows", ArrayOf(_row), "They change together or not at all.")));
-
-    private static readonly Schema _upload = Named("Upload", ObjectOf(
-        Optional("device", _id, "A random id. Without it nothing is remembered, and all columns count as plain."),
-        Optional("number", Amount, "1 for a device's first upload, and one more for each that was answered."),
-        Required("writes", ArrayOf(_write).AtMost(UploadInput.MaxRows))));
-
-    private static readonly Schema _result = Named("UploadResult", ObjectOf(
-        Required("revision", Long),
-        Required("refused", ArrayOf(ObjectOf(
-            Required("id", Text),
-            Required("code", WordsOf<RejectionKind>()),
+    private static readonly Schema _row = Named(
+        "UploadRow",
+        ObjectOf(
             Required("table", Text),
-            Required("key", Text, "The write's first row that was refused."),
-            Required("columns", ArrayOf(Text), "With conflict: the columns that somebody else has changed."),
-            Optional("detail", Text))))));
+            Required("key", Text),
+            Optional("base", AnyObject.OrNull(), "The row as the device saw it; null for an insert."),
+            Required("value", AnyObject.OrNull(), "What the device made of it; null for a delete.")
+        )
+    );
 
-    public static EndpointSpec Post() => new("upload", "Merges the writes that a device made by itself.")
-    {
-        Description =
-            "Only columns that differ between base and value are written. Each write is applied whole or refused, "
-            + "and blocks no other. A device's last upload is replayed when its bytes come again. "
-            + $"At most {UploadInput.MaxRows:N0} rows and {ByteSize.Format(RequestBody.MaxLength)}.",
-        Parameters = RequestHeaders.OfWrites,
-        Body = Body.Json(_upload),
-        Responses =
-            [new(200, "All writes were applied but those listed.", Body.Json(_result), ResponseHeaders.Replayed)],
-        Problems = [ProblemCode.OutOfStep, ProblemCode.QuotaExceeded, ProblemCode.DiskFull, ProblemCode.NotSupported],
-    };
+    private static readonly Schema _write = Named(
+        "UploadWrite",
+        ObjectOf(
+            Required("id", _id, "Names the write in the answer."),
+            Optional("wins", Bool, "The write also replaces what the device has not seen."),
+            Required("rows", ArrayOf(_row), "They change together or not at all.")
+        )
+    );
 
-    public static EndpointSpec Forget() => new("forgetDevice", "Forgets a device's last upload.")
-    {
-        Description = "The table $devices lists them. A device that is still in use then takes a new id.",
-        Parameters =
-        [
-            Parameter.InPath("device", Hex(DeviceRemoval.KeyLength), "The SHA-256 of its id: its key in $devices."),
-            .. RequestHeaders.OfWrites,
-        ],
-        Responses = [new(200, "It is forgotten.", Body.Json(CommonSpec.DeletedRow), ResponseHeaders.Replayed)],
-        Problems = [ProblemCode.Absent, ProblemCode.DiskFull, ProblemCode.NotSupported],
-    };
+    private static readonly Schema _upload = Named(
+        "Upload",
+        ObjectOf(
+            Optional("device", _id, "A random id. Without it nothing is remembered, and all columns count as plain."),
+            Optional("number", Amount, "1 for a device's first upload, and one more for each that was answered."),
+            Required("writes", ArrayOf(_write).AtMost(UploadInput.MaxRows))
+        )
+    );
+
+    private static readonly Schema _result = Named(
+        "UploadResult",
+        ObjectOf(
+            Required("revision", Long),
+            Required(
+                "refused",
+                ArrayOf(
+                    ObjectOf(
+                        Required("id", Text),
+                        Required("code", WordsOf<RejectionKind>()),
+                        Required("table", Text),
+                        Required("key", Text, "The write's first row that was refused."),
+                        Required(
+                            "columns",
+                            ArrayOf(Text),
+                            "With conflict: the columns that somebody else has changed."
+                        ),
+                        Optional("detail", Text)
+                    )
+                )
+            )
+        )
+    );
+
+    public static EndpointSpec Post() =>
+        new("upload", "Merges the writes that a device made by itself.")
+        {
+            Description =
+                "Only columns that differ between base and value are written. Each write is applied whole or refused, "
+                + "and blocks no other. A device's last upload is replayed when its bytes come again. "
+                + $"At most {UploadInput.MaxRows:N0} rows and {ByteSize.Format(RequestBody.MaxLength)}.",
+            Parameters = RequestHeaders.OfWrites,
+            Body = Body.Json(_upload),
+            Responses =
+            [
+                new(200, "All writes were applied but those listed.", Body.Json(_result), ResponseHeaders.Replayed),
+            ],
+            Problems =
+            [
+                ProblemCode.OutOfStep,
+                ProblemCode.QuotaExceeded,
+                ProblemCode.DiskFull,
+                ProblemCode.NotSupported,
+            ],
+        };
+
+    public static EndpointSpec Forget() =>
+        new("forgetDevice", "Forgets a device's last upload.")
+        {
+            Description = "The table $devices lists them. A device that is still in use then takes a new id.",
+            Parameters =
+            [
+                Parameter.InPath("device", Hex(DeviceRemoval.KeyLength), "The SHA-256 of its id: its key in $devices."),
+                .. RequestHeaders.OfWrites,
+            ],
+            Responses = [new(200, "It is forgotten.", Body.Json(CommonSpec.DeletedRow), ResponseHeaders.Replayed)],
+            Problems = [ProblemCode.Absent, ProblemCode.DiskFull, ProblemCode.NotSupported],
+        };
 }

@@ -11,7 +11,8 @@ internal static class DeviceSeries
         "raftcluster_upload_writes_total",
         "Writes that devices uploaded while this node led, by outcome: applied, or the code of the refusal.",
         10,
-        "outcome");
+        "outcome"
+    );
 
     /// <summary>All of them, in the order of this file.</summary>
     public static IReadOnlyList<SeriesDefinition> All => _all;

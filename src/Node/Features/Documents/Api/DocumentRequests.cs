@@ -19,8 +19,10 @@ internal readonly record struct RoomPlace(Problem? Rejection, Member? Leader = n
 /// </summary>
 internal static class DocumentRequests
 {
-    private static readonly Problem _noLeader =
-        new(ProblemCode.NoLeader, "no leader answered in time") { Retryable = true };
+    private static readonly Problem _noLeader = new(ProblemCode.NoLeader, "no leader answered in time")
+    {
+        Retryable = true,
+    };
 
     /// <summary>Checks a document's name.</summary>
     /// <param name="table">Its table.</param>
@@ -74,7 +76,10 @@ internal static class DocumentRequests
 
         var mayWrite = CheckAccess(Right.Write) is null;
         editor = new Editor(
-            mayWrite, () => CheckAccess(mayWrite ? Right.Write : Right.Read) is { } problem ? ClosingOf(problem) : null, memory);
+            mayWrite,
+            () => CheckAccess(mayWrite ? Right.Write : Right.Read) is { } problem ? ClosingOf(problem) : null,
+            memory
+        );
         return mayWrite ? null : CheckAccess(Right.Read);
 
         Problem? CheckAccess(Right right)
@@ -109,7 +114,8 @@ internal static class DocumentRequests
             return new(_noLeader);
         }
 
-        return await node.Gate.ConfirmAsync(deadline.Token) == ReadGateResult.Open
+        return
+            await node.Gate.ConfirmAsync(deadline.Token) == ReadGateResult.Open
             && node.Consensus.LedTerm is > 0 and var term
             ? new(CheckTable(name, RequestRouter.Find(node, name.Table)), Term: term)
             : new(_noLeader);
@@ -118,17 +124,19 @@ internal static class DocumentRequests
     /// <summary>
     /// Translates an error into the close code of a WebSocket, which tells the client whether to reconnect.
     /// </summary>
-    public static Closing ClosingOf(Problem problem) => new(
-        problem.Code switch
-        {
-            ProblemCode.Malformed => Closing.Rejected + 400,
-            ProblemCode.Unauthenticated => Closing.Rejected + 401,
-            ProblemCode.Forbidden or ProblemCode.ForeignOrigin => Closing.Rejected + 403,
-            ProblemCode.TableAbsent => Closing.Rejected + 404,
-            ProblemCode.TableConflict or ProblemCode.NotHome => Closing.Rejected + 409,
-            ProblemCode.TooLarge => Closing.Rejected + 413,
-            ProblemCode.Internal => Closing.Failed.Code,
-            _ => Closing.Later,
-        },
-        problem.Detail);
+    public static Closing ClosingOf(Problem problem) =>
+        new(
+            problem.Code switch
+            {
+                ProblemCode.Malformed => Closing.Rejected + 400,
+                ProblemCode.Unauthenticated => Closing.Rejected + 401,
+                ProblemCode.Forbidden or ProblemCode.ForeignOrigin => Closing.Rejected + 403,
+                ProblemCode.TableAbsent => Closing.Rejected + 404,
+                ProblemCode.TableConflict or ProblemCode.NotHome => Closing.Rejected + 409,
+                ProblemCode.TooLarge => Closing.Rejected + 413,
+                ProblemCode.Internal => Closing.Failed.Code,
+                _ => Closing.Later,
+            },
+            problem.Detail
+        );
 }

@@ -17,8 +17,10 @@ internal sealed class DocumentWrite(DocumentName name, RoomWrite write) : Change
     /// <returns>False when the document has no rows any more.</returns>
     public bool TryOtherWitness(Outcome.Transacted failed)
     {
-        if (failed.Results is not [OperationResult.Ranged { Rows: [var row] }]
-            || row.Key.Span.SequenceEqual(name.KeyOf(DocumentRow.RemovedId)))
+        if (
+            failed.Results is not [OperationResult.Ranged { Rows: [var row] }]
+            || row.Key.Span.SequenceEqual(name.KeyOf(DocumentRow.RemovedId))
+        )
         {
             return false;
         }

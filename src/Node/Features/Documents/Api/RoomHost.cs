@@ -33,7 +33,7 @@ internal sealed partial class RoomHost(NodeServices node) : IRoomHost
     public async ValueTask<Closing?> WriteAsync(DocumentName name, RoomWrite write)
     {
         var request = new InternalRequest(node);
-var change = new DocumentWrite(name, write);
+        var change = new DocumentWrite(name, write);
         using var deadline = Deadline.Start(node.Options.Wait, node.Time);
         var decision = await Proposals.DecideAsync(request, change, key: null, deadline);
         // The write's witness, the row that proves that the document still exists, is gone. Retry with another row.
@@ -89,14 +89,20 @@ var change = new DocumentWrite(name, write);
         }
     }
 
-    [LoggerMessage(31, LogLevel.Warning,
+    [LoggerMessage(
+        31,
+        LogLevel.Warning,
         "The document {Name} of {Table} had no rows, and an editor has stored its copy. If it is no new document but "
-        + "a deleted one, delete it again and leave the row 'removed'")]
+            + "a deleted one, delete it again and leave the row 'removed'"
+    )]
     private static partial void LogCopy(ILogger logger, string name, string table);
 
-    [LoggerMessage(32, LogLevel.Warning,
+    [LoggerMessage(
+        32,
+        LogLevel.Warning,
         "Folds drop the deleted content of documents in {Table}, the first of them {Name}. If the app reads old "
-        + "versions, give each document the row 'keep-versions'")]
+            + "versions, give each document the row 'keep-versions'"
+    )]
     private static partial void LogDroppedContent(ILogger logger, string table, string name);
 
     [LoggerMessage(3, LogLevel.Error, "A document's room failed")]

@@ -7,17 +7,18 @@ namespace RaftCluster.Node.Features.Documents;
 /// <summary>Describes <c>/v1/documents</c>.</summary>
 internal static class DocumentSpec
 {
-    public static EndpointSpec Open() => new("openDocument", "Opens a Yjs document as a WebSocket, for y-websocket.")
-    {
-        Description =
-            "On HTTP/2 the method is CONNECT. A page offers the subprotocols raftcluster and bearer.TOKEN. "
-            + "The node accepts a handshake that it refuses, and closes the socket with 4000 plus the status.",
-        Parameters =
-        [
-            InPath("table", Text, "A table with a leader and without columns."),
-            InPath("name", Text, "The document: up to 700 bytes of UTF-8 without #. It may have slashes."),
-            .. RequestHeaders.OfNode,
-        ],
-        Responses = [new(101, "The connection speaks y-websocket's protocol from here on.", null)],
-    };
+    public static EndpointSpec Open() =>
+        new("openDocument", "Opens a Yjs document as a WebSocket, for y-websocket.")
+        {
+            Description =
+                "On HTTP/2 the method is CONNECT. A page offers the subprotocols raftcluster and bearer.TOKEN. "
+                + "The node accepts a handshake that it refuses, and closes the socket with 4000 plus the status.",
+            Parameters =
+            [
+                InPath("table", Text, "A table with a leader and without columns."),
+                InPath("name", Text, "The document: up to 700 bytes of UTF-8 without #. It may have slashes."),
+                .. RequestHeaders.OfNode,
+            ],
+            Responses = [new(101, "The connection speaks y-websocket's protocol from here on.", null)],
+        };
 }

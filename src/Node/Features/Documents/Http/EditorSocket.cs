@@ -30,21 +30,24 @@ internal sealed class EditorSocket : IDisposable
 
     private static readonly WebSocketMiddleware _handshakes = new(
         static _ => Task.CompletedTask,
-        Options.Create(new WebSocketOptions
-        {
-            KeepAliveInterval = TimeSpan.FromSeconds(20),
-            KeepAliveTimeout = TimeSpan.FromSeconds(40),
-        }),
-        NullLoggerFactory.Instance);
+        Options.Create(
+            new WebSocketOptions
+            {
+                KeepAliveInterval = TimeSpan.FromSeconds(20),
+                KeepAliveTimeout = TimeSpan.FromSeconds(40),
+            }
+        ),
+        NullLoggerFactory.Instance
+    );
 
     private readonly Call _call;
     private Task _sending = Task.CompletedTask;
 
-    private EditorSocket(Call call, WebSocket socket) 
-{
-_call = call;
-Socket = socket;
-}
+    private EditorSocket(Call call, WebSocket socket)
+    {
+        _call = call;
+        Socket = socket;
+    }
 
     public WebSocket Socket { get; }
 
@@ -60,8 +63,9 @@ Socket = socket;
             return false;
         }
 
-        var token = http.WebSockets.WebSocketRequestedProtocols
-            .FirstOrDefault(static offered => offered.StartsWith(Bearer, StringComparison.Ordinal));
+        var token = http.WebSockets.WebSocketRequestedProtocols.FirstOrDefault(static offered =>
+            offered.StartsWith(Bearer, StringComparison.Ordinal)
+        );
         if (token is not null && http.Request.Headers.Authorization.Count == 0)
         {
             // It is percent-encoded, because the tokens of a file may have characters that a subprotocol can't.
@@ -142,9 +146,11 @@ Socket = socket;
         try
         {
             var stall = _call.Api.Feeds.Limits.Stall;
-            if (await CompletesWithinAsync(_sending, stall)
+            if (
+                await CompletesWithinAsync(_sending, stall)
                 && await CompletesWithinAsync(SendCloseAsync(Socket, closing), stall)
-                && await CompletesWithinAsync(receiving, _call.IsOverBudget ? _closeTimeoutOverBudget : _closeTimeout))
+                && await CompletesWithinAsync(receiving, _call.IsOverBudget ? _closeTimeoutOverBudget : _closeTimeout)
+            )
             {
                 return;
             }
@@ -164,7 +170,10 @@ Socket = socket;
     {
         _ = Utf8.FromUtf16(closing.Reason, stackalloc byte[MaxReasonBytes], out var fits, out _);
         return socket.CloseOutputAsync(
-            (WebSocketCloseStatus)closing.Code, closing.Reason[..fits], CancellationToken.None);
+            (WebSocketCloseStatus)closing.Code,
+            closing.Reason[..fits],
+            CancellationToken.None
+        );
     }
 
     /// <inheritdoc/>

@@ -24,8 +24,14 @@ internal sealed class LeaderPipe(Call call, EditorSocket editor, WebSocket toLea
         Closing closing;
 
         // Poll for a new leader, because one that hangs or is cut off leaves a connection that looks alive.
-        await using (call.Api.Time.CreateTimer(
-            static pipe => ((LeaderPipe)pipe!).CheckLeader(), this, _pollInterval, _pollInterval))
+        await using (
+            call.Api.Time.CreateTimer(
+                static pipe => ((LeaderPipe)pipe!).CheckLeader(),
+                this,
+                _pollInterval,
+                _pollInterval
+            )
+        )
         {
             closing = await RelayToEditorAsync();
         }
@@ -74,11 +80,17 @@ internal sealed class LeaderPipe(Call call, EditorSocket editor, WebSocket toLea
         try
         {
             var buffer = new byte[ChunkSize].AsMemory();
-            while (await editor.Socket.ReceiveAsync(buffer, CancellationToken.None) is
-                { MessageType: not WebSocketMessageType.Close } chunk)
+            while (
+                await editor.Socket.ReceiveAsync(buffer, CancellationToken.None)
+                    is { MessageType: not WebSocketMessageType.Close } chunk
+            )
             {
                 await toLeader.SendAsync(
-                    buffer[..chunk.Count], chunk.MessageType, chunk.EndOfMessage, CancellationToken.None);
+                    buffer[..chunk.Count],
+                    chunk.MessageType,
+                    chunk.EndOfMessage,
+                    CancellationToken.None
+                );
             }
         }
         catch (Exception exception) when (EditorSocket.IsDisconnect(exception))

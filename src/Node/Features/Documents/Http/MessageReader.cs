@@ -30,7 +30,7 @@ internal sealed class MessageReader(WebSocket socket, Call call) : IDisposable
     {
         Dispose();
         var buffer = _smallBuffer;
-var length = 0;
+        var length = 0;
         while (true)
         {
             var chunk = await ReceiveAsync(buffer.AsMemory(length));
@@ -44,7 +44,8 @@ var length = 0;
             length += chunk.Count;
             var isState = editor.RowsToFold > 0 && buffer is [Messages.Sync, Messages.Step2, ..];
             var maxLength = DocumentLimits.MessageHeader + (isState ? DocumentLimits.State : DocumentLimits.Update);
-            var lacksMemory = !chunk.EndOfMessage
+            var lacksMemory =
+                !chunk.EndOfMessage
                 && length == buffer.Length
                 && length <= maxLength
                 && !TryGrow(ref buffer, maxLength);
@@ -113,7 +114,7 @@ var length = 0;
     /// <returns>Whether the message has ended.</returns>
     private async ValueTask<bool> SkipAsync(byte[] buffer)
     {
-        for (var skipped = 0L; skipped < MaxSkippedBytes;)
+        for (var skipped = 0L; skipped < MaxSkippedBytes; )
         {
             var chunk = await ReceiveAsync(buffer);
             if (chunk.EndOfMessage)

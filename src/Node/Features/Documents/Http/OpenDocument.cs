@@ -30,12 +30,14 @@ internal static class OpenDocument
 
         try
         {
-            await (await DocumentRequests.FindRoomAsync(call, name) switch
-            {
-                { Rejection: { } rejection } => call.RejectAsync(rejection),
-                { Leader: { } leader } => PipeAsync(call, credentials, leader),
-                var here => ServeAsync(call, name, editor, here.Term),
-            });
+            await (
+                await DocumentRequests.FindRoomAsync(call, name) switch
+                {
+                    { Rejection: { } rejection } => call.RejectAsync(rejection),
+                    { Leader: { } leader } => PipeAsync(call, credentials, leader),
+                    var here => ServeAsync(call, name, editor, here.Term),
+                }
+            );
         }
         finally
         {
@@ -47,7 +49,7 @@ internal static class OpenDocument
     private static Problem? Read(Call call, Credentials credentials, out DocumentName name, out Editor editor)
     {
         name = null!;
-editor = null!;
+        editor = null!;
         return TablePath.Read(call, out var table)
             ?? DocumentRequests.ReadName(table, PercentEncoding.Decode(call.KeyText), out name)
             ?? DocumentRequests.Admit(call, credentials, name, out editor)
@@ -56,9 +58,10 @@ editor = null!;
             ?? FeedQuery.Enter(call.Api.Feeds);
     }
 
-    private static Problem? CheckHandshake(Call call) => call.IsSocket
-        ? BrowserGuard.RejectSocket(call.Request, call.Api.Options.HttpHosts)
-        : Problem.Malformed("Upgrade", "a document is a WebSocket: open it with y-websocket");
+    private static Problem? CheckHandshake(Call call) =>
+        call.IsSocket
+            ? BrowserGuard.RejectSocket(call.Request, call.Api.Options.HttpHosts)
+            : Problem.Malformed("Upgrade", "a document is a WebSocket: open it with y-websocket");
 
     private static async ValueTask ServeAsync(Call call, DocumentName name, Editor editor, long term)
     {
@@ -73,7 +76,8 @@ editor = null!;
         if (file is null)
         {
             await call.RejectAsync(
-                new Problem(ProblemCode.Overloaded, "this node has no free socket to the leader") { Retryable = true });
+                new Problem(ProblemCode.Overloaded, "this node has no free socket to the leader") { Retryable = true }
+            );
             return;
         }
 

@@ -8,14 +8,19 @@ internal static class DocumentSeries
     private static readonly SeriesList _all = [];
 
     public static readonly SeriesDefinition DocumentEditors = _all.Gauge(
-        "raftcluster_document_editors", "Editors in the rooms of this node. Only the leader has rooms.");
+        "raftcluster_document_editors",
+        "Editors in the rooms of this node. Only the leader has rooms."
+    );
 
     public static readonly SeriesDefinition DocumentFolds = _all.Counter(
-        "raftcluster_document_folds_total", "How often an editor's state replaced rows of a document.");
+        "raftcluster_document_folds_total",
+        "How often an editor's state replaced rows of a document."
+    );
 
     public static readonly SeriesDefinition DocumentBadUpdates = _all.Counter(
         "raftcluster_document_bad_updates_total",
-        "Damaged messages of editors, and rows of documents that were skipped because they are no updates.");
+        "Damaged messages of editors, and rows of documents that were skipped because they are no updates."
+    );
 
     /// <summary>All of them, in the order of this file.</summary>
     public static IReadOnlyList<SeriesDefinition> All => _all;

@@ -15,7 +15,8 @@ internal sealed class ClockSet
     private const int Few = 16;
 
     private static readonly Comparer<ClockRange> _order = Comparer<ClockRange>.Create(
-        static (one, other) => (one.Client, one.Start).CompareTo((other.Client, other.Start)));
+        static (one, other) => (one.Client, one.Start).CompareTo((other.Client, other.Start))
+    );
 
     private readonly List<ClockRange> _ranges;
 
@@ -81,7 +82,10 @@ internal sealed class ClockSet
         first.Client == next.Client && first.End >= next.Start;
 
     private static ClockRange Join(ClockRange first, ClockRange next) =>
-        first with { End = Math.Max(first.End, next.End) };
+        first with
+        {
+            End = Math.Max(first.End, next.End),
+        };
 
     private void Add(ClockRange range)
     {

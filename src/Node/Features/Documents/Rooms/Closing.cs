@@ -35,9 +35,11 @@ internal sealed record Closing(int Code, string Reason)
 
     public static Closing LongMessage { get; } = TooLarge($"a message has at most {DocumentLimits.Update >> 20} MiB");
 
-    public static Closing LongUpdate { get; } = TooLarge(
-        $"an update must fit into {DocumentLimits.Rows >> 20} MiB of rows, and each of its values into "
-        + $"{DocumentLimits.Update >> 20} MiB");
+    public static Closing LongUpdate { get; } =
+        TooLarge(
+            $"an update must fit into {DocumentLimits.Rows >> 20} MiB of rows, and each of its values into "
+                + $"{DocumentLimits.Update >> 20} MiB"
+        );
 
     public static Closing Full { get; } =
         TooLarge($"beyond {DocumentLimits.Rows >> 20} MiB of rows a document takes only removals");
@@ -45,7 +47,8 @@ internal sealed record Closing(int Code, string Reason)
     public static Closing Fragmented { get; } =
         TooLarge($"a document's rows have at most {DocumentLimits.Ranges / 1_000_000} million ranges of clocks");
 
-    public static Closing TooManySaveChecks { get; } = TooLarge("too many messages 102 wait for the answer to sync step 1");
+    public static Closing TooManySaveChecks { get; } =
+        TooLarge("too many messages 102 wait for the answer to sync step 1");
 
     /// <summary>Whether the rows take too much space, so that a fold may help.</summary>
     public bool IsForSpace { get; init; }

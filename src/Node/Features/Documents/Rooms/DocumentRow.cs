@@ -38,18 +38,19 @@ internal static class DocumentRow
     /// <summary>About how many bytes an update takes in a row.</summary>
     public static int SizeOf(DocumentUpdate update) => Base64.GetMaxEncodedToUtf8Length(update.Bytes.Length) + 16;
 
-    public static byte[] Write(IEnumerable<DocumentUpdate> updates) => JsonText.Write(json =>
-    {
-        json.WriteStartObject();
-        json.WriteStartArray("updates"u8);
-        foreach (var update in updates)
+    public static byte[] Write(IEnumerable<DocumentUpdate> updates) =>
+        JsonText.Write(json =>
         {
-            json.WriteBase64StringValue(update.Bytes);
-        }
+            json.WriteStartObject();
+            json.WriteStartArray("updates"u8);
+            foreach (var update in updates)
+            {
+                json.WriteBase64StringValue(update.Bytes);
+            }
 
-        json.WriteEndArray();
-        json.WriteEndObject();
-    });
+            json.WriteEndArray();
+            json.WriteEndObject();
+        });
 
     /// <returns>The row's updates; null if the row, perhaps written by hand, is not a list of valid updates.</returns>
     public static List<DocumentUpdate>? Read(ReadOnlyMemory<byte> value)

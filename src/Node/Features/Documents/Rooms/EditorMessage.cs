@@ -5,9 +5,7 @@ namespace RaftCluster.Node.Features.Documents;
 /// </summary>
 internal abstract record EditorMessage
 {
-    private EditorMessage()
-    {
-    }
+    private EditorMessage() { }
 
     /// <summary>Parses a complete message.</summary>
     public static EditorMessage Read(ReadOnlySpan<byte> message)
@@ -25,22 +23,26 @@ internal abstract record EditorMessage
     }
 
     /// <summary>Classifies a message that is too long to be read, by its first bytes.</summary>
-    public static EditorMessage OfTooLong(ReadOnlySpan<byte> beginning) => beginning switch
-    {
-        [Messages.Sync, Messages.Step2, ..] => new LongAnswer(),
-        [Messages.Sync, Messages.Update, ..] => new LongEdit(),
-        _ => new Refused(Closing.LongMessage),
-    };
+    public static EditorMessage OfTooLong(ReadOnlySpan<byte> beginning) =>
+        beginning switch
+        {
+            [Messages.Sync, Messages.Step2, ..] => new LongAnswer(),
+            [Messages.Sync, Messages.Update, ..] => new LongEdit(),
+            _ => new Refused(Closing.LongMessage),
+        };
 
-    private static EditorMessage? ReadSync(long step, ReadOnlySpan<byte> body) => step switch
-    {
-        Messages.Step1 => ReadVector(body),
-        Messages.Step2 when body.Length > DocumentLimits.State => new LongAnswer(),
-        Messages.Update when body.Length > DocumentLimits.Update => new LongEdit(),
-        Messages.Step2 or Messages.Update when UpdateOutline.Read(body) is { } outline =>
-            new Edit(new DocumentUpdate(body.ToArray(), outline), IsResponse: step == Messages.Step2),
-        _ => null,
-    };
+    private static EditorMessage? ReadSync(long step, ReadOnlySpan<byte> body) =>
+        step switch
+        {
+            Messages.Step1 => ReadVector(body),
+            Messages.Step2 when body.Length > DocumentLimits.State => new LongAnswer(),
+            Messages.Update when body.Length > DocumentLimits.Update => new LongEdit(),
+            Messages.Step2 or Messages.Update when UpdateOutline.Read(body) is { } outline => new Edit(
+                new DocumentUpdate(body.ToArray(), outline),
+                IsResponse: step == Messages.Step2
+            ),
+            _ => null,
+        };
 
     private static WhatIsNew? ReadVector(ReadOnlySpan<byte> body)
     {
@@ -49,7 +51,7 @@ internal abstract record EditorMessage
         for (var left = reader.Number(); left > 0 && !reader.IsDamaged; left--)
         {
             var client = reader.Number();
-var clock = reader.Number();
+            var clock = reader.Number();
             if (clock > 0)
             {
                 ranges.Add(new ClockRange(client, 0, clock));
@@ -67,7 +69,7 @@ var clock = reader.Number();
         {
             // Another editor can push a client's clock beyond 53 bits, which is no fault of that client.
             var client = reader.Number();
-var clock = reader.Number(long.MaxValue);
+            var clock = reader.Number(long.MaxValue);
             var json = reader.Json().Trim(" \t\r\n"u8);
             states.Add(new PresenceState(client, clock, json.SequenceEqual("null"u8) ? null : json.ToArray()));
         }

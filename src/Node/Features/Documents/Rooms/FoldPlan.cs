@@ -21,10 +21,12 @@ internal static class FoldPlan
         var isNeeded = author.Overflow is not null || !rows.Union.Covers(state.Outline);
         var size = rows.Size + DocumentRow.SizeOf(state) - covered.Sum(static row => (long)row.Size);
         var ranges = rows.Ranges + state.Outline.Ranges - covered.Sum(static row => (long)row.Outline.Ranges);
-        if ((!isNeeded && covered.Count < 2)
+        if (
+            (!isNeeded && covered.Count < 2)
             || size > Math.Max(rows.Size, DocumentLimits.Rows)
             || ranges > DocumentLimits.Ranges
-            || UpdateMerge.Split(state, rows.Union.Items) is not { } parts)
+            || UpdateMerge.Split(state, rows.Union.Items) is not { } parts
+        )
         {
             return [];
         }

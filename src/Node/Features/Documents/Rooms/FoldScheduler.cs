@@ -40,37 +40,36 @@ internal sealed class FoldScheduler(StoredRows rows, int early)
     private TimeSpan _notBefore;
     private int _nextEditor;
 
-    private bool IsDue => _needsRepair
-        || _bytes > MaxBytes
-        || _updates + early >= Math.Max(MinUpdates, rows.Folded / RowBytesForUpdate);
+    private bool IsDue =>
+        _needsRepair || _bytes > MaxBytes || _updates + early >= Math.Max(MinUpdates, rows.Folded / RowBytesForUpdate);
 
-    public void OnRowAdded(StoredRow row) 
-{
-_updates = _updates + row.Updates;
-_bytes = _bytes + row.Size;
-}
+    public void OnRowAdded(StoredRow row)
+    {
+        _updates = _updates + row.Updates;
+        _bytes = _bytes + row.Size;
+    }
 
     /// <summary>Records that rows were removed, by a fold of this site or of another one.</summary>
-    public void OnRowsRemoved() 
-{
-_updates = Math.Min(_updates, rows.Updates);
-_bytes = Math.Min(_bytes, rows.Size - rows.Folded);
-}
+    public void OnRowsRemoved()
+    {
+        _updates = Math.Min(_updates, rows.Updates);
+        _bytes = Math.Min(_bytes, rows.Size - rows.Folded);
+    }
 
     /// <summary>Records that rows were removed whose content no other row has. An editor's state restores it.</summary>
-    public void OnContentLost(TimeSpan now) 
-{
-_needsRepair = true;
-_notBefore = now + _beforeRepair;
-}
+    public void OnContentLost(TimeSpan now)
+    {
+        _needsRepair = true;
+        _notBefore = now + _beforeRepair;
+    }
 
     /// <summary>Resets the counts, after an editor has responded with all that it could be expected to have.</summary>
-    public void ResetCounts() 
-{
-_updates = 0;
-_bytes = 0;
-_needsRepair = false;
-}
+    public void ResetCounts()
+    {
+        _updates = 0;
+        _bytes = 0;
+        _needsRepair = false;
+    }
 
     /// <summary>
     /// Records an editor's complete state, and marks the editor as unfit if the state covers too few rows.
@@ -101,7 +100,10 @@ _needsRepair = false;
         for (var tries = 0; tries < editors.Count; tries++)
         {
             _nextEditor = (_nextEditor + 1) % editors.Count;
-            if (editors[_nextEditor] is { HasResponded: true, RowsToFold: 0, IsUnfitToFold: false, IsClosed: false } editor)
+            if (
+                editors[_nextEditor] is
+                { HasResponded: true, RowsToFold: 0, IsUnfitToFold: false, IsClosed: false } editor
+            )
             {
                 RequestState(editor, now);
                 return;

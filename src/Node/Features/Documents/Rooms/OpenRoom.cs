@@ -31,8 +31,8 @@ internal sealed class OpenRoom
     public OpenRoom(Rooms rooms, DocumentName name, long term, string? owner)
     {
         _rooms = rooms;
-Name = name;
-_term = term;
+        Name = name;
+        _term = term;
         _memory = new RoomMemory(rooms.Budgets.DocumentRooms.Open(owner), rooms.Budgets.EditorMessages);
         _room = new Room(rooms.Meters, foldsEarly: Random.Shared.Next(FoldScheduler.MaxEarly + 1), _memory);
     }
@@ -81,18 +81,22 @@ _term = term;
             if (_room.HasWrites && !_isWriting)
             {
                 _isWriting = true;
-writing = new TaskCompletionSource();
+                writing = new TaskCompletionSource();
                 _writing = writing.Task;
             }
         }
 
         if (writing is not null)
         {
-            BackgroundTasks.StartJob("document write", () => WriteAsync(writing), () =>
-            {
-                End(Closing.Failed);
-                writing.SetResult();
-            });
+            BackgroundTasks.StartJob(
+                "document write",
+                () => WriteAsync(writing),
+                () =>
+                {
+                    End(Closing.Failed);
+                    writing.SetResult();
+                }
+            );
         }
     }
 
@@ -161,7 +165,7 @@ writing = new TaskCompletionSource();
         using var cursor = new ChangeCursor(Hub, changes.Filter, revision + 1);
         Volatile.Write(ref _cursor, cursor);
         var opened = Hub.Time.GetTimestamp();
-var ticks = 0;
+        var ticks = 0;
         await using var clock = Hub.Time.CreateTimer(static room => ((OpenRoom)room!).OnTick(), this, _tick, _tick);
         while (true)
         {
@@ -256,7 +260,7 @@ var ticks = 0;
     {
         try
         {
-            for (var write = NextWrite(null, null); write is not null;)
+            for (var write = NextWrite(null, null); write is not null; )
             {
                 write = NextWrite(write, write.IsEmpty ? null : await _rooms.Host.WriteAsync(Name, write));
             }

@@ -28,9 +28,11 @@ internal sealed class Presence
         [.. _clients.Values.Select(static entry => entry.State).Where(static state => state.Json is not null)];
 
     /// <summary>The maximum memory that an editor's message can add.</summary>
-    public static long CostOf(List<PresenceState> states) => Math.Min(
-        states.Sum(static state => CostOf(state)),
-        DocumentLimits.Presence + (DocumentLimits.PresentClients * DocumentLimits.CostOfMessage));
+    public static long CostOf(List<PresenceState> states) =>
+        Math.Min(
+            states.Sum(static state => CostOf(state)),
+            DocumentLimits.Presence + (DocumentLimits.PresentClients * DocumentLimits.CostOfMessage)
+        );
 
     /// <summary>Applies an editor's presence states. States beyond its limits are silently dropped.</summary>
     /// <returns>The changes to broadcast.</returns>

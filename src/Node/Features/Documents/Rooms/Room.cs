@@ -259,7 +259,8 @@ internal sealed class Room
         var outline = edit.Update.Outline;
         var waiting = new Waiting(editor, edit.Update, IsFold: isFold)
         {
-            IsCopy = _rows.Count == 0 && !outline.IsEmpty && (edit.IsResponse || !_presence.AreOf(editor, outline.Items)),
+            IsCopy =
+                _rows.Count == 0 && !outline.IsEmpty && (edit.IsResponse || !_presence.AreOf(editor, outline.Items)),
         };
         if (isFold)
         {
@@ -274,7 +275,12 @@ internal sealed class Room
         }
 
         // A stored document may have any size, but long updates must fit into its owner's share.
-        if (!TryReserve(waiting.Memory, waiting.Memory > MemoryBudget.MaxSmallSize ? Admission.Strict : Admission.OrAlone))
+        if (
+            !TryReserve(
+                waiting.Memory,
+                waiting.Memory > MemoryBudget.MaxSmallSize ? Admission.Strict : Admission.OrAlone
+            )
+        )
         {
             editor.Close(Closing.Busy);
             return;

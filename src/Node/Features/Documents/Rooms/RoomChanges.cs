@@ -56,8 +56,7 @@ internal sealed class RoomChanges(ChangeHub hub, DocumentName name, Action<long,
                 apply(row.Revision, [Read(row.Key.Span, row)]);
                 rest = rest with { Start = (byte[])[.. row.Key.Span, 0] };
             }
-        }
-        while (IsFull);
+        } while (IsFull);
         return true;
     }
 

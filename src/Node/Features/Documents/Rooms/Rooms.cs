@@ -75,7 +75,7 @@ internal sealed class Rooms(ChangeHub hub, IRoomHost host, NodeBudgets budgets) 
         lock (_lock)
         {
             _isStopped = true;
-running = [.. _running];
+            running = [.. _running];
         }
 
         Array.ForEach(running, static room => room.Key.End(Closing.Stopping));

@@ -8,12 +8,14 @@ namespace RaftCluster.Node.Features.Documents;
 /// <param name="Outline">The combined outline of its updates.</param>
 internal sealed record StoredRow(string Id, long Revision, int Size, int Updates, UpdateOutline Outline)
 {
-    public static StoredRow Of(string id, long revision, List<DocumentUpdate> updates) => new(
-        id,
-        revision,
-        updates.Sum(DocumentRow.SizeOf),
-        updates.Count,
-        updates is [var only] ? only.Outline : OutlineOf(updates.ConvertAll(static one => one.Outline)));
+    public static StoredRow Of(string id, long revision, List<DocumentUpdate> updates) =>
+        new(
+            id,
+            revision,
+            updates.Sum(DocumentRow.SizeOf),
+            updates.Count,
+            updates is [var only] ? only.Outline : OutlineOf(updates.ConvertAll(static one => one.Outline))
+        );
 
     public bool IsFold => Id.StartsWith(DocumentRow.FoldMark);
 
@@ -22,12 +24,13 @@ internal sealed record StoredRow(string Id, long Revision, int Size, int Updates
         DocumentLimits.CostOfRow
         + ((Outline.Ranges + (long)(Outline.Collected?.Ranges.Length ?? 0)) * DocumentLimits.CostOfRange);
 
-    private static UpdateOutline OutlineOf(List<UpdateOutline> outlines) => UpdateOutline.Union(outlines) with
-    {
-        Collected = outlines.Exists(static one => one.Collected is not null)
-            ? UpdateOutline.CollectedIn(outlines)
-            : null,
-    };
+    private static UpdateOutline OutlineOf(List<UpdateOutline> outlines) =>
+        UpdateOutline.Union(outlines) with
+        {
+            Collected = outlines.Exists(static one => one.Collected is not null)
+                ? UpdateOutline.CollectedIn(outlines)
+                : null,
+        };
 }
 
 /// <summary>The outlines of a document's committed rows, and their union.</summary>
@@ -103,7 +106,8 @@ internal sealed class StoredRows
     }
 
     /// <summary>Whether a state lacks deleted content that the rows may still have.</summary>
-    public bool HasContentThatIsCollectedIn(UpdateOutline state) => state.Collected is { } collected
+    public bool HasContentThatIsCollectedIn(UpdateOutline state) =>
+        state.Collected is { } collected
         && !UpdateOutline.CollectedIn(_rows.Values.Select(static row => row.Outline)).Covers(collected);
 
     private void Account(StoredRow row, int sign)

@@ -76,8 +76,9 @@ internal sealed class UpdateBuilder
         _parts.Insert(0, new WireWriter().Number(_clients).Written.ToArray());
         _parts.Add(removals);
         var length = _parts.Sum(static part => part.Count);
-        ReadOnlySpan<byte> header =
-            step is { } kind ? new WireWriter().Number(Messages.Sync).Number(kind).Number(length).Written : [];
+        ReadOnlySpan<byte> header = step is { } kind
+            ? new WireWriter().Number(Messages.Sync).Number(kind).Number(length).Written
+            : [];
         var bytes = new byte[header.Length + length];
         header.CopyTo(bytes);
         var at = header.Length;

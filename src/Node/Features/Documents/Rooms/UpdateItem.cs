@@ -159,7 +159,7 @@ internal static class UpdateItem
     private static void ReadReference(ref WireReader reader, long client, long clock)
     {
         var otherClient = reader.Number();
-var otherClock = reader.Number();
+        var otherClock = reader.Number();
         reader.Require(otherClient != client || otherClock < clock);
     }
 

@@ -37,7 +37,8 @@ internal static class UpdateMerge
         }
 
         var unstored = Outlined(Join([state.Bytes], stored).Build(UpdateBuilder.Encode(state.Outline.Removals)));
-        List<DocumentUpdate> parts = unstored.Bytes.Length <= DocumentLimits.Update ? [unstored] : SplitUnstored(unstored);
+        List<DocumentUpdate> parts =
+            unstored.Bytes.Length <= DocumentLimits.Update ? [unstored] : SplitUnstored(unstored);
         parts.AddRange(Pack(ItemsOf([state.Bytes], unstored.Outline.Items)));
         _ = parts.RemoveAll(static part => part.Outline.IsEmpty);
         return parts.TrueForAll(static part => part.Bytes.Length <= DocumentLimits.Update) ? parts : null;
@@ -56,8 +57,11 @@ internal static class UpdateMerge
         foreach (var item in ItemsOf([unstored.Bytes], new ClockSet([])))
         {
             var end = item.Clocks.Start;
-            if (item.Clocks.Client != client && HeadOf(item) is var head
-                && removals.Length + heads.Length + head.Bytes.Count <= DocumentLimits.Update - HeadBytes)
+            if (
+                item.Clocks.Client != client
+                && HeadOf(item) is var head
+                && removals.Length + heads.Length + head.Bytes.Count <= DocumentLimits.Update - HeadBytes
+            )
             {
                 heads.Add(head);
                 end = head.Clocks.End;
@@ -75,8 +79,11 @@ internal static class UpdateMerge
 
     private static EncodedItem HeadOf(EncodedItem item)
     {
-        while (item.Bytes.Count > HeadBytes && UpdateItem.Middle(item.Bytes, item.Clocks) is var middle
-            && middle > item.Clocks.Start)
+        while (
+            item.Bytes.Count > HeadBytes
+            && UpdateItem.Middle(item.Bytes, item.Clocks) is var middle
+            && middle > item.Clocks.Start
+        )
         {
             item = item.Slice(item.Clocks with { End = middle });
         }
@@ -139,7 +146,7 @@ internal static class UpdateMerge
         foreach (var run in runs.OrderBy(static run => (-run.Clocks.Client, run.Clocks.Start)))
         {
             done = done.Client == run.Clocks.Client ? done : new ClockRange(run.Clocks.Client, 0, 0);
-            for (var rest = run; rest.Bytes.Count > 0 && done.End < run.Clocks.End;)
+            for (var rest = run; rest.Bytes.Count > 0 && done.End < run.Clocks.End; )
             {
                 var item = TakeFirst(ref rest);
                 var remaining = item.Clocks with { Start = Math.Max(item.Clocks.Start, done.End) };
@@ -161,8 +168,8 @@ internal static class UpdateMerge
         for (var clients = reader.Number(); clients > 0; clients--)
         {
             var items = reader.Number();
-var client = reader.Number();
-var clock = reader.Number();
+            var client = reader.Number();
+            var clock = reader.Number();
             for (var isInRun = false; items > 0; items--)
             {
                 var offset = update.Length - reader.Rest.Length;

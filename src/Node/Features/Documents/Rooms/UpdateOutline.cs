@@ -15,9 +15,11 @@ internal sealed record UpdateOutline(ClockSet Items, ClockSet Removals)
 
     public bool IsEmpty => Ranges == 0;
 
-    public static UpdateOutline Union(IReadOnlyCollection<UpdateOutline> outlines) => new(
-        ClockSet.Union(outlines.Select(static outline => outline.Items)),
-        ClockSet.Union(outlines.Select(static outline => outline.Removals)));
+    public static UpdateOutline Union(IReadOnlyCollection<UpdateOutline> outlines) =>
+        new(
+            ClockSet.Union(outlines.Select(static outline => outline.Items)),
+            ClockSet.Union(outlines.Select(static outline => outline.Removals))
+        );
 
     public static ClockSet CollectedIn(IEnumerable<UpdateOutline> outlines) =>
         ClockSet.Union(outlines.Select(static outline => outline.Collected).OfType<ClockSet>());
@@ -51,8 +53,8 @@ internal sealed record UpdateOutline(ClockSet Items, ClockSet Removals)
         for (; count > 0 && !reader.IsDamaged; count--)
         {
             var items = reader.Number();
-var client = reader.Number();
-var clock = reader.Number();
+            var client = reader.Number();
+            var clock = reader.Number();
 
             // Yjs would keep only the last list of a client, and so hold less than the outline says.
             reader.Require(clients?.Add(client) != false);
@@ -87,7 +89,7 @@ var clock = reader.Number();
             for (var count = reader.Number(); count > 0 && !reader.IsDamaged; count--)
             {
                 var clock = reader.Number();
-var length = reader.Number();
+                var length = reader.Number();
                 reader.Require(length > 0 && clock + length <= WireReader.MaxSafeInteger);
                 Append(ranges, new ClockRange(client, clock, clock + length));
             }

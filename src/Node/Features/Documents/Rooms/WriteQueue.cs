@@ -23,9 +23,11 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> requestState)
     public bool IsEmpty => _waiting.Count == 0 && _steps.Count == 0;
 
     /// <summary>The bytes of memory for all that is not stored yet.</summary>
-    public long Memory => _steps.Count == 0
-        ? _waitingMemory
-        : _waitingMemory + _steps.SelectMany(static step => step.Updates).Sum(static part => (long)part.Bytes.Length);
+    public long Memory =>
+        _steps.Count == 0
+            ? _waitingMemory
+            : _waitingMemory
+                + _steps.SelectMany(static step => step.Updates).Sum(static part => (long)part.Bytes.Length);
 
     public void Add(Waiting pending)
     {

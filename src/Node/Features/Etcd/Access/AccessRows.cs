@@ -32,23 +32,24 @@ internal sealed class AccessRows(NodeServices api, EtcdProposals proposals, Etcd
     private static readonly EtcdStatus _tooNew = new(
         StatusCode.FailedPrecondition,
         "raftcluster: roles with key ranges and short passwords need state version 5, which all members must have: "
-        + "'raftctl status' shows them");
+            + "'raftctl status' shows them"
+    );
 
     /// <summary>The right of a built-in role; null for any other name.</summary>
-    public static Right? BuiltInRightOf(string role) 
-{
-if (role == Root)
-{
-return Right.Admin;
-}
+    public static Right? BuiltInRightOf(string role)
+    {
+        if (role == Root)
+        {
+            return Right.Admin;
+        }
 
-if (Rights.Read(role) is not Right.Site and var right)
-{
-return right;
-}
+        if (Rights.Read(role) is not Right.Site and var right)
+        {
+            return right;
+        }
 
-return null;
-}
+        return null;
+    }
 
     /// <summary>Builds a response from a linearizable read of the rows.</summary>
     public async ValueTask<Reply> ReadAsync(EtcdCall call, Func<IRowReader, Reply> response)
@@ -71,7 +72,12 @@ return null;
     /// </param>
     /// <param name="response">The response for a success.</param>
     public async ValueTask<Reply> EditAsync(
-        EtcdCall call, string table, string name, Func<IRowReader, Row?, RowEdit> edit, IMessage response)
+        EtcdCall call,
+        string table,
+        string name,
+        Func<IRowReader, Row?, RowEdit> edit,
+        IMessage response
+    )
     {
         var key = Encoding.UTF8.GetBytes(name);
         while (true)
@@ -97,13 +103,18 @@ return null;
             var transaction = new Transaction(
                 [],
                 [Condition.OnNumber(table, key, ConditionSubject.Revision, Comparison.Equal, current?.Revision ?? 0)],
-                [next.Value is { } value
-                    ? new Operation.Put(table, key, value, SystemTables.ContentType)
-                    : new Operation.Delete(table, key)],
-                []);
+                [
+                    next.Value is { } value
+                        ? new Operation.Put(table, key, value, SystemTables.ContentType)
+                        : new Operation.Delete(table, key),
+                ],
+                []
+            );
             var format = table == SystemTables.Tokens ? Math.Max(next.Format, TokenName.FormatOf(name)) : next.Format;
             var (outcome, failed) = await proposals.ProposeAsync(
-                EntryCodec.EncodeTransactionWithFormat(format, transaction), call);
+                EntryCodec.EncodeTransactionWithFormat(format, transaction),
+                call
+            );
             if (outcome is null)
             {
                 return failed == EtcdStatus.NotCapable && format == EntryFormats.OfRoles ? _tooNew : failed!;

@@ -31,7 +31,9 @@ internal sealed class AuthService(NodeServices api, EtcdHeaders headers, EtcdRea
             return loginReply;
         }
 
-        var qualifiedToken = request.Password.StartsWith($"{request.Name}.", StringComparison.Ordinal) ? request.Password : $"{request.Name}.{request.Password}";
+        var qualifiedToken = request.Password.StartsWith($"{request.Name}.", StringComparison.Ordinal)
+            ? request.Password
+            : $"{request.Name}.{request.Password}";
         foreach (var token in IsRoot(request.Name) ? [request.Password, qualifiedToken] : (string[])[qualifiedToken])
         {
             var (caller, problem) = await FindAsync(authenticator, new Credentials($"Bearer {token}"));
@@ -75,7 +77,12 @@ internal sealed class AuthService(NodeServices api, EtcdHeaders headers, EtcdRea
 
         var address = call.Http.Http.Connection.RemoteIpAddress?.ToString() ?? "";
         var (secret, isBusy) = await api.Passwords.VerifyAsync(
-            request.Name, user, request.Password, address, call.Deadline.Token);
+            request.Name,
+            user,
+            request.Password,
+            address,
+            call.Deadline.Token
+        );
         if (isBusy)
         {
             return (Reply)EtcdStatus.TooManyRequests;
@@ -86,7 +93,10 @@ internal sealed class AuthService(NodeServices api, EtcdHeaders headers, EtcdRea
             : default(Reply?);
     }
 
-    private static async ValueTask<(Caller? Caller, Problem? Problem)> FindAsync(Authenticator authenticator, Credentials credentials) =>
+    private static async ValueTask<(Caller? Caller, Problem? Problem)> FindAsync(
+        Authenticator authenticator,
+        Credentials credentials
+    ) =>
         authenticator.Find(credentials) is { } known ? (known, null) : await authenticator.FindNewestAsync(credentials);
 
     private static bool IsRoot(string name) => name is "root" or Authenticator.FileTokenName;

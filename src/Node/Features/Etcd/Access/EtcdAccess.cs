@@ -17,8 +17,11 @@ internal sealed class EtcdAccess(NodeServices api)
     /// </summary>
     public static Credentials ReadCredentials(HttpRequest request, NodeSecurity security)
     {
-        var text = request.Headers["token"].ToString() is { Length: > 0 } token ? token : request.Headers.Authorization.ToString();
-        return text.Length == 0 ? HttpCredentials.OfCertificate(request, security)
+        var text = request.Headers["token"].ToString() is { Length: > 0 } token
+            ? token
+            : request.Headers.Authorization.ToString();
+        return text.Length == 0
+            ? HttpCredentials.OfCertificate(request, security)
             : new(text.StartsWith(Scheme, StringComparison.OrdinalIgnoreCase) ? text : Scheme + text);
     }
 

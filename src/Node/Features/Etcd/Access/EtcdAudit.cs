@@ -15,7 +15,9 @@ namespace RaftCluster.Node.Features.Etcd.Access;
 /// <param name="http">The request.</param>
 internal sealed partial class EtcdAudit(Call http)
 {
-    private static readonly JsonFormatter _formatter = new(JsonFormatter.Settings.Default.WithPreserveProtoFieldNames(true));
+    private static readonly JsonFormatter _formatter = new(
+        JsonFormatter.Settings.Default.WithPreserveProtoFieldNames(true)
+    );
 
     /// <summary>Runs an action, and writes an audit line before and after it.</summary>
     /// <param name="method">The method, which must have an audit action.</param>
@@ -36,7 +38,9 @@ internal sealed partial class EtcdAudit(Call http)
         catch (Exception failed) when (AuditLog.IsFailure(failed))
         {
             return new EtcdStatus(
-                StatusCode.Unavailable, $"raftcluster: what is asked for can't be written to this node's audit log, so nothing was done: {OneLine.Of(failed)}");
+                StatusCode.Unavailable,
+                $"raftcluster: what is asked for can't be written to this node's audit log, so nothing was done: {OneLine.Of(failed)}"
+            );
         }
 
         var reply = await handler();
@@ -61,24 +65,32 @@ internal sealed partial class EtcdAudit(Call http)
     /// <summary>Records that a request for an action was rejected.</summary>
     public async ValueTask RecordRejectionAsync(EtcdMethod method, EtcdStatus rejection)
     {
-        if (method.Action is null
+        if (
+            method.Action is null
             || http.Api.Audit is not { } audit
-            || (http.Caller is null ? audit.UnauthenticatedLimiter : audit.RejectionLimiter).TryAcquire() is not { } suppressed)
+            || (http.Caller is null ? audit.UnauthenticatedLimiter : audit.RejectionLimiter).TryAcquire()
+                is not { } suppressed
+        )
         {
             return;
         }
 
         try
         {
-            await audit.RecordAsync(ActionOf(method, json =>
-            {
-                json.WriteString("outcome", AuditLog.NotApplied);
-                WriteStatus(json, rejection);
-                if (suppressed > 0)
-                {
-                    json.WriteNumber("leftOut", suppressed);
-                }
-            }));
+            await audit.RecordAsync(
+                ActionOf(
+                    method,
+                    json =>
+                    {
+                        json.WriteString("outcome", AuditLog.NotApplied);
+                        WriteStatus(json, rejection);
+                        if (suppressed > 0)
+                        {
+                            json.WriteNumber("leftOut", suppressed);
+                        }
+                    }
+                )
+            );
         }
         catch (Exception failed) when (AuditLog.IsFailure(failed))
         {
@@ -86,12 +98,17 @@ internal sealed partial class EtcdAudit(Call http)
         }
     }
 
-    private AuditAction ActionOf(EtcdMethod method, Action<Utf8JsonWriter> more) => new(method.Action!, json => Audited.WriteCaller(json, http), json =>
-    {
-        json.WriteString("method", http.Method);
-        json.WriteString("path", http.Target.Path);
-        more(json);
-    });
+    private AuditAction ActionOf(EtcdMethod method, Action<Utf8JsonWriter> more) =>
+        new(
+            method.Action!,
+            json => Audited.WriteCaller(json, http),
+            json =>
+            {
+                json.WriteString("method", http.Method);
+                json.WriteString("path", http.Target.Path);
+                more(json);
+            }
+        );
 
     private static void WriteStatus(Utf8JsonWriter json, EtcdStatus status)
     {
@@ -106,14 +123,29 @@ internal sealed partial class EtcdAudit(Call http)
     private static void WriteBody(Utf8JsonWriter json, IMessage request)
     {
         json.WritePropertyName("body");
-        json.WriteRawValue(_formatter.Format(request switch
-        {
-            AuthUserAddRequest add => new AuthUserAddRequest { Name = add.Name, Options = add.Options },
-            AuthUserChangePasswordRequest change => new AuthUserChangePasswordRequest { Name = change.Name },
-            _ => request,
-        }));
+        json.WriteRawValue(
+            _formatter.Format(
+                request switch
+                {
+                    AuthUserAddRequest add => new AuthUserAddRequest { Name = add.Name, Options = add.Options },
+                    AuthUserChangePasswordRequest change => new AuthUserChangePasswordRequest { Name = change.Name },
+                    _ => request,
+                }
+            )
+        );
     }
 
-    [LoggerMessage(23, LogLevel.Error, "the outcome '{Outcome}' of {Action}, {Id}, can't be written to the audit log {File}: {Reason}")]
-    private static partial void LogLost(ILogger logger, string outcome, string action, string id, string file, string reason);
+    [LoggerMessage(
+        23,
+        LogLevel.Error,
+        "the outcome '{Outcome}' of {Action}, {Id}, can't be written to the audit log {File}: {Reason}"
+    )]
+    private static partial void LogLost(
+        ILogger logger,
+        string outcome,
+        string action,
+        string id,
+        string file,
+        string reason
+    );
 }

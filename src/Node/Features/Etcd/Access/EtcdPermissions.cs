@@ -7,19 +7,20 @@ internal static class EtcdPermissions
 {
     /// <summary>The right that a method requires. Methods that are not listed are for administrators.</summary>
     /// <param name="method">Its service and name, without the package.</param>
-    public static Right Of(string method) => method switch
-    {
-        "Auth/Authenticate" or "Auth/AuthStatus" or "Health/Check" or "Health/Watch" => Permissions.Public,
-        "Cluster/MemberList" or "Maintenance/Status" or "Maintenance/Alarm" => Permissions.SeeCluster,
-        "Auth/UserGet" or "Auth/RoleGet" or "Auth/RoleList" => Permissions.SeeCluster,
+    public static Right Of(string method) =>
+        method switch
+        {
+            "Auth/Authenticate" or "Auth/AuthStatus" or "Health/Check" or "Health/Watch" => Permissions.Public,
+            "Cluster/MemberList" or "Maintenance/Status" or "Maintenance/Alarm" => Permissions.SeeCluster,
+            "Auth/UserGet" or "Auth/RoleGet" or "Auth/RoleList" => Permissions.SeeCluster,
 
-        // The stream itself reveals no rows. Clients expect each watch on it to be rejected individually.
-        "Watch/Watch" => Permissions.SeeCluster,
-        "KV/Range" or "KV/RangeStream" or "KV/Txn" or "Election/Leader" or "Election/Observe" => Permissions.Read,
-        "Lease/LeaseTimeToLive" or "Lease/LeaseLeases" => Permissions.Read,
-        "KV/Put" or "KV/DeleteRange" or "Lock/Lock" or "Lock/Unlock" => Permissions.Write,
-        "Lease/LeaseGrant" or "Lease/LeaseRevoke" or "Lease/LeaseKeepAlive" => Permissions.Write,
-        "Election/Campaign" or "Election/Proclaim" or "Election/Resign" => Permissions.Write,
-        _ => Permissions.Administer,
-    };
+            // The stream itself reveals no rows. Clients expect each watch on it to be rejected individually.
+            "Watch/Watch" => Permissions.SeeCluster,
+            "KV/Range" or "KV/RangeStream" or "KV/Txn" or "Election/Leader" or "Election/Observe" => Permissions.Read,
+            "Lease/LeaseTimeToLive" or "Lease/LeaseLeases" => Permissions.Read,
+            "KV/Put" or "KV/DeleteRange" or "Lock/Lock" or "Lock/Unlock" => Permissions.Write,
+            "Lease/LeaseGrant" or "Lease/LeaseRevoke" or "Lease/LeaseKeepAlive" => Permissions.Write,
+            "Election/Campaign" or "Election/Proclaim" or "Election/Resign" => Permissions.Write,
+            _ => Permissions.Administer,
+        };
 }

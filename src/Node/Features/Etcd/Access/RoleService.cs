@@ -23,12 +23,14 @@ internal sealed class RoleService(EtcdHeaders headers, AccessRows rows)
 
     private static readonly EtcdStatus _builtIn = new(
         StatusCode.FailedPrecondition,
-        "raftcluster: this role is built in and can't be changed; 'role add' makes one that can");
+        "raftcluster: this role is built in and can't be changed; 'role add' makes one that can"
+    );
 
     private static readonly EtcdStatus _tooLong = new(
         StatusCode.InvalidArgument,
         $"raftcluster: a role's name has at most {RoleRow.MaxNameLength} bytes, and its permissions at most "
-        + $"{RoleRow.MaxRowLength >> 10} KiB");
+            + $"{RoleRow.MaxRowLength >> 10} KiB"
+    );
 
     /// <summary>Defines a role without permissions.</summary>
     public ValueTask<Reply> AddAsync(EtcdCall call, AuthRoleAddRequest request)
@@ -43,14 +45,22 @@ internal sealed class RoleService(EtcdHeaders headers, AccessRows rows)
         return request.Name == AccessRows.Root
             ? new(Reply.Of(response))
             : rows.EditAsync(
-                call, SystemTables.Roles, request.Name,
-                static (_, current) => current is null ? Store(new RoleRow([])) : EtcdStatus.RoleExists, response);
+                call,
+                SystemTables.Roles,
+                request.Name,
+                static (_, current) => current is null ? Store(new RoleRow([])) : EtcdStatus.RoleExists,
+                response
+            );
     }
 
     /// <summary>Deletes a role. Its users lose it at once.</summary>
     public ValueTask<Reply> DeleteAsync(EtcdCall call, AuthRoleDeleteRequest request) =>
         EditAsync(
-            call, request.Role, static _ => new RowEdit(null), new AuthRoleDeleteResponse { Header = headers.At(0) });
+            call,
+            request.Role,
+            static _ => new RowEdit(null),
+            new AuthRoleDeleteResponse { Header = headers.At(0) }
+        );
 
     /// <summary>Lets a role read or write a key or a range.</summary>
     public ValueTask<Reply> GrantAsync(EtcdCall call, AuthRoleGrantPermissionRequest request)
@@ -66,8 +76,12 @@ internal sealed class RoleService(EtcdHeaders headers, AccessRows rows)
             : requested.Key.IsEmpty;
         return isEmpty || !Enum.IsDefined(requested.PermType)
             ? new(EtcdStatus.InvalidManagement)
-            : EditAsync(call, request.Name, role => Store(role.With(granted)),
-                new AuthRoleGrantPermissionResponse { Header = headers.At(0) });
+            : EditAsync(
+                call,
+                request.Name,
+                role => Store(role.With(granted)),
+                new AuthRoleGrantPermissionResponse { Header = headers.At(0) }
+            );
     }
 
     /// <summary>Revokes the role's permission for exactly these keys.</summary>
@@ -77,72 +91,94 @@ internal sealed class RoleService(EtcdHeaders headers, AccessRows rows)
         return EditAsync(
             call,
             request.Role,
-            role => role.Permissions.Any(revoked.HasKeysOf)
-                ? Store(new RoleRow(role.Permissions.RemoveAll(revoked.HasKeysOf)))
-                : EtcdStatus.PermissionNotGranted,
-            new AuthRoleRevokePermissionResponse { Header = headers.At(0) });
+            role =>
+                role.Permissions.Any(revoked.HasKeysOf)
+                    ? Store(new RoleRow(role.Permissions.RemoveAll(revoked.HasKeysOf)))
+                    : EtcdStatus.PermissionNotGranted,
+            new AuthRoleRevokePermissionResponse { Header = headers.At(0) }
+        );
     }
 
     /// <summary>Lists the built-in roles, and the defined roles that the caller may see.</summary>
-    public ValueTask<Reply> ListAsync(EtcdCall call, AuthRoleListRequest request) => rows.ReadAsync(call, view =>
-    {
-        var defined = view.Range(SystemTables.Roles, KeyRange.All, view.Position.Revision)
-            .Select(static row => Encoding.UTF8.GetString(row.Key.Span))
-            .Where(name => MaySee(call, view, name));
-        var all = Rights.Names.Where(static role => AccessRows.BuiltInRightOf(role) is not null).Union(defined);
-        return Reply.Of(new AuthRoleListResponse { Header = headers.At(0), Roles = { all } });
-    });
+    public ValueTask<Reply> ListAsync(EtcdCall call, AuthRoleListRequest request) =>
+        rows.ReadAsync(
+            call,
+            view =>
+            {
+                var defined = view.Range(SystemTables.Roles, KeyRange.All, view.Position.Revision)
+                    .Select(static row => Encoding.UTF8.GetString(row.Key.Span))
+                    .Where(name => MaySee(call, view, name));
+                var all = Rights.Names.Where(static role => AccessRows.BuiltInRightOf(role) is not null).Union(defined);
+                return Reply.Of(new AuthRoleListResponse { Header = headers.At(0), Roles = { all } });
+            }
+        );
 
     /// <summary>Returns a role's permissions.</summary>
-    public ValueTask<Reply> GetAsync(EtcdCall call, AuthRoleGetRequest request) => rows.ReadAsync(call, view =>
-    {
-        var response = new AuthRoleGetResponse { Header = headers.At(0) };
-        var row = RoleRow.Find(view, request.Role);
-        if (row is null && AccessRows.BuiltInRightOf(request.Role) is { } right)
-        {
-            response.Perm.AddRange(
-                right < Right.Read ? [] : [ToMessage(new KeyPermission([0], [], Reads: true, Writes: right > Right.Read))]);
-            return Reply.Of(response);
-        }
+    public ValueTask<Reply> GetAsync(EtcdCall call, AuthRoleGetRequest request) =>
+        rows.ReadAsync(
+            call,
+            view =>
+            {
+                var response = new AuthRoleGetResponse { Header = headers.At(0) };
+                var row = RoleRow.Find(view, request.Role);
+                if (row is null && AccessRows.BuiltInRightOf(request.Role) is { } right)
+                {
+                    response.Perm.AddRange(
+                        right < Right.Read
+                            ? []
+                            : [ToMessage(new KeyPermission([0], [], Reads: true, Writes: right > Right.Read))]
+                    );
+                    return Reply.Of(response);
+                }
 
-        if (!MaySee(call, view, request.Role))
-        {
-            return EtcdStatus.PermissionDenied;
-        }
+                if (!MaySee(call, view, request.Role))
+                {
+                    return EtcdStatus.PermissionDenied;
+                }
 
-        response.Perm.AddRange(row is null ? [] : RoleRow.Read(row.Value).Permissions.Select(ToMessage));
-        return row is null ? EtcdStatus.RoleNotFound : Reply.Of(response);
-    });
+                response.Perm.AddRange(row is null ? [] : RoleRow.Read(row.Value).Permissions.Select(ToMessage));
+                return row is null ? EtcdStatus.RoleNotFound : Reply.Of(response);
+            }
+        );
 
     /// <summary>Administrators see all roles, and users their own.</summary>
     private static bool MaySee(EtcdCall call, IRowReader view, string role) =>
         call.CheckRight(Right.Admin) is null
-            || TokenRow.Find(view, call.Caller!.Name)?.RolesIn(view).Any(grant => grant.Name == role) == true;
+        || TokenRow.Find(view, call.Caller!.Name)?.RolesIn(view).Any(grant => grant.Name == role) == true;
 
     private static RowEdit Store(RoleRow role) =>
         role.ToJson() is { Length: <= RoleRow.MaxRowLength } json ? new RowEdit(json) : _tooLong;
 
     private static KeyPermission Read(ByteString key, ByteString end, Kind kind) =>
-        new(key.ToByteArray(), end.IsEmpty
-            ? null
-            : KeyRanges.EndOf(end).ToArray(), Reads: kind != Kind.Write, Writes: kind != Kind.Read);
+        new(
+            key.ToByteArray(),
+            end.IsEmpty ? null : KeyRanges.EndOf(end).ToArray(),
+            Reads: kind != Kind.Write,
+            Writes: kind != Kind.Read
+        );
 
-    private static Permission ToMessage(KeyPermission permission) => new()
-    {
-        PermType = permission switch
+    private static Permission ToMessage(KeyPermission permission) =>
+        new()
         {
-            { Writes: false } => Kind.Read,
-            { Reads: false } => Kind.Write,
-            _ => Kind.Readwrite,
-        },
-        Key = ByteString.CopyFrom(permission.Key),
-        RangeEnd = permission.End is [] ? _zero : ByteString.CopyFrom(permission.End ?? []),
-    };
+            PermType = permission switch
+            {
+                { Writes: false } => Kind.Read,
+                { Reads: false } => Kind.Write,
+                _ => Kind.Readwrite,
+            },
+            Key = ByteString.CopyFrom(permission.Key),
+            RangeEnd = permission.End is [] ? _zero : ByteString.CopyFrom(permission.End ?? []),
+        };
 
     private ValueTask<Reply> EditAsync(EtcdCall call, string name, Func<RoleRow, RowEdit> edit, IMessage response)
     {
         var absent = AccessRows.BuiltInRightOf(name) is null ? EtcdStatus.RoleNotFound : _builtIn;
-        return rows.EditAsync(call, SystemTables.Roles, name,
-            (_, current) => current is null ? absent : edit(RoleRow.Read(current.Value)), response);
+        return rows.EditAsync(
+            call,
+            SystemTables.Roles,
+            name,
+            (_, current) => current is null ? absent : edit(RoleRow.Read(current.Value)),
+            response
+        );
     }
 }

@@ -18,12 +18,15 @@ namespace RaftCluster.Node.Features.Etcd.Access;
 internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessRows rows)
 {
     private static readonly EtcdStatus _setByOption = new(
-        StatusCode.FailedPrecondition, "raftcluster: nodes ask clients who they are when they are started with --admin-token-file");
+        StatusCode.FailedPrecondition,
+        "raftcluster: nodes ask clients who they are when they are started with --admin-token-file"
+    );
 
     private static readonly EtcdStatus _empty = new(StatusCode.InvalidArgument, "raftcluster: the password is empty");
 
     private static readonly EtcdStatus _hashed = EtcdStatus.Unsupported(
-        "raftcluster: hashedPassword is not supported, because nodes have no bcrypt: send the password itself");
+        "raftcluster: hashedPassword is not supported, because nodes have no bcrypt: send the password itself"
+    );
 
     /// <summary>
     /// Succeeds only if authentication is already in the requested state, because a startup option of the nodes
@@ -34,7 +37,9 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
 
     /// <inheritdoc cref="EnableAsync"/>
     public ValueTask<Reply> DisableAsync(EtcdCall call, AuthDisableRequest request) =>
-        new(api.Authenticator is not null ? _setByOption : Reply.Of(new AuthDisableResponse { Header = headers.At(0) }));
+        new(
+            api.Authenticator is not null ? _setByOption : Reply.Of(new AuthDisableResponse { Header = headers.At(0) })
+        );
 
     /// <summary>Creates a token, which at first may only monitor the cluster.</summary>
     public async ValueTask<Reply> AddAsync(EtcdCall call, AuthUserAddRequest request)
@@ -46,7 +51,10 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
 
         if (!TokenName.IsValid(request.Name) || request.Name == Authenticator.FileTokenName)
         {
-            return new EtcdStatus(StatusCode.InvalidArgument, $"raftcluster: '{request.Name}' is no name of a token: {TokenName.Form}");
+            return new EtcdStatus(
+                StatusCode.InvalidArgument,
+                $"raftcluster: '{request.Name}' is no name of a token: {TokenName.Form}"
+            );
         }
 
         var isByCertificate = request.Options?.NoPassword == true;
@@ -56,37 +64,52 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
         }
 
         var (hash, salt) = await api.Passwords.HashAsync(
-            isByCertificate ? TokenRow.NewSecret() : request.Password, call.Deadline.Token);
+            isByCertificate ? TokenRow.NewSecret() : request.Password,
+            call.Deadline.Token
+        );
         return await rows.EditAsync(
             call,
             SystemTables.Tokens,
             request.Name,
-            (_, existing) => existing is null
-                ? Store(call, new TokenRow(Right.Monitor, [], [.. hash]) { Password = salt })
-                : EtcdStatus.UserExists,
-            new AuthUserAddResponse { Header = headers.At(0) });
+            (_, existing) =>
+                existing is null
+                    ? Store(call, new TokenRow(Right.Monitor, [], [.. hash]) { Password = salt })
+                    : EtcdStatus.UserExists,
+            new AuthUserAddResponse { Header = headers.At(0) }
+        );
     }
 
     /// <summary>Returns a user's roles.</summary>
     public async ValueTask<Reply> GetAsync(EtcdCall call, AuthUserGetRequest request) =>
-        (call.Caller?.Name == request.Name ? null : call.CheckRight(Right.Admin)) ?? await rows.ReadAsync(call, view =>
-            TokenRow.Find(view, request.Name) is { } user
-                ? Reply.Of(new AuthUserGetResponse { Header = headers.At(0), Roles = { RolesOf(user, view) } })
-                : EtcdStatus.UserNotFound);
+        (call.Caller?.Name == request.Name ? null : call.CheckRight(Right.Admin))
+        ?? await rows.ReadAsync(
+            call,
+            view =>
+                TokenRow.Find(view, request.Name) is { } user
+                    ? Reply.Of(new AuthUserGetResponse { Header = headers.At(0), Roles = { RolesOf(user, view) } })
+                    : EtcdStatus.UserNotFound
+        );
 
     /// <summary>Lists the users.</summary>
     public async ValueTask<Reply> ListAsync(EtcdCall call, AuthUserListRequest request) =>
-        await rows.ReadAsync(call, view =>
-        {
-            var names = view.Range(SystemTables.Tokens, KeyRange.All, view.Position.Revision)
-                .Select(static row => Encoding.UTF8.GetString(row.Key.Span));
-            return Reply.Of(new AuthUserListResponse { Header = headers.At(0), Users = { names } });
-        });
+        await rows.ReadAsync(
+            call,
+            view =>
+            {
+                var names = view.Range(SystemTables.Tokens, KeyRange.All, view.Position.Revision)
+                    .Select(static row => Encoding.UTF8.GetString(row.Key.Span));
+                return Reply.Of(new AuthUserListResponse { Header = headers.At(0), Users = { names } });
+            }
+        );
 
     /// <summary>Revokes a token.</summary>
-    public ValueTask<Reply> DeleteAsync(EtcdCall call, AuthUserDeleteRequest request) => EditAsync(
-        call, request.Name, static (_, _) => new RowEdit(null, EntryFormats.OfTransactions),
-        new AuthUserDeleteResponse { Header = headers.At(0) });
+    public ValueTask<Reply> DeleteAsync(EtcdCall call, AuthUserDeleteRequest request) =>
+        EditAsync(
+            call,
+            request.Name,
+            static (_, _) => new RowEdit(null, EntryFormats.OfTransactions),
+            new AuthUserDeleteResponse { Header = headers.At(0) }
+        );
 
     /// <summary>Gives a token another secret.</summary>
     public async ValueTask<Reply> ChangePasswordAsync(EtcdCall call, AuthUserChangePasswordRequest request)
@@ -101,18 +124,27 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
             call,
             request.Name,
             (_, user) => Store(call, user with { Hash = [.. hash], Password = salt }),
-            new AuthUserChangePasswordResponse { Header = headers.At(0) });
+            new AuthUserChangePasswordResponse { Header = headers.At(0) }
+        );
     }
 
     /// <summary>Grants a role to a token.</summary>
-    public ValueTask<Reply> GrantAsync(EtcdCall call, AuthUserGrantRoleRequest request) => EditAsync(
-        call, request.User, (view, user) => CheckLifetime(call, user) ?? Grant(user, request.Role, view),
-        new AuthUserGrantRoleResponse { Header = headers.At(0) });
+    public ValueTask<Reply> GrantAsync(EtcdCall call, AuthUserGrantRoleRequest request) =>
+        EditAsync(
+            call,
+            request.User,
+            (view, user) => CheckLifetime(call, user) ?? Grant(user, request.Role, view),
+            new AuthUserGrantRoleResponse { Header = headers.At(0) }
+        );
 
     /// <summary>Revokes a role from a token.</summary>
-    public ValueTask<Reply> RevokeAsync(EtcdCall call, AuthUserRevokeRoleRequest request) => EditAsync(
-        call, request.Name, (_, user) => Revoke(user, request.Role),
-        new AuthUserRevokeRoleResponse { Header = headers.At(0) });
+    public ValueTask<Reply> RevokeAsync(EtcdCall call, AuthUserRevokeRoleRequest request) =>
+        EditAsync(
+            call,
+            request.Name,
+            (_, user) => Revoke(user, request.Role),
+            new AuthUserRevokeRoleResponse { Header = headers.At(0) }
+        );
 
     private static EtcdStatus? CheckLifetime(EtcdCall call, TokenRow user) =>
         EtcdRejections.OfAny(call.Caller?.RequireNoLaterExpiry(user));
@@ -128,19 +160,23 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
             builtIn = AccessRows.Root;
         }
 
-        return (user.Right == Right.Monitor && defined.Count > 0 ? defined : defined.Append(builtIn)).Distinct().Order(
-            StringComparer.Ordinal);
+        return (user.Right == Right.Monitor && defined.Count > 0 ? defined : defined.Append(builtIn))
+            .Distinct()
+            .Order(StringComparer.Ordinal);
     }
 
     private static RowEdit Grant(TokenRow user, string role, IRowReader view)
     {
         if (RoleRow.Find(view, role) is { } defined)
         {
-            var roles = user.Roles.RemoveAll(existing => existing.Name == role).Add(new RoleGrant(role, defined.Created));
+            var roles = user
+                .Roles.RemoveAll(existing => existing.Name == role)
+                .Add(new RoleGrant(role, defined.Created));
             return user.Right == Right.Site || roles.Length > RoleGrant.MaxPerToken
                 ? new EtcdStatus(
                     StatusCode.FailedPrecondition,
-                    $"raftcluster: a user has at most {RoleGrant.MaxPerToken} roles, and the token of a site has none")
+                    $"raftcluster: a user has at most {RoleGrant.MaxPerToken} roles, and the token of a site has none"
+                )
                 : RowEdit.Of(user with { Roles = roles });
         }
 
@@ -157,14 +193,19 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
         // Each built-in role includes the rights of the lesser ones, so keep the greater of the two.
         return user.On.IsEmpty || right is not Right.Admin
             ? RowEdit.Of(user with { Right = right > user.Right ? right : user.Right })
-            : new EtcdStatus(StatusCode.FailedPrecondition,
-                $"raftcluster: the user is for some keys alone, and {role} is for all: make the token anew");
+            : new EtcdStatus(
+                StatusCode.FailedPrecondition,
+                $"raftcluster: the user is for some keys alone, and {role} is for all: make the token anew"
+            );
     }
 
     private static RowEdit Revoke(TokenRow user, string role)
     {
         // One name may mean both a defined role and the built-in one. The user loses both.
-        var rest = user with { Roles = user.Roles.RemoveAll(existing => existing.Name == role) };
+        var rest = user with
+        {
+            Roles = user.Roles.RemoveAll(existing => existing.Name == role),
+        };
         if (user.Right == AccessRows.BuiltInRightOf(role))
         {
             // Keep the token's key restrictions, or the next built-in role would apply to all rows.
@@ -176,12 +217,19 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
 
     /// <summary>Edits an existing token, and drops its grants of roles that were deleted.</summary>
     private ValueTask<Reply> EditAsync(
-        EtcdCall call, string name, Func<IRowReader, TokenRow, RowEdit> edit, IMessage response) => rows.EditAsync(
-        call,
-        SystemTables.Tokens,
-        name,
-        (view, _) => TokenRow.Find(view, name) is { } user
-            ? edit(view, user with { Roles = user.RolesIn(view) })
-            : EtcdStatus.UserNotFound,
-        response);
+        EtcdCall call,
+        string name,
+        Func<IRowReader, TokenRow, RowEdit> edit,
+        IMessage response
+    ) =>
+        rows.EditAsync(
+            call,
+            SystemTables.Tokens,
+            name,
+            (view, _) =>
+                TokenRow.Find(view, name) is { } user
+                    ? edit(view, user with { Roles = user.RolesIn(view) })
+                    : EtcdStatus.UserNotFound,
+            response
+        );
 }

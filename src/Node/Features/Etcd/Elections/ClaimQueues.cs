@@ -18,10 +18,12 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
     /// <summary>One read caches this many claims per waiter, so the waiters' budget bounds that memory too.</summary>
     private const int CachedPerWaiter = 8;
 
-    private static readonly Comparer<Entry> _byAge = Comparer<Entry>.Create(static (left, right) =>
-        left.Created != right.Created
-            ? left.Created.CompareTo(right.Created)
-            : left.Key.Span.SequenceCompareTo(right.Key.Span));
+    private static readonly Comparer<Entry> _byAge = Comparer<Entry>.Create(
+        static (left, right) =>
+            left.Created != right.Created
+                ? left.Created.CompareTo(right.Created)
+                : left.Key.Span.SequenceCompareTo(right.Key.Span)
+    );
 
     private readonly Lock _gate = new();
     private readonly Dictionary<ByteString, WaitQueue> _queues = [];
@@ -74,9 +76,11 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
             lock (_gate)
             {
                 var older = queue.Known.GetViewBetween(
-                    new Entry(long.MinValue, ByteString.Empty), new Entry(own.Created, ByteString.Empty));
+                    new Entry(long.MinValue, ByteString.Empty),
+                    new Entry(own.Created, ByteString.Empty)
+                );
                 predecessor = older.Max;
-isComplete = own.Created <= queue.CompleteUpTo;
+                isComplete = own.Created <= queue.CompleteUpTo;
             }
 
             // Open the view after reading the cache, so that it includes everything that other waiters have seen.
@@ -118,7 +122,7 @@ isComplete = own.Created <= queue.CompleteUpTo;
     private async ValueTask ReadAsync(IRowReader view, WaitQueue queue, Entry own, CancellationToken aborted)
     {
         var upTo = view.Position.Revision;
-var max = CachedPerWaiter * queue.Waiters;
+        var max = CachedPerWaiter * queue.Waiters;
         var newestFirst = new PriorityQueue<Entry, long>();
         var pace = new Pace(reads);
         Row? predecessor = null;
@@ -175,7 +179,8 @@ var max = CachedPerWaiter * queue.Waiters;
         /// Finds the waiter's position. Claims that this node has not applied yet can only be newer, so they do not
         /// matter.
         /// </summary>
-        public ValueTask<Standing> GetPositionAsync(CancellationToken aborted) => queues.GetPositionAsync(queue, own, aborted);
+        public ValueTask<Standing> GetPositionAsync(CancellationToken aborted) =>
+            queues.GetPositionAsync(queue, own, aborted);
 
         /// <inheritdoc/>
         public void Dispose() => queues.Leave(queue);

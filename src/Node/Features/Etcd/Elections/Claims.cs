@@ -33,7 +33,11 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
     public static WatchCreateRequest KeysOf(ByteString name)
     {
         byte[] prefix = [.. name.Span, (byte)'/'];
-        return new WatchCreateRequest { Key = ByteString.CopyFrom(prefix), RangeEnd = ByteString.CopyFrom(KeyRange.Prefix(prefix).End.Span) };
+        return new WatchCreateRequest
+        {
+            Key = ByteString.CopyFrom(prefix),
+            RangeEnd = ByteString.CopyFrom(KeyRange.Prefix(prefix).End.Span),
+        };
     }
 
     /// <summary>
@@ -45,7 +49,12 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
     /// <param name="lease">The client's lease; 0 when it has none.</param>
     /// <param name="value">The row's value.</param>
     /// <returns>The claim, which now holds the name; or the rejection.</returns>
-    public async ValueTask<(Claim? Claim, EtcdStatus? Refusal)> AcquireAsync(EtcdCall call, ByteString name, long lease, ByteString value)
+    public async ValueTask<(Claim? Claim, EtcdStatus? Refusal)> AcquireAsync(
+        EtcdCall call,
+        ByteString name,
+        long lease,
+        ByteString value
+    )
     {
         call.Aborted.ThrowIfCancellationRequested();
         if (CheckWaitAccess(call, name) is { } denied)
@@ -58,7 +67,9 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
         {
             var grant = new LeaseGrantRequest { TTL = ImplicitLeaseTtl };
             var reply = await call.StepAsync(
-                step => leases.GrantAsync(step.ForwardAs(LeaseService.Grant, grant), grant), outlivesClient: true);
+                step => leases.GrantAsync(step.ForwardAs(LeaseService.Grant, grant), grant),
+                outlivesClient: true
+            );
             if (reply.Message is not LeaseGrantResponse granted)
             {
                 return (null, reply.Status);
@@ -94,20 +105,39 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
     {
         var reply = await call.StepAsync(
             step => transactions.TransactAsync(step.ForwardAs(TransactionService.Method, request), request),
-            outlivesClient: true);
+            outlivesClient: true
+        );
         return reply.Message is TxnResponse response ? (response, null) : (null, reply.Status);
     }
 
     /// <summary>Builds a transaction that runs an operation only if the claim still exists.</summary>
-    public static TxnRequest IfHeld(ByteString key, long created, RequestOp then) => new()
-    {
-        Compare = { new Compare { Key = key, Target = Compare.Types.CompareTarget.Create, Result = Compare.Types.CompareResult.Equal, CreateRevision = created } },
-        Success = { then },
-    };
+    public static TxnRequest IfHeld(ByteString key, long created, RequestOp then) =>
+        new()
+        {
+            Compare =
+            {
+                new Compare
+                {
+                    Key = key,
+                    Target = Compare.Types.CompareTarget.Create,
+                    Result = Compare.Types.CompareResult.Equal,
+                    CreateRevision = created,
+                },
+            },
+            Success = { then },
+        };
 
     /// <summary>Builds a put of a claim's row.</summary>
     public static RequestOp Put(ByteString key, long lease, ByteString value) =>
-        new() { RequestPut = new PutRequest { Key = key, Lease = lease, Value = value } };
+        new()
+        {
+            RequestPut = new PutRequest
+            {
+                Key = key,
+                Lease = lease,
+                Value = value,
+            },
+        };
 
     /// <summary>Waiting reveals whether others have claims, so it needs the right to read all of them.</summary>
     private static EtcdStatus? CheckWaitAccess(EtcdCall call, ByteString name) =>
@@ -127,9 +157,18 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
         return EtcdRejections.OfAny(now?.Require(key));
     }
 
-    private async ValueTask<(Claim? Claim, EtcdStatus? Refusal)> EnterAsync(EtcdCall call, ByteString name, long lease, ByteString value)
+    private async ValueTask<(Claim? Claim, EtcdStatus? Refusal)> EnterAsync(
+        EtcdCall call,
+        ByteString name,
+        long lease,
+        ByteString value
+    )
     {
-        var key = ByteString.CopyFrom([.. name.Span, (byte)'/', .. Encoding.ASCII.GetBytes(lease.ToString("x", CultureInfo.InvariantCulture))]);
+        var key = ByteString.CopyFrom([
+            .. name.Span,
+            (byte)'/',
+            .. Encoding.ASCII.GetBytes(lease.ToString("x", CultureInfo.InvariantCulture)),
+        ]);
         var request = IfHeld(key, 0, Put(key, lease, value));
         request.Failure.Add(new RequestOp { RequestRange = new RangeRequest { Key = key } });
         var (response, rejection) = await TransactAsync(call, request);
@@ -181,7 +220,8 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
             using var gone = new ChangeWaiter(
                 api.Feeds,
                 new WatchCreateRequest { Key = predecessor, Filters = { WatchCreateRequest.Types.FilterType.Noput } },
-                revision + 1);
+                revision + 1
+            );
             var next = gone.NextAsync(call.Aborted).AsTask();
             while (renews && await Task.WhenAny(next, Task.Delay(_renewalInterval, api.Time, call.Aborted)) != next)
             {
@@ -200,18 +240,24 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
     {
         if (claim is not null)
         {
-            var delete = IfHeld(claim.Key, claim.Created,
-                new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = claim.Key } });
+            var delete = IfHeld(
+                claim.Key,
+                claim.Created,
+                new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = claim.Key } }
+            );
             await call.StepAsync(
                 step => transactions.TransactAsync(step.ForwardAs(TransactionService.Method, delete), delete),
-                outlivesClient: true);
+                outlivesClient: true
+            );
         }
 
         if (implicitLease != 0)
         {
             var revoke = new LeaseRevokeRequest { ID = implicitLease };
             await call.StepAsync(
-                step => leases.RevokeAsync(step.ForwardAs(LeaseService.Revoke, revoke), revoke), outlivesClient: true);
+                step => leases.RevokeAsync(step.ForwardAs(LeaseService.Revoke, revoke), revoke),
+                outlivesClient: true
+            );
         }
     }
 }

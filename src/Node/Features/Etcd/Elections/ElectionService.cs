@@ -21,11 +21,21 @@ internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Cla
     public async ValueTask<Reply> CampaignAsync(EtcdCall call, CampaignRequest request)
     {
         var (claim, rejection) = await claims.AcquireAsync(call, request.Name, request.Lease, request.Value);
-        return claim is null ? rejection! : Reply.Of(new CampaignResponse
-        {
-            Header = claim.Header,
-            Leader = new LeaderKey { Name = request.Name, Key = claim.Key, Rev = claim.Created, Lease = claim.Lease },
-        });
+        return claim is null
+            ? rejection!
+            : Reply.Of(
+                new CampaignResponse
+                {
+                    Header = claim.Header,
+                    Leader = new LeaderKey
+                    {
+                        Name = request.Name,
+                        Key = claim.Key,
+                        Rev = claim.Created,
+                        Lease = claim.Lease,
+                    },
+                }
+            );
     }
 
     /// <summary>Sets a new value for the leader.</summary>
@@ -36,18 +46,21 @@ internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Cla
             return EtcdStatus.LeaderMissing;
         }
 
-        var (response, rejection) = await claims.TransactAsync(call, Claims.IfHeld(leader.Key, leader.Rev, Claims.Put(leader.Key, leader.Lease, request.Value)));
+        var (response, rejection) = await claims.TransactAsync(
+            call,
+            Claims.IfHeld(leader.Key, leader.Rev, Claims.Put(leader.Key, leader.Lease, request.Value))
+        );
         if (response is null)
-{
-return rejection!;
-}
+        {
+            return rejection!;
+        }
 
-if (response.Succeeded)
-{
-return Reply.Of(new ProclaimResponse { Header = response.Header });
-}
+        if (response.Succeeded)
+        {
+            return Reply.Of(new ProclaimResponse { Header = response.Header });
+        }
 
-return EtcdStatus.NotElected;
+        return EtcdStatus.NotElected;
     }
 
     /// <summary>Removes the leader's claim, so that the next candidate leads.</summary>
@@ -59,7 +72,13 @@ return EtcdStatus.NotElected;
         }
 
         var (response, rejection) = await claims.TransactAsync(
-            call, Claims.IfHeld(leader.Key, leader.Rev, new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = leader.Key } }));
+            call,
+            Claims.IfHeld(
+                leader.Key,
+                leader.Rev,
+                new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = leader.Key } }
+            )
+        );
         return response is null ? rejection! : Reply.Of(new ResignResponse { Header = response.Header });
     }
 
@@ -68,16 +87,16 @@ return EtcdStatus.NotElected;
     {
         var (response, rejection) = await FindAsync(call, request);
         if (response is null)
-{
-return rejection!;
-}
+        {
+            return rejection!;
+        }
 
-if (response.Kv is null)
-{
-return EtcdStatus.NobodyElected;
-}
+        if (response.Kv is null)
+        {
+            return EtcdStatus.NobodyElected;
+        }
 
-return Reply.Of(response);
+        return Reply.Of(response);
     }
 
     /// <summary>Streams each new leader, and each new value of it, until the client leaves.</summary>
@@ -120,7 +139,11 @@ return Reply.Of(response);
     /// The leader's key, or null if the caller must search again; or the status that ends the stream.
     /// </returns>
     private async ValueTask<(ByteString? Key, long Revision, EtcdStatus? Refusal)> SendCurrentLeaderAsync(
-        EtcdCall call, IEtcdStream stream, LeaderRequest request, ResponseMeter budget)
+        EtcdCall call,
+        IEtcdStream stream,
+        LeaderRequest request,
+        ResponseMeter budget
+    )
     {
         var (found, rejection) = await FindAsync(call, request);
         if (found is null)
@@ -129,7 +152,7 @@ return Reply.Of(response);
         }
 
         var row = found.Kv;
-var revision = found.Header.Revision;
+        var revision = found.Header.Revision;
         if (row is not null)
         {
             rejection = budget.Charge(ResponseMeter.SizeOf(row)) ?? await SendAsync(call, stream, row, revision);
@@ -171,7 +194,12 @@ var revision = found.Header.Revision;
     /// <summary>Sends a leader's new values until its claim is deleted.</summary>
     /// <returns>The status that ends the stream; null to continue.</returns>
     private async ValueTask<EtcdStatus?> FollowAsync(
-        EtcdCall call, IEtcdStream stream, ByteString key, long revision, ResponseMeter budget)
+        EtcdCall call,
+        IEtcdStream stream,
+        ByteString key,
+        long revision,
+        ResponseMeter budget
+    )
     {
         using var changes = new ChangeWaiter(api.Feeds, new WatchCreateRequest { Key = key }, revision + 1, budget);
         while (await changes.NextAsync(call.Aborted) is { Count: > 0 } events)
@@ -197,17 +225,25 @@ var revision = found.Header.Revision;
     }
 
     /// <summary>Finds the oldest claim; a response without a row when there is none.</summary>
-    private async ValueTask<(LeaderResponse? Answer, EtcdStatus? Refusal)> FindAsync(EtcdCall call, LeaderRequest request)
+    private async ValueTask<(LeaderResponse? Answer, EtcdStatus? Refusal)> FindAsync(
+        EtcdCall call,
+        LeaderRequest request
+    )
     {
         var keys = Claims.KeysOf(request.Name);
-        var reply = await call.StepAsync(step => rows.RangeAsync(step, new RangeRequest
-        {
-            Key = keys.Key,
-            RangeEnd = keys.RangeEnd,
-            Limit = 1,
-            SortTarget = RangeRequest.Types.SortTarget.Create,
-            SortOrder = RangeRequest.Types.SortOrder.Ascend,
-        }));
+        var reply = await call.StepAsync(step =>
+            rows.RangeAsync(
+                step,
+                new RangeRequest
+                {
+                    Key = keys.Key,
+                    RangeEnd = keys.RangeEnd,
+                    Limit = 1,
+                    SortTarget = RangeRequest.Types.SortTarget.Create,
+                    SortOrder = RangeRequest.Types.SortOrder.Ascend,
+                }
+            )
+        );
         return reply.Message is RangeResponse range
             ? (new LeaderResponse { Header = range.Header, Kv = range.Kvs.Count > 0 ? range.Kvs[0] : null }, null)
             : (null, reply.Status);

@@ -15,7 +15,12 @@ internal sealed class LockService(Claims claims, KeyValueService rows)
     /// <summary>Waits for a lock.</summary>
     public async ValueTask<Reply> LockAsync(EtcdCall call, LockRequest request)
     {
-        var (claim, rejection) = await claims.AcquireAsync(call, request.Name, request.Lease, Google.Protobuf.ByteString.Empty);
+        var (claim, rejection) = await claims.AcquireAsync(
+            call,
+            request.Name,
+            request.Lease,
+            Google.Protobuf.ByteString.Empty
+        );
         return claim is null ? rejection! : Reply.Of(new LockResponse { Header = claim.Header, Key = claim.Key });
     }
 
@@ -24,6 +29,8 @@ internal sealed class LockService(Claims claims, KeyValueService rows)
     {
         var delete = new DeleteRangeRequest { Key = request.Key };
         var reply = await rows.DeleteRangeAsync(call.ForwardAs(KeyValueService.Delete, delete), delete);
-        return reply.Message is DeleteRangeResponse done ? Reply.Of(new UnlockResponse { Header = done.Header }) : reply;
+        return reply.Message is DeleteRangeResponse done
+            ? Reply.Of(new UnlockResponse { Header = done.Header })
+            : reply;
     }
 }

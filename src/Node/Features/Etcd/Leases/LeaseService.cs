@@ -26,16 +26,25 @@ internal sealed class LeaseService(NodeServices api, EtcdHeaders headers, EtcdPr
     public static readonly LeaderMethod Revoke = new("Lease/LeaseRevoke", LeaseRevokeResponse.Parser);
 
     private static readonly LeaderMethod _keepAlive = new(
-        "Lease/LeaseKeepAlive", LeaseKeepAliveResponse.Parser, IsRepeatable: true);
+        "Lease/LeaseKeepAlive",
+        LeaseKeepAliveResponse.Parser,
+        IsRepeatable: true
+    );
     private static readonly LeaderMethod _timeToLive = new(
-        "Lease/LeaseTimeToLive", LeaseTimeToLiveResponse.Parser, IsRepeatable: true);
+        "Lease/LeaseTimeToLive",
+        LeaseTimeToLiveResponse.Parser,
+        IsRepeatable: true
+    );
 
     /// <summary>Creates a lease.</summary>
     public async ValueTask<Reply> GrantAsync(EtcdCall call, LeaseGrantRequest request)
     {
         if (request.ID < 0)
         {
-            return new EtcdStatus(StatusCode.InvalidArgument, "raftcluster: a lease's ID is above 0, or 0 to be given one");
+            return new EtcdStatus(
+                StatusCode.InvalidArgument,
+                "raftcluster: a lease's ID is above 0, or 0 to be given one"
+            );
         }
 
         if (request.TTL > EtcdLimits.MaxLease)
@@ -55,22 +64,37 @@ internal sealed class LeaseService(NodeServices api, EtcdHeaders headers, EtcdPr
             IsLarge = true,
             On = LeaseScopes.DescribeCreator(call),
         };
-        var (outcome, rejection) = await proposals.ProposeAsync(EntryCodec.EncodeTransaction(Transaction.Of(grant)), call);
+        var (outcome, rejection) = await proposals.ProposeAsync(
+            EntryCodec.EncodeTransaction(Transaction.Of(grant)),
+            call
+        );
         if (rejection == EtcdStatus.NotCapable)
         {
             // Members of an earlier version support only leases with an assigned id, no access restrictions and few
             // rows.
             if (request.ID > 0)
             {
-                return EtcdStatus.Unsupported("raftcluster: a lease's ID can be chosen when all members run this version: 'raftctl status' shows them");
+                return EtcdStatus.Unsupported(
+                    "raftcluster: a lease's ID can be chosen when all members run this version: 'raftctl status' shows them"
+                );
             }
 
             grant = new Operation.GrantLease(grant.TtlMs, Owner: null);
-            (outcome, rejection) = await proposals.ProposeAsync(EntryCodec.EncodeTransaction(Transaction.Of(grant)), call);
+            (outcome, rejection) = await proposals.ProposeAsync(
+                EntryCodec.EncodeTransaction(Transaction.Of(grant)),
+                call
+            );
         }
 
         return outcome is Outcome.Transacted { Results: [OperationResult.LeaseGranted granted] }
-            ? Reply.Of(new LeaseGrantResponse { Header = headers.At(outcome.Revision), ID = granted.Id, TTL = ttl })
+            ? Reply.Of(
+                new LeaseGrantResponse
+                {
+                    Header = headers.At(outcome.Revision),
+                    ID = granted.Id,
+                    TTL = ttl,
+                }
+            )
             : rejection!;
     }
 
@@ -92,16 +116,16 @@ internal sealed class LeaseService(NodeServices api, EtcdHeaders headers, EtcdPr
         }
 
         if (outcome is not Outcome.Transacted { Results: [OperationResult.LeasesEnded ended] })
-{
-return rejection!;
-}
+        {
+            return rejection!;
+        }
 
-if (ended.Leases == 0)
-{
-return EtcdStatus.LeaseNotFound;
-}
+        if (ended.Leases == 0)
+        {
+            return EtcdStatus.LeaseNotFound;
+        }
 
-return Reply.Of(new LeaseRevokeResponse { Header = headers.At(outcome.Revision) });
+        return Reply.Of(new LeaseRevokeResponse { Header = headers.At(outcome.Revision) });
     }
 
     /// <summary>Keeps leases alive, one message after the other, until the client ends the stream.</summary>
@@ -109,7 +133,7 @@ return Reply.Of(new LeaseRevokeResponse { Header = headers.At(outcome.Revision) 
     {
         using var end = CancellationTokenSource.CreateLinkedTokenSource(call.Aborted);
         var period = TimeSpan.FromMilliseconds(500);
-var leaderless = TimeSpan.Zero;
+        var leaderless = TimeSpan.Zero;
 
         // A client that requires a leader must learn in time that it has to switch nodes, even while it sends nothing.
         await using var timer = call.NeedsLeader ? api.Time.CreateTimer(CheckLeader, null, period, period) : null;
@@ -200,7 +224,12 @@ var leaderless = TimeSpan.Zero;
         }
 
         await api.Session.ReportLeaseTimeAsync(call.ForwardAs(_timeToLive, request), request.ID, renews: false);
-        var response = new LeaseTimeToLiveResponse { Header = Header(), ID = request.ID, TTL = -1 };
+        var response = new LeaseTimeToLiveResponse
+        {
+            Header = Header(),
+            ID = request.ID,
+            TTL = -1,
+        };
         if (call.Result is not Result.LeaseKept kept)
         {
             return IsAbsent(call.Result) ? Reply.Of(response) : EtcdRejections.Of(call, call.Result);
@@ -234,14 +263,23 @@ var leaderless = TimeSpan.Zero;
 
         // A TTL of 0 tells the client that the lease has ended.
         var ttl = call.Result is Result.LeaseKept kept ? Seconds(kept.Ttl) : 0;
-        return Reply.Of(new LeaseKeepAliveResponse { Header = Header(), ID = id, TTL = ttl });
+        return Reply.Of(
+            new LeaseKeepAliveResponse
+            {
+                Header = Header(),
+                ID = id,
+                TTL = ttl,
+            }
+        );
     }
 
     private EtcdStatus? AddKeys(EtcdCall call, LeaseTimeToLiveResponse response)
     {
         using var view = reads.Read();
-        foreach (var row in view.RowsOfLease(response.ID)
-            .Where(row => row.Table == TableNames.KeyValue && RequestAccess.MayListLeaseRow(call, row)))
+        foreach (
+            var row in view.RowsOfLease(response.ID)
+                .Where(row => row.Table == TableNames.KeyValue && RequestAccess.MayListLeaseRow(call, row))
+        )
         {
             if (call.Budget.Charge(ResponseMeter.RowCost + row.Key.Length) is { } rejection)
             {
@@ -266,7 +304,9 @@ var leaderless = TimeSpan.Zero;
     {
         // A lagging node can't tell whose lease it is, so catch up first.
         var error = call.Caller is { HasLimits: true } ? await reads.ConfirmAsync(call) : null;
-        return error ?? EtcdRejections.OfAny(
-            use == LeaseUse.End ? RequestAccess.CheckLeaseEnd(call, id) : RequestAccess.CheckLeaseUse(call, use, id));
+        return error
+            ?? EtcdRejections.OfAny(
+                use == LeaseUse.End ? RequestAccess.CheckLeaseEnd(call, id) : RequestAccess.CheckLeaseUse(call, use, id)
+            );
     }
 }

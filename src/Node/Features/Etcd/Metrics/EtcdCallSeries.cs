@@ -15,7 +15,8 @@ internal static class EtcdCallSeries
         "Calls of etcd's clients that ended, by method and gRPC's status code; Canceled when the client left before.",
         4 * Methods,
         "method",
-        "code");
+        "code"
+    );
 
     public static readonly SeriesDefinition Duration = _all.Histogram(
         "raftcluster_etcd_request_duration_seconds",
@@ -23,13 +24,20 @@ internal static class EtcdCallSeries
             + "Streams, which last as long as their clients like, are not in it.",
         Series.RequestBuckets,
         Methods,
-        "method");
+        "method"
+    );
 
     public static readonly SeriesDefinition Streams = _all.Gauge(
-        "raftcluster_etcd_streams", "Streams of etcd's clients that are open, by method.", Methods, "method");
+        "raftcluster_etcd_streams",
+        "Streams of etcd's clients that are open, by method.",
+        Methods,
+        "method"
+    );
 
     public static readonly SeriesDefinition Watches = _all.Gauge(
-        "raftcluster_etcd_watches", "Watches of etcd's clients. Each stream may have many.");
+        "raftcluster_etcd_watches",
+        "Watches of etcd's clients. Each stream may have many."
+    );
 
     /// <summary>All of them, in the order of this file.</summary>
     public static IReadOnlyList<SeriesDefinition> All => _all;

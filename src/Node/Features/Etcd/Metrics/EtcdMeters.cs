@@ -88,7 +88,13 @@ internal sealed class EtcdMeters(MetricsWriter writer) : ICollector
             method.IsStream ? null : writer.Histogram(EtcdCallSeries.Duration, method.Name);
 
         public ICounter Counter(StatusCode code) =>
-            Volatile.Read(ref _codes[(int)code]) ?? (_codes[(int)code] = writer.Counter(
-                EtcdCallSeries.Requests, method.Name, code == StatusCode.Ok ? "OK" : code.ToString()));
+            Volatile.Read(ref _codes[(int)code])
+            ?? (
+                _codes[(int)code] = writer.Counter(
+                    EtcdCallSeries.Requests,
+                    method.Name,
+                    code == StatusCode.Ok ? "OK" : code.ToString()
+                )
+            );
     }
 }

@@ -16,61 +16,111 @@ internal static class EtcdSeries
     private static readonly double[] _calls = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
 
     public static readonly SeriesDefinition Id = Gauge("etcd_server_id", "1, with the member's id.", "server_id");
-    public static readonly SeriesDefinition Version =
-        Gauge("etcd_server_version", "1, with the version that etcd's clients are told.", "server_version");
+    public static readonly SeriesDefinition Version = Gauge(
+        "etcd_server_version",
+        "1, with the version that etcd's clients are told.",
+        "server_version"
+    );
     public static readonly SeriesDefinition HasLeader = Gauge(
-        "etcd_server_has_leader", "1 when this node knows a leader.");
+        "etcd_server_has_leader",
+        "1 when this node knows a leader."
+    );
     public static readonly SeriesDefinition IsLeader = Gauge("etcd_server_is_leader", "1 when this node leads.");
     public static readonly SeriesDefinition IsLearner = Gauge(
-        "etcd_server_is_learner", "1 when this node has no vote.");
-    public static readonly SeriesDefinition LeaderChanges =
-        Counter("etcd_server_leader_changes_seen_total", "Times that another member came to lead.");
+        "etcd_server_is_learner",
+        "1 when this node has no vote."
+    );
+    public static readonly SeriesDefinition LeaderChanges = Counter(
+        "etcd_server_leader_changes_seen_total",
+        "Times that another member came to lead."
+    );
     public static readonly SeriesDefinition Committed = Gauge(
-        "etcd_server_proposals_committed_total", "The commit index.");
+        "etcd_server_proposals_committed_total",
+        "The commit index."
+    );
     public static readonly SeriesDefinition Applied = Gauge(
-        "etcd_server_proposals_applied_total", "The last applied index.");
+        "etcd_server_proposals_applied_total",
+        "The last applied index."
+    );
     public static readonly SeriesDefinition Pending = Gauge(
-        "etcd_server_proposals_pending", "Proposals that are in no entry yet.");
-    public static readonly SeriesDefinition Failed =
-        Counter("etcd_server_proposals_failed_total",
-            "Proposals that were rejected for overload, or whose outcome is unknown.");
+        "etcd_server_proposals_pending",
+        "Proposals that are in no entry yet."
+    );
+    public static readonly SeriesDefinition Failed = Counter(
+        "etcd_server_proposals_failed_total",
+        "Proposals that were rejected for overload, or whose outcome is unknown."
+    );
 
-    public static readonly SeriesDefinition Quota =
-        Gauge("etcd_server_quota_backend_bytes", "The size that the store can reach before the disk is low.");
+    public static readonly SeriesDefinition Quota = Gauge(
+        "etcd_server_quota_backend_bytes",
+        "The size that the store can reach before the disk is low."
+    );
     public static readonly SeriesDefinition Size = Gauge("etcd_mvcc_db_total_size_in_bytes", "The size of the store.");
-    public static readonly SeriesDefinition SizeInUse =
-        Gauge("etcd_mvcc_db_total_size_in_use_in_bytes", "The size of the store again: it needs no defragmenting.");
+    public static readonly SeriesDefinition SizeInUse = Gauge(
+        "etcd_mvcc_db_total_size_in_use_in_bytes",
+        "The size of the store again: it needs no defragmenting."
+    );
     public static readonly SeriesDefinition Keys = Gauge("etcd_debugging_mvcc_keys_total", "Rows of kv.");
     public static readonly SeriesDefinition Watches = Gauge(
-        "etcd_debugging_mvcc_watcher_total", "Watches on this node.");
-    public static readonly SeriesDefinition Syncs =
-        Histogram("etcd_disk_wal_fsync_duration_seconds", "How long a sync of the log took.", _disk);
-    public static readonly SeriesDefinition Commits =
-        Histogram("etcd_disk_backend_commit_duration_seconds", "How long the store took to apply an entry.", _disk);
+        "etcd_debugging_mvcc_watcher_total",
+        "Watches on this node."
+    );
+    public static readonly SeriesDefinition Syncs = Histogram(
+        "etcd_disk_wal_fsync_duration_seconds",
+        "How long a sync of the log took.",
+        _disk
+    );
+    public static readonly SeriesDefinition Commits = Histogram(
+        "etcd_disk_backend_commit_duration_seconds",
+        "How long the store took to apply an entry.",
+        _disk
+    );
 
-    public static readonly SeriesDefinition RoundTrips =
-        Histogram(
-            "etcd_network_peer_round_trip_time_seconds", "How long a member took to respond to a heartbeat.", _trips, "To");
-    public static readonly SeriesDefinition PeerFailures =
-        Counter("etcd_network_peer_sent_failures_total",
-            "Heartbeat intervals in which a member gave this leader no response.", "To");
+    public static readonly SeriesDefinition RoundTrips = Histogram(
+        "etcd_network_peer_round_trip_time_seconds",
+        "How long a member took to respond to a heartbeat.",
+        _trips,
+        "To"
+    );
+    public static readonly SeriesDefinition PeerFailures = Counter(
+        "etcd_network_peer_sent_failures_total",
+        "Heartbeat intervals in which a member gave this leader no response.",
+        "To"
+    );
     public static readonly SeriesDefinition PeerSent = Counter(
-        "etcd_network_peer_sent_bytes_total", "Bytes sent to other nodes.");
-    public static readonly SeriesDefinition PeerReceived =
-        Counter("etcd_network_peer_received_bytes_total", "Bytes received from other nodes.");
-    public static readonly SeriesDefinition ClientSent =
-        Counter("etcd_network_client_grpc_sent_bytes_total", "Bytes of messages sent to gRPC clients.");
-    public static readonly SeriesDefinition ClientReceived =
-        Counter("etcd_network_client_grpc_received_bytes_total", "Bytes of messages received from gRPC clients.");
+        "etcd_network_peer_sent_bytes_total",
+        "Bytes sent to other nodes."
+    );
+    public static readonly SeriesDefinition PeerReceived = Counter(
+        "etcd_network_peer_received_bytes_total",
+        "Bytes received from other nodes."
+    );
+    public static readonly SeriesDefinition ClientSent = Counter(
+        "etcd_network_client_grpc_sent_bytes_total",
+        "Bytes of messages sent to gRPC clients."
+    );
+    public static readonly SeriesDefinition ClientReceived = Counter(
+        "etcd_network_client_grpc_received_bytes_total",
+        "Bytes of messages received from gRPC clients."
+    );
 
     public static readonly SeriesDefinition Started = Counter("grpc_server_started_total", "Calls that began.", _call);
     public static readonly SeriesDefinition Handled = Counter(
-        "grpc_server_handled_total", "Calls that ended.", [.. _call, "grpc_code"]);
-    public static readonly SeriesDefinition Handling =
-        Histogram("grpc_server_handling_seconds", "How long a call with one response took.", _calls, _call);
+        "grpc_server_handled_total",
+        "Calls that ended.",
+        [.. _call, "grpc_code"]
+    );
+    public static readonly SeriesDefinition Handling = Histogram(
+        "grpc_server_handling_seconds",
+        "How long a call with one response took.",
+        _calls,
+        _call
+    );
 
     public static readonly SeriesDefinition Memory = Gauge(
-        "process_resident_memory_bytes", "The memory that the process holds.");
+        "process_resident_memory_bytes",
+        "The memory that the process holds."
+    );
 
     /// <summary>All of them.</summary>
     public static IReadOnlyList<SeriesDefinition> All => _all;

@@ -11,9 +11,14 @@ namespace RaftCluster.Node.Features.Etcd;
 
 /// <summary>Collects those of the <see cref="EtcdSeries"/> that are read at each scrape.</summary>
 internal sealed class EtcdSeriesCollector(
-    NodeOptions options, IClusterStatus consensus, IStateMachine store, NodeSpace? space, NodeMetrics metrics,
-    EtcdMeters meters, TimeProvider time)
-    : ICollector
+    NodeOptions options,
+    IClusterStatus consensus,
+    IStateMachine store,
+    NodeSpace? space,
+    NodeMetrics metrics,
+    EtcdMeters meters,
+    TimeProvider time
+) : ICollector
 {
     private long _scrapedAt = time.GetTimestamp();
 
@@ -24,7 +29,7 @@ internal sealed class EtcdSeriesCollector(
     public ValueTask CollectAsync(MetricsWriter writer, CancellationToken cancellation)
     {
         var status = consensus.Status;
-var measures = metrics.Consensus;
+        var measures = metrics.Consensus;
         writer.Set(EtcdSeries.Id, 1, IdOf(options.Node));
         writer.Set(EtcdSeries.Version, 1, options.EtcdVersion.ToString());
         writer.Set(EtcdSeries.HasLeader, status.Leader is not null);
@@ -36,7 +41,8 @@ var measures = metrics.Consensus;
         writer.Set(EtcdSeries.Pending, consensus.Figures.ProposalsWaiting);
         writer.Count(
             EtcdSeries.Failed,
-            measures.Proposals[(int)ProposalEnd.Overloaded].Count + measures.Proposals[(int)ProposalEnd.Unknown].Count);
+            measures.Proposals[(int)ProposalEnd.Overloaded].Count + measures.Proposals[(int)ProposalEnd.Unknown].Count
+        );
         writer.Set(EtcdSeries.Watches, meters.Watches);
         writer.Set(EtcdSeries.Memory, Environment.WorkingSet);
         CollectStore(writer);
@@ -49,9 +55,10 @@ var measures = metrics.Consensus;
         var size = store.Statistics.Families.Sum(static family => family.FileBytes + family.MemoryBytes);
         writer.Set(EtcdSeries.Size, size);
         writer.Set(EtcdSeries.SizeInUse, size);
-        writer.Set(EtcdSeries.Quota, space?.Current is { } room
-            ? size + Math.Max(0, room.Free - room.Reserve - room.Working)
-            : null);
+        writer.Set(
+            EtcdSeries.Quota,
+            space?.Current is { } room ? size + Math.Max(0, room.Free - room.Reserve - room.Working) : null
+        );
         using var rows = store.Read();
         writer.Set(EtcdSeries.Keys, rows.SizeOf(TableNames.KeyValue).Rows);
     }
@@ -69,8 +76,11 @@ var measures = metrics.Consensus;
         {
             var failures = writer.Counter(EtcdSeries.PeerFailures, IdOf(other.Member.Id));
             // Count one failure for each heartbeat interval of silence since the last scrape.
-            if (status.Role == Role.Leader && (other.LastContact ?? since) is var silence
-                && silence > options.ElectionTimeout)
+            if (
+                status.Role == Role.Leader
+                && (other.LastContact ?? since) is var silence
+                && silence > options.ElectionTimeout
+            )
             {
                 failures.Inc(Math.Floor((silence < since ? silence : since) / options.HeartbeatInterval));
             }

@@ -67,7 +67,11 @@ internal sealed class EtcdSeriesMeters(MetricsWriter writer, Func<string, string
     }
 
     private Meter MeterOf(RpcMethod method) =>
-        _methods.GetOrAdd(method, static (method, writer) => new Meter(writer, LabelsOf(method), method.IsStream), writer);
+        _methods.GetOrAdd(
+            method,
+            static (method, writer) => new Meter(writer, LabelsOf(method), method.IsStream),
+            writer
+        );
 
     private sealed class Meter(MetricsWriter writer, string[] labels, bool isStream)
     {
@@ -79,6 +83,8 @@ internal sealed class EtcdSeriesMeters(MetricsWriter writer, Func<string, string
 
         public ICounter Handled(StatusCode code) =>
             _codes[(int)code] ??= writer.Counter(
-                EtcdSeries.Handled, [.. labels, code == StatusCode.Ok ? "OK" : code.ToString()]);
+                EtcdSeries.Handled,
+                [.. labels, code == StatusCode.Ok ? "OK" : code.ToString()]
+            );
     }
 }

@@ -25,8 +25,20 @@ internal static class Compares
             // contradictory conditions.
             if (!Holds(compare, null))
             {
-                yield return Condition.OnNumber(TableNames.KeyValue, compare.Key.Memory, ConditionSubject.Exists, Comparison.Equal, 0);
-                yield return Condition.OnNumber(TableNames.KeyValue, compare.Key.Memory, ConditionSubject.Exists, Comparison.Equal, 1);
+                yield return Condition.OnNumber(
+                    TableNames.KeyValue,
+                    compare.Key.Memory,
+                    ConditionSubject.Exists,
+                    Comparison.Equal,
+                    0
+                );
+                yield return Condition.OnNumber(
+                    TableNames.KeyValue,
+                    compare.Key.Memory,
+                    ConditionSubject.Exists,
+                    Comparison.Equal,
+                    1
+                );
             }
 
             yield break;
@@ -34,23 +46,46 @@ internal static class Compares
 
         if (compare.Target != Target.Value)
         {
-            yield return Condition.OnNumber(TableNames.KeyValue, compare.Key.Memory, SubjectOf(compare.Target), comparison, NumberOf(compare)) with { End = end };
+            yield return Condition.OnNumber(
+                TableNames.KeyValue,
+                compare.Key.Memory,
+                SubjectOf(compare.Target),
+                comparison,
+                NumberOf(compare)
+            ) with
+            {
+                End = end,
+            };
             yield break;
         }
 
-        yield return Condition.OnValue(TableNames.KeyValue, compare.Key.Memory, comparison, compare.Value.Memory) with { End = end };
+        yield return Condition.OnValue(TableNames.KeyValue, compare.Key.Memory, comparison, compare.Value.Memory) with
+        {
+            End = end,
+        };
         if (compare.Result == Result.NotEqual)
         {
             // In etcd, "value is not equal" is false for a missing row.
             yield return Condition.OnNumber(
-                TableNames.KeyValue, compare.Key.Memory, ConditionSubject.Exists, Comparison.Equal, 1) with
-            { End = end };
+                TableNames.KeyValue,
+                compare.Key.Memory,
+                ConditionSubject.Exists,
+                Comparison.Equal,
+                1
+            ) with
+            {
+                End = end,
+            };
         }
     }
 
     /// <summary>Whether a comparison holds in a read view. It yields to other long reads.</summary>
     public static async ValueTask<bool> HoldsAsync(
-        IRowReader rows, Compare compare, Pace pace, CancellationToken aborted)
+        IRowReader rows,
+        Compare compare,
+        Pace pace,
+        CancellationToken aborted
+    )
     {
         if (pace.IsLate)
         {
@@ -81,40 +116,49 @@ internal static class Compares
         return isAny || Holds(compare, null);
     }
 
-    private static bool Holds(Compare compare, Row? row) => compare.Target == Target.Value
-        ? row is not null && Comparisons.Holds(row.Value.Span.SequenceCompareTo(compare.Value.Span), ComparisonOf(compare.Result))
-        : Comparisons.Holds(NumberOf(compare.Target, row).CompareTo(NumberOf(compare)), ComparisonOf(compare.Result));
+    private static bool Holds(Compare compare, Row? row) =>
+        compare.Target == Target.Value
+            ? row is not null
+                && Comparisons.Holds(row.Value.Span.SequenceCompareTo(compare.Value.Span), ComparisonOf(compare.Result))
+            : Comparisons.Holds(
+                NumberOf(compare.Target, row).CompareTo(NumberOf(compare)),
+                ComparisonOf(compare.Result)
+            );
 
-    private static long NumberOf(Target target, Row? row) => (target, row) switch
-    {
-        (_, null) => 0,
-        (Target.Version, _) => row.Version,
-        (Target.Create, _) => row.Created,
-        (Target.Mod, _) => row.Revision,
-        _ => row.Lease,
-    };
+    private static long NumberOf(Target target, Row? row) =>
+        (target, row) switch
+        {
+            (_, null) => 0,
+            (Target.Version, _) => row.Version,
+            (Target.Create, _) => row.Created,
+            (Target.Mod, _) => row.Revision,
+            _ => row.Lease,
+        };
 
-    private static long NumberOf(Compare compare) => compare.Target switch
-    {
-        Target.Version => compare.Version,
-        Target.Create => compare.CreateRevision,
-        Target.Mod => compare.ModRevision,
-        _ => compare.Lease,
-    };
+    private static long NumberOf(Compare compare) =>
+        compare.Target switch
+        {
+            Target.Version => compare.Version,
+            Target.Create => compare.CreateRevision,
+            Target.Mod => compare.ModRevision,
+            _ => compare.Lease,
+        };
 
-    private static ConditionSubject SubjectOf(Target target) => target switch
-    {
-        Target.Version => ConditionSubject.Version,
-        Target.Create => ConditionSubject.Created,
-        Target.Mod => ConditionSubject.Revision,
-        _ => ConditionSubject.Lease,
-    };
+    private static ConditionSubject SubjectOf(Target target) =>
+        target switch
+        {
+            Target.Version => ConditionSubject.Version,
+            Target.Create => ConditionSubject.Created,
+            Target.Mod => ConditionSubject.Revision,
+            _ => ConditionSubject.Lease,
+        };
 
-    private static Comparison ComparisonOf(Result result) => result switch
-    {
-        Result.Greater => Comparison.Greater,
-        Result.Less => Comparison.Less,
-        Result.NotEqual => Comparison.NotEqual,
-        _ => Comparison.Equal,
-    };
+    private static Comparison ComparisonOf(Result result) =>
+        result switch
+        {
+            Result.Greater => Comparison.Greater,
+            Result.Less => Comparison.Less,
+            Result.NotEqual => Comparison.NotEqual,
+            _ => Comparison.Equal,
+        };
 }

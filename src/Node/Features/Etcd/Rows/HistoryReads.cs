@@ -24,24 +24,29 @@ internal sealed class HistoryReads
     }
 
     /// <summary>The rows that an operation returns, as a range; null if it returns none.</summary>
-    public static RangeRequest? RangeOf(RequestOp operation) => operation switch
-    {
-        { RequestPut: { PrevKv: true } put } => new RangeRequest { Key = put.Key },
-        { RequestDeleteRange: { PrevKv: true } delete } =>
-            new RangeRequest { Key = delete.Key, RangeEnd = delete.RangeEnd },
-        _ => operation.RequestRange,
-    };
+    public static RangeRequest? RangeOf(RequestOp operation) =>
+        operation switch
+        {
+            { RequestPut: { PrevKv: true } put } => new RangeRequest { Key = put.Key },
+            { RequestDeleteRange: { PrevKv: true } delete } => new RangeRequest
+            {
+                Key = delete.Key,
+                RangeEnd = delete.RangeEnd,
+            },
+            _ => operation.RequestRange,
+        };
 
     /// <summary>Whether an operation must see the rows after the transaction, rather than before it.</summary>
     public bool IsAfter(RequestOp operation) => _after.Contains(operation);
 
-    private static IEnumerable<KeyRange> WritesOf(RequestOp operation) => operation switch
-    {
-        { RequestPut: { } put } => [KeyRanges.Of(put.Key, ByteString.Empty)],
-        { RequestDeleteRange: { } delete } => [KeyRanges.Of(delete.Key, delete.RangeEnd)],
-        { RequestTxn: { } inner } => inner.Success.Concat(inner.Failure).SelectMany(WritesOf),
-        _ => [],
-    };
+    private static IEnumerable<KeyRange> WritesOf(RequestOp operation) =>
+        operation switch
+        {
+            { RequestPut: { } put } => [KeyRanges.Of(put.Key, ByteString.Empty)],
+            { RequestDeleteRange: { } delete } => [KeyRanges.Of(delete.Key, delete.RangeEnd)],
+            { RequestTxn: { } inner } => inner.Success.Concat(inner.Failure).SelectMany(WritesOf),
+            _ => [],
+        };
 
     private bool Add(TxnRequest request, KeyRange[] earlier, KeyRange[] later) =>
         Add([.. request.Success], earlier, later) && Add([.. request.Failure], earlier, later);

@@ -23,17 +23,27 @@ internal static class KeyAccess
     public static EtcdStatus? Check(EtcdCall call, TxnRequest request) =>
         call.Caller is null or { Right: Right.Admin } ? null : EtcdRejections.OfAny(Of(call, request));
 
-    private static Problem? Of(EtcdCall call, TxnRequest request) => request.Compare
-        .Select(compare => OfRead(call, compare.Key, compare.RangeEnd))
-        .Concat(request.Success.Concat(request.Failure).Select(operation => operation.RequestCase switch
-        {
-            RequestOp.RequestOneofCase.RequestRange =>
-                OfRead(call, operation.RequestRange.Key, operation.RequestRange.RangeEnd),
-            RequestOp.RequestOneofCase.RequestPut => Of(call, operation.RequestPut),
-            RequestOp.RequestOneofCase.RequestDeleteRange => Of(call, operation.RequestDeleteRange),
-            _ => Of(call, operation.RequestTxn),
-        }))
-        .FirstOrDefault(static problem => problem is not null);
+    private static Problem? Of(EtcdCall call, TxnRequest request) =>
+        request
+            .Compare.Select(compare => OfRead(call, compare.Key, compare.RangeEnd))
+            .Concat(
+                request
+                    .Success.Concat(request.Failure)
+                    .Select(operation =>
+                        operation.RequestCase switch
+                        {
+                            RequestOp.RequestOneofCase.RequestRange => OfRead(
+                                call,
+                                operation.RequestRange.Key,
+                                operation.RequestRange.RangeEnd
+                            ),
+                            RequestOp.RequestOneofCase.RequestPut => Of(call, operation.RequestPut),
+                            RequestOp.RequestOneofCase.RequestDeleteRange => Of(call, operation.RequestDeleteRange),
+                            _ => Of(call, operation.RequestTxn),
+                        }
+                    )
+            )
+            .FirstOrDefault(static problem => problem is not null);
 
     private static Problem? Of(EtcdCall call, PutRequest put) =>
         RequestAccess.CheckOverwrite(call, Keys(put.Key, ByteString.Empty, writes: true), put.Lease)
@@ -46,7 +56,8 @@ internal static class KeyAccess
     private static Problem? OfRead(EtcdCall call, ByteString key, ByteString end) =>
         RequestAccess.CheckKeys(call, Keys(key, end, writes: false));
 
-    private static TouchedKeys Keys(ByteString key, ByteString end, bool writes) => end.IsEmpty
-        ? TouchedKeys.Row(TableNames.KeyValue, key.Memory, writes)
-        : TouchedKeys.Rows(TableNames.KeyValue, KeyRanges.Of(key, end), writes);
+    private static TouchedKeys Keys(ByteString key, ByteString end, bool writes) =>
+        end.IsEmpty
+            ? TouchedKeys.Row(TableNames.KeyValue, key.Memory, writes)
+            : TouchedKeys.Rows(TableNames.KeyValue, KeyRanges.Of(key, end), writes);
 }

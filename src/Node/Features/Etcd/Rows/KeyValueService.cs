@@ -16,7 +16,12 @@ namespace RaftCluster.Node.Features.Etcd.Rows;
 /// <param name="reads">Provides views of the rows.</param>
 /// <param name="transactions">Runs the writes whose previous values are too large for a log entry.</param>
 internal sealed class KeyValueService(
-    NodeServices api, EtcdHeaders headers, EtcdProposals proposals, EtcdReads reads, TransactionService transactions)
+    NodeServices api,
+    EtcdHeaders headers,
+    EtcdProposals proposals,
+    EtcdReads reads,
+    TransactionService transactions
+)
 {
     /// <summary>The method for forwarding a delete to the leader.</summary>
     public static readonly LeaderMethod Delete = new("KV/DeleteRange", DeleteRangeResponse.Parser);
@@ -25,7 +30,8 @@ internal sealed class KeyValueService(
     public async ValueTask<Reply> PutAsync(EtcdCall call, PutRequest request)
     {
         // A lagging node can't tell whose lease it is, so catch up before the access check.
-        var error = TransactionCheck.Check(request, api.Options)
+        var error =
+            TransactionCheck.Check(request, api.Options)
             ?? (request.Lease != 0 && call.Caller is { HasLimits: true } ? await reads.ConfirmAsync(call) : null)
             ?? KeyAccess.Check(call, request);
         if (error is not null)
@@ -35,9 +41,17 @@ internal sealed class KeyValueService(
 
         if (request is { Lease: 0, PrevKv: false, IgnoreValue: false, IgnoreLease: false })
         {
-            var put = EntryCodec.EncodePut(TableNames.KeyValue, request.Key.Span, new(request.Value.Memory), contentType: null, Precondition.None);
+            var put = EntryCodec.EncodePut(
+                TableNames.KeyValue,
+                request.Key.Span,
+                new(request.Value.Memory),
+                contentType: null,
+                Precondition.None
+            );
             var (written, rejected) = await proposals.ProposeAsync(put, call);
-            return written is null ? Explain(rejected!, request.Key.Length) : Reply.Of(new PutResponse { Header = headers.At(written.Revision) });
+            return written is null
+                ? Explain(rejected!, request.Key.Length)
+                : Reply.Of(new PutResponse { Header = headers.At(written.Revision) });
         }
 
         var operation = new RequestOp { RequestPut = request };
@@ -48,7 +62,9 @@ internal sealed class KeyValueService(
         var (outcome, rejection) = await proposals.ProposeAsync(EntryCodec.EncodeTransaction(transaction), call);
         if (outcome is Outcome.Transacted done)
         {
-            return Reply.Of(TransactionResponseBuilder.Build(request, done.Results.AsSpan(), headers.At(done.Revision)));
+            return Reply.Of(
+                TransactionResponseBuilder.Build(request, done.Results.AsSpan(), headers.At(done.Revision))
+            );
         }
 
         if (rejection == EtcdStatus.KeyNotFound && request.Lease != 0)
@@ -80,10 +96,15 @@ internal sealed class KeyValueService(
         // The state machine stops at 4 MiB of previous values, so this never removes much.
         var operation = new RequestOp { RequestDeleteRange = request };
         var (outcome, rejection) = await proposals.ProposeToAnyLeaderAsync(
-            EntryCodec.EncodeTransaction(PlanOf(operation)), call, removesMany: isRange);
+            EntryCodec.EncodeTransaction(PlanOf(operation)),
+            call,
+            removesMany: isRange
+        );
         if (outcome is Outcome.Transacted done)
         {
-            return Reply.Of(TransactionResponseBuilder.Build(request, done.Results.AsSpan(), headers.At(done.Revision)));
+            return Reply.Of(
+                TransactionResponseBuilder.Build(request, done.Results.AsSpan(), headers.At(done.Revision))
+            );
         }
 
         if (!rejection!.ExceedsEntryLimit)
@@ -121,16 +142,23 @@ internal sealed class KeyValueService(
         }
 
         var (outcome, rejection) = await proposals.ProposeAsync(
-            EntryCodec.EncodeTransaction(Transaction.Of(new Operation.Compact(Math.Max(1, floor)))), call);
-        return outcome is null ? rejection! : Reply.Of(new CompactionResponse { Header = headers.At(outcome.Revision) });
+            EntryCodec.EncodeTransaction(Transaction.Of(new Operation.Compact(Math.Max(1, floor)))),
+            call
+        );
+        return outcome is null
+            ? rejection!
+            : Reply.Of(new CompactionResponse { Header = headers.At(outcome.Revision) });
     }
 
     /// <summary>
     /// Replaces the rejection of a put with a clearer one, if its key is too long for members of an earlier version.
     /// </summary>
-    private static EtcdStatus Explain(EtcdStatus rejection, int key) => rejection == EtcdStatus.NotCapable && key > FieldLimits.MaximumKeyLength
-        ? EtcdStatus.Unsupported($"raftcluster: a key has at most {FieldLimits.MaximumKeyLength} bytes until all members run this version: 'raftctl status' shows them")
-        : rejection;
+    private static EtcdStatus Explain(EtcdStatus rejection, int key) =>
+        rejection == EtcdStatus.NotCapable && key > FieldLimits.MaximumKeyLength
+            ? EtcdStatus.Unsupported(
+                $"raftcluster: a key has at most {FieldLimits.MaximumKeyLength} bytes until all members run this version: 'raftctl status' shows them"
+            )
+            : rejection;
 
     private static Transaction PlanOf(RequestOp operation) =>
         new Transaction([], [], new TransactionPlan([operation], withReads: true).Operations, []);
@@ -155,7 +183,9 @@ internal sealed class KeyValueService(
 
         // A leader of version 0.1.0 accepts proposals, but no forwarded etcd calls.
         var (outcome, rejection) = await proposals.ProposeAsync(
-            EntryCodec.EncodeTransaction(new Command.DeleteRange(TableNames.KeyValue, keys.Start, keys.End)), call);
+            EntryCodec.EncodeTransaction(new Command.DeleteRange(TableNames.KeyValue, keys.Start, keys.End)),
+            call
+        );
         return outcome is Outcome.Deleted deleted
             ? Reply.Of(new DeleteRangeResponse { Header = headers.At(deleted.Revision), Deleted = deleted.Count })
             : rejection!;
@@ -164,7 +194,8 @@ internal sealed class KeyValueService(
     /// <summary>Removes a range, and then reads its previous values from the history.</summary>
     private async ValueTask<Reply> RemoveLargeAsync(EtcdCall call, RequestOp operation)
     {
-        var reply = await transactions.ReserveAsync(call, new TxnRequest { Success = { operation } }, all: true)
+        var reply =
+            await transactions.ReserveAsync(call, new TxnRequest { Success = { operation } }, all: true)
             ?? await RemoveAsync(call, operation.RequestDeleteRange);
         if (reply.Message is not DeleteRangeResponse { Deleted: > 0, PrevKvs.Count: 0 } response)
         {
@@ -174,7 +205,9 @@ internal sealed class KeyValueService(
         var range = HistoryReads.RangeOf(operation)!;
         range.Revision = response.Header.Revision - 1;
         var isComplete = await transactions.CompleteAsync(
-            call, [new OpenRead(range, read => response.PrevKvs.AddRange(read.Kvs))]);
+            call,
+            [new OpenRead(range, read => response.PrevKvs.AddRange(read.Kvs))]
+        );
         return isComplete ? reply : EtcdStatus.ResponseLost;
     }
 

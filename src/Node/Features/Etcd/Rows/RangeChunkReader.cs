@@ -31,10 +31,11 @@ internal sealed class RangeChunkReader : IDisposable
     public RangeChunkReader(IRowReader rows, RangeRequest request)
     {
         _rows = rows;
-_request = request;
-_keys = KeyRanges.Of(request.Key, request.RangeEnd);
+        _request = request;
+        _keys = KeyRanges.Of(request.Key, request.RangeEnd);
         _revision = RangeResponses.RevisionOf(rows, request);
-        _iterator = rows.Range(TableNames.KeyValue, _keys, _revision, RangeResponses.IsDescending(request)).GetEnumerator();
+        _iterator = rows.Range(TableNames.KeyValue, _keys, _revision, RangeResponses.IsDescending(request))
+            .GetEnumerator();
     }
 
     /// <summary>Whether the last chunk was read.</summary>
@@ -99,7 +100,8 @@ _keys = KeyRanges.Of(request.Key, request.RangeEnd);
         }
 
         var keys = _keys;
-        long step, count = 0;
+        long step,
+            count = 0;
         do
         {
             if (pace.IsLate)
@@ -109,8 +111,7 @@ _keys = KeyRanges.Of(request.Key, request.RangeEnd);
 
             step = _rows.Count(TableNames.KeyValue, ref keys, _revision, CountBatchSize);
             count += step;
-        }
-        while (step == CountBatchSize);
+        } while (step == CountBatchSize);
 
         return count;
     }

@@ -10,40 +10,41 @@ namespace RaftCluster.Node.Features.Etcd.Rows;
 /// <summary>Builds the response to a range request: it filters, sorts and limits the rows as etcd does.</summary>
 internal static class RangeResponses
 {
-    private static readonly Comparer<ReadOnlyMemory<byte>> _bytes =
-        Comparer<ReadOnlyMemory<byte>>.Create(static (left, right) => left.Span.SequenceCompareTo(right.Span));
+    private static readonly Comparer<ReadOnlyMemory<byte>> _bytes = Comparer<ReadOnlyMemory<byte>>.Create(
+        static (left, right) => left.Span.SequenceCompareTo(right.Span)
+    );
 
     /// <summary>Validates a request; null if it is valid.</summary>
-    public static EtcdStatus? Check(RangeRequest request) 
-{
-if (request.Key.IsEmpty)
-{
-return EtcdStatus.EmptyKey;
-}
+    public static EtcdStatus? Check(RangeRequest request)
+    {
+        if (request.Key.IsEmpty)
+        {
+            return EtcdStatus.EmptyKey;
+        }
 
-if (Enum.IsDefined(request.SortOrder) && Enum.IsDefined(request.SortTarget))
-{
-return null;
-}
+        if (Enum.IsDefined(request.SortOrder) && Enum.IsDefined(request.SortTarget))
+        {
+            return null;
+        }
 
-return EtcdStatus.InvalidSort;
-}
+        return EtcdStatus.InvalidSort;
+    }
 
     /// <summary>Why rows can't be read at a revision; null when they can.</summary>
-    public static EtcdStatus? CheckRevision(IRowReader rows, long revision) 
-{
-if (revision > rows.Position.Revision)
-{
-return EtcdStatus.FutureRevision;
-}
+    public static EtcdStatus? CheckRevision(IRowReader rows, long revision)
+    {
+        if (revision > rows.Position.Revision)
+        {
+            return EtcdStatus.FutureRevision;
+        }
 
-if (revision > 0 && revision < rows.OldestRevision)
-{
-return EtcdStatus.Compacted;
-}
+        if (revision > 0 && revision < rows.OldestRevision)
+        {
+            return EtcdStatus.Compacted;
+        }
 
-return null;
-}
+        return null;
+    }
 
     /// <summary>The revision that a request reads.</summary>
     public static long RevisionOf(IRowReader rows, RangeRequest request) =>
@@ -69,7 +70,12 @@ return null;
     /// </summary>
     /// <returns>The rejection if the call's budget has no memory for it; otherwise null.</returns>
     public static async ValueTask<EtcdStatus?> ReadAsync(
-        RangeResponse response, IRowReader rows, RangeRequest request, EtcdCall call, Pace pace)
+        RangeResponse response,
+        IRowReader rows,
+        RangeRequest request,
+        EtcdCall call,
+        Pace pace
+    )
     {
         if (pace.IsLate)
         {
@@ -96,18 +102,25 @@ return null;
     /// that are returned.
     /// </summary>
     private static async ValueTask<EtcdStatus?> ReadSortedAsync(
-        RangeResponse response, IRowReader rows, RangeRequest request, EtcdCall call, Pace pace)
+        RangeResponse response,
+        IRowReader rows,
+        RangeRequest request,
+        EtcdCall call,
+        Pace pace
+    )
     {
         var revision = RevisionOf(rows, request);
-var isByValue = request.SortTarget == RangeRequest.Types.SortTarget.Value;
+        var isByValue = request.SortTarget == RangeRequest.Types.SortTarget.Value;
         var found = new List<Row>();
         foreach (var row in rows.Range(TableNames.KeyValue, KeyRanges.Of(request.Key, request.RangeEnd), revision))
         {
             response.Count++;
             if (MatchesFilters(request, row))
             {
-                if (call.Budget.Charge(
-                    ResponseMeter.RowCost + row.Key.Length + (isByValue ? row.Value.Length : 0)) is { } rejection)
+                if (
+                    call.Budget.Charge(ResponseMeter.RowCost + row.Key.Length + (isByValue ? row.Value.Length : 0)) is
+                    { } rejection
+                )
                 {
                     return rejection;
                 }
@@ -124,7 +137,8 @@ var isByValue = request.SortTarget == RangeRequest.Types.SortTarget.Value;
         response.More = request.Limit > 0 && found.Count > request.Limit;
         foreach (var row in Sort(request, found).Take(response.More ? (int)request.Limit : found.Count))
         {
-            var withValue = isByValue || request.KeysOnly ? row : rows.Get(TableNames.KeyValue, row.Key.Span, revision)!;
+            var withValue =
+                isByValue || request.KeysOnly ? row : rows.Get(TableNames.KeyValue, row.Key.Span, revision)!;
             if (call.Budget.Charge(withValue.Value.Length - row.Value.Length) is { } rejection)
             {
                 return rejection;
@@ -187,15 +201,16 @@ var isByValue = request.SortTarget == RangeRequest.Types.SortTarget.Value;
     /// Converts a row to etcd's message. A key without its value is copied, because it shares its buffer with the
     /// value.
     /// </summary>
-    public static KeyValue ToKeyValue(Row row, bool keysOnly = false) => new()
-    {
-        Key = keysOnly ? ByteString.CopyFrom(row.Key.Span) : UnsafeByteOperations.UnsafeWrap(row.Key),
-        Value = keysOnly ? ByteString.Empty : UnsafeByteOperations.UnsafeWrap(row.Value),
-        CreateRevision = row.Created,
-        ModRevision = row.Revision,
-        Version = row.Version,
-        Lease = row.Lease,
-    };
+    public static KeyValue ToKeyValue(Row row, bool keysOnly = false) =>
+        new()
+        {
+            Key = keysOnly ? ByteString.CopyFrom(row.Key.Span) : UnsafeByteOperations.UnsafeWrap(row.Key),
+            Value = keysOnly ? ByteString.Empty : UnsafeByteOperations.UnsafeWrap(row.Value),
+            CreateRevision = row.Created,
+            ModRevision = row.Revision,
+            Version = row.Version,
+            Lease = row.Lease,
+        };
 
     /// <summary>Whether a row passes the request's revision filters.</summary>
     public static bool MatchesFilters(RangeRequest request, Row row) =>
@@ -204,16 +219,20 @@ var isByValue = request.SortTarget == RangeRequest.Types.SortTarget.Value;
         && row.Created >= request.MinCreateRevision
         && (request.MaxCreateRevision == 0 || row.Created <= request.MaxCreateRevision);
 
-    private static IEnumerable<Row> Sort(RangeRequest request, IEnumerable<Row> rows) => request.SortTarget switch
-    {
-        RangeRequest.Types.SortTarget.Version => Sort(request, rows, static row => row.Version),
-        RangeRequest.Types.SortTarget.Create => Sort(request, rows, static row => row.Created),
-        RangeRequest.Types.SortTarget.Mod => Sort(request, rows, static row => row.Revision),
-        RangeRequest.Types.SortTarget.Value => Sort(request, rows, static row => row.Value, _bytes),
-        _ => IsDescending(request) ? rows.Reverse() : rows,
-    };
+    private static IEnumerable<Row> Sort(RangeRequest request, IEnumerable<Row> rows) =>
+        request.SortTarget switch
+        {
+            RangeRequest.Types.SortTarget.Version => Sort(request, rows, static row => row.Version),
+            RangeRequest.Types.SortTarget.Create => Sort(request, rows, static row => row.Created),
+            RangeRequest.Types.SortTarget.Mod => Sort(request, rows, static row => row.Revision),
+            RangeRequest.Types.SortTarget.Value => Sort(request, rows, static row => row.Value, _bytes),
+            _ => IsDescending(request) ? rows.Reverse() : rows,
+        };
 
     private static IOrderedEnumerable<Row> Sort<T>(
-        RangeRequest request, IEnumerable<Row> rows, Func<Row, T> by, IComparer<T>? comparer = null) =>
-        IsDescending(request) ? rows.OrderByDescending(by, comparer) : rows.OrderBy(by, comparer);
+        RangeRequest request,
+        IEnumerable<Row> rows,
+        Func<Row, T> by,
+        IComparer<T>? comparer = null
+    ) => IsDescending(request) ? rows.OrderByDescending(by, comparer) : rows.OrderBy(by, comparer);
 }

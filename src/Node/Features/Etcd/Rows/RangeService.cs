@@ -18,7 +18,8 @@ internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
 
     private static readonly EtcdStatus _beyondGrpc = new(
         StatusCode.ResourceExhausted,
-        "raftcluster: the answer would have more than 2 GiB: ask for it in pages, or by RangeStream");
+        "raftcluster: the answer would have more than 2 GiB: ask for it in pages, or by RangeStream"
+    );
 
     /// <summary>Reads a key or a range.</summary>
     public async ValueTask<Reply> RangeAsync(EtcdCall call, RangeRequest request)
@@ -39,7 +40,9 @@ internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
         {
             RangeResponses.ReadOne(response, rows, request);
             var size = response.Kvs.Count == 0 ? 0 : ResponseMeter.SizeOf(response.Kvs[0]);
-            return size > ResponseMeter.Small && call.Budget.Charge(size) is { } rejection ? rejection : Reply.Of(response);
+            return size > ResponseMeter.Small && call.Budget.Charge(size) is { } rejection
+                ? rejection
+                : Reply.Of(response);
         }
 
         return CheckReadCapacity(call) ?? await ReadManyAsync(call, rows, request, response);
@@ -70,11 +73,17 @@ internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
         await using var stallTimer = stream.AbortWhenStalled(call.Node.Time);
         return RangeResponses.CheckRevision(rows, request.Revision)
             ?? CheckReadCapacity(call)
-            ?? await ForEachChunkAsync(call, rows, request, headers.At(rows.Position.Revision), async chunk =>
-            {
-                await stream.WriteAsync(new RangeStreamResponse { RangeResponse = chunk });
-                return true;
-            });
+            ?? await ForEachChunkAsync(
+                call,
+                rows,
+                request,
+                headers.At(rows.Position.Revision),
+                async chunk =>
+                {
+                    await stream.WriteAsync(new RangeStreamResponse { RangeResponse = chunk });
+                    return true;
+                }
+            );
     }
 
     /// <summary>Rejects a read of many rows while the waiting reads have used up their memory budget.</summary>
@@ -83,10 +92,14 @@ internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
 
     private static EtcdStatus? Check(EtcdCall call, RangeRequest request) =>
         RangeResponses.Check(request)
-            ?? (call.Caller is null ? null : call.CheckRead(KeyRanges.Of(request.Key, request.RangeEnd)));
+        ?? (call.Caller is null ? null : call.CheckRead(KeyRanges.Of(request.Key, request.RangeEnd)));
 
     private static async ValueTask<Reply> ReadManyAsync(
-        EtcdCall call, IRowReader rows, RangeRequest request, RangeResponse response)
+        EtcdCall call,
+        IRowReader rows,
+        RangeRequest request,
+        RangeResponse response
+    )
     {
         var pace = call.BeginRead();
         if (call.IsStep || !RangeResponses.IsInKeyOrder(request))
@@ -112,12 +125,21 @@ internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
     }
 
     private static async ValueTask<EtcdStatus> SendLongAsync(
-        EtcdCall call, IRowReader rows, RangeRequest request, ResponseHeader header)
+        EtcdCall call,
+        IRowReader rows,
+        RangeRequest request,
+        ResponseHeader header
+    )
     {
         // This pass also reserves memory for the largest chunk, so that the second pass can't be rejected halfway.
         var length = 0L;
         var measured = await ForEachChunkAsync(
-            call, rows, request, header, chunk => new((length += chunk.CalculateSize()) <= int.MaxValue));
+            call,
+            rows,
+            request,
+            header,
+            chunk => new((length += chunk.CalculateSize()) <= int.MaxValue)
+        );
         if (measured != EtcdStatus.Ok)
         {
             return length > int.MaxValue ? _beyondGrpc : measured;
@@ -129,14 +151,18 @@ internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
 
     /// <summary>Reads a range in chunks, for as long as <paramref name="consume"/> returns true.</summary>
     private static async ValueTask<EtcdStatus> ForEachChunkAsync(
-        EtcdCall call, IRowReader rows, RangeRequest request, ResponseHeader header,
-        Func<RangeResponse, ValueTask<bool>> consume)
+        EtcdCall call,
+        IRowReader rows,
+        RangeRequest request,
+        ResponseHeader header,
+        Func<RangeResponse, ValueTask<bool>> consume
+    )
     {
         using var reader = new RangeChunkReader(rows, request);
         while (!reader.IsDone)
         {
             var chunk = new RangeResponse();
-var pace = call.BeginRead();
+            var pace = call.BeginRead();
             call.Budget.Restart();
             var rejection = await reader.ReadAsync(chunk, RangeChunkReader.ChunkBytes, call, pace);
 

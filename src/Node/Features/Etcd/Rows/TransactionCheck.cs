@@ -14,38 +14,42 @@ internal static class TransactionCheck
     public static EtcdStatus? Check(TxnRequest request, NodeOptions options) =>
         Check(request, options.EtcdMaxOperations, options)
         ?? (CountOf(request) > EtcdLimits.MaxNestedOperations ? EtcdStatus.TooManyOperations : null)
-        ?? (WriteSet.Of(request.Success) is null || WriteSet.Of(request.Failure) is null ? EtcdStatus.DuplicateKey : null);
+        ?? (
+            WriteSet.Of(request.Success) is null || WriteSet.Of(request.Failure) is null
+                ? EtcdStatus.DuplicateKey
+                : null
+        );
 
     /// <summary>Validates a put; null if it is valid.</summary>
-    public static EtcdStatus? Check(PutRequest request, NodeOptions options) 
-{
-if (request.Key.IsEmpty)
-{
-return EtcdStatus.EmptyKey;
-}
+    public static EtcdStatus? Check(PutRequest request, NodeOptions options)
+    {
+        if (request.Key.IsEmpty)
+        {
+            return EtcdStatus.EmptyKey;
+        }
 
-if (IsTooLong(request.Key) || IsTooLong(request.Value, options))
-{
-return EtcdStatus.RequestTooLarge;
-}
+        if (IsTooLong(request.Key) || IsTooLong(request.Value, options))
+        {
+            return EtcdStatus.RequestTooLarge;
+        }
 
-if (request.IgnoreValue && !request.Value.IsEmpty)
-{
-return EtcdStatus.ValueProvided;
-}
+        if (request.IgnoreValue && !request.Value.IsEmpty)
+        {
+            return EtcdStatus.ValueProvided;
+        }
 
-if (request.IgnoreLease && request.Lease != 0)
-{
-return EtcdStatus.LeaseProvided;
-}
+        if (request.IgnoreLease && request.Lease != 0)
+        {
+            return EtcdStatus.LeaseProvided;
+        }
 
-if (request.Lease < 0)
-{
-return EtcdStatus.LeaseNotFound;
-}
+        if (request.Lease < 0)
+        {
+            return EtcdStatus.LeaseNotFound;
+        }
 
-return null;
-}
+        return null;
+    }
 
     /// <summary>Validates a delete; null if it is valid.</summary>
     public static EtcdStatus? Check(DeleteRangeRequest request) =>
@@ -66,42 +70,46 @@ return null;
     private static EtcdStatus? CheckLength(ByteString key, ByteString end) =>
         IsTooLong(key) || IsTooLong(end) ? EtcdStatus.RequestTooLarge : null;
 
-    private static int CountOf(TxnRequest request) => request.Compare.Count
-        + request.Success.Concat(request.Failure).Sum(
-            static operation => operation.RequestTxn is { } inner ? 1 + CountOf(inner) : 1);
+    private static int CountOf(TxnRequest request) =>
+        request.Compare.Count
+        + request
+            .Success.Concat(request.Failure)
+            .Sum(static operation => operation.RequestTxn is { } inner ? 1 + CountOf(inner) : 1);
 
     private static EtcdStatus? Check(TxnRequest request, int max, NodeOptions options)
     {
         var operations = Math.Max(request.Compare.Count, Math.Max(request.Success.Count, request.Failure.Count));
         if (operations > max)
-{
-return EtcdStatus.TooManyOperations;
-}
+        {
+            return EtcdStatus.TooManyOperations;
+        }
 
-if (request.Compare.Any(compare => compare.Key.IsEmpty))
-{
-return EtcdStatus.EmptyKey;
-}
+        if (request.Compare.Any(compare => compare.Key.IsEmpty))
+        {
+            return EtcdStatus.EmptyKey;
+        }
 
-if (request.Compare.Any(compare => IsTooLong(compare.Key) || IsTooLong(compare.RangeEnd)))
-{
-return EtcdStatus.RequestTooLarge;
-}
+        if (request.Compare.Any(compare => IsTooLong(compare.Key) || IsTooLong(compare.RangeEnd)))
+        {
+            return EtcdStatus.RequestTooLarge;
+        }
 
-return request.Success.Concat(request.Failure).Select(
-                operation => Check(operation, max - operations, options)).FirstOrDefault(error => error is not null);
+        return request
+            .Success.Concat(request.Failure)
+            .Select(operation => Check(operation, max - operations, options))
+            .FirstOrDefault(error => error is not null);
     }
 
-    private static EtcdStatus? Check(RequestOp operation, int max, NodeOptions options) => operation.RequestCase switch
-    {
-        RequestOp.RequestOneofCase.RequestRange =>
-            RangeResponses.Check(operation.RequestRange)
+    private static EtcdStatus? Check(RequestOp operation, int max, NodeOptions options) =>
+        operation.RequestCase switch
+        {
+            RequestOp.RequestOneofCase.RequestRange => RangeResponses.Check(operation.RequestRange)
                 ?? CheckLength(operation.RequestRange.Key, operation.RequestRange.RangeEnd),
-        RequestOp.RequestOneofCase.RequestPut => Check(operation.RequestPut, options),
-        RequestOp.RequestOneofCase.RequestDeleteRange => Check(operation.RequestDeleteRange),
-        RequestOp.RequestOneofCase.RequestTxn => Check(operation.RequestTxn, max, options),
-        _ => EtcdStatus.KeyNotFound,
-    };
+            RequestOp.RequestOneofCase.RequestPut => Check(operation.RequestPut, options),
+            RequestOp.RequestOneofCase.RequestDeleteRange => Check(operation.RequestDeleteRange),
+            RequestOp.RequestOneofCase.RequestTxn => Check(operation.RequestTxn, max, options),
+            _ => EtcdStatus.KeyNotFound,
+        };
 
     /// <summary>
     /// The keys that a branch writes. No key may be put twice, or both put and deleted, but it may be deleted twice.
@@ -117,16 +125,25 @@ return request.Success.Concat(request.Failure).Select(
         public static WriteSet? Of(RepeatedField<RequestOp> operations)
         {
             var all = new WriteSet();
-            all._deletes.AddRange(operations.Select(static operation => operation.RequestDeleteRange)
-                .Where(static delete => delete is not null && !KeyRanges.IsOpen(delete.RangeEnd))
-                .Select(static delete => KeyRanges.Of(delete.Key, delete.RangeEnd)));
-            foreach (var inner in operations.Select(static operation => operation.RequestTxn).Where(static inner => inner is not null))
+            all._deletes.AddRange(
+                operations
+                    .Select(static operation => operation.RequestDeleteRange)
+                    .Where(static delete => delete is not null && !KeyRanges.IsOpen(delete.RangeEnd))
+                    .Select(static delete => KeyRanges.Of(delete.Key, delete.RangeEnd))
+            );
+            foreach (
+                var inner in operations
+                    .Select(static operation => operation.RequestTxn)
+                    .Where(static inner => inner is not null)
+            )
             {
                 // Only one of the two branches runs, so they may have keys in common.
-                if (Of(inner.Success) is not { } then
+                if (
+                    Of(inner.Success) is not { } then
                     || Of(inner.Failure) is not { } otherwise
                     || then._puts.Any(all.Has)
-                    || otherwise._puts.Any(all.Has))
+                    || otherwise._puts.Any(all.Has)
+                )
                 {
                     return null;
                 }
@@ -137,7 +154,11 @@ return request.Success.Concat(request.Failure).Select(
                 all._deletes.AddRange(otherwise._deletes);
             }
 
-            return operations.All(operation => operation.RequestPut is not { } put || (!all.Has(put.Key) && all._puts.Add(put.Key))) ? all : null;
+            return operations.All(operation =>
+                operation.RequestPut is not { } put || (!all.Has(put.Key) && all._puts.Add(put.Key))
+            )
+                ? all
+                : null;
         }
 
         private bool Has(ByteString key) =>

@@ -16,16 +16,18 @@ internal sealed class TransactionPath
     private readonly Dictionary<TxnRequest, bool> _succeeded = new(ReferenceEqualityComparer.Instance);
     private readonly List<RequestOp> _operations = [];
 
-    private TransactionPath()
-    {
-    }
+    private TransactionPath() { }
 
     /// <summary>The operations that would run, with nested transactions flattened.</summary>
     public IReadOnlyList<RequestOp> Operations => _operations;
 
     /// <summary>Evaluates each comparison on the path once, yielding to other long reads.</summary>
     public static async ValueTask<TransactionPath> FindAsync(
-        IRowReader rows, TxnRequest request, Pace pace, CancellationToken aborted)
+        IRowReader rows,
+        TxnRequest request,
+        Pace pace,
+        CancellationToken aborted
+    )
     {
         var path = new TransactionPath();
         await path.FollowAsync(rows, request, pace, aborted);
@@ -37,7 +39,8 @@ internal sealed class TransactionPath
 
     /// <summary>Why a transaction can't be done; null when it can.</summary>
     public EtcdStatus? Check(IRowReader rows) =>
-        _operations.Select(operation => operation.RequestPut is { } put ? Check(rows, put) : null)
+        _operations
+            .Select(operation => operation.RequestPut is { } put ? Check(rows, put) : null)
             .Concat(_operations.Select(operation => operation.RequestRange is { } range ? Check(rows, range) : null))
             .FirstOrDefault(static error => error is not null);
 
@@ -50,26 +53,33 @@ internal sealed class TransactionPath
     /// retained history.
     /// </summary>
     private static EtcdStatus? Check(IRowReader rows, RangeRequest range) =>
-        range.Revision < 0 && rows.OldestRevision > 0 ? EtcdStatus.Compacted : RangeResponses.CheckRevision(rows, range.Revision);
+        range.Revision < 0 && rows.OldestRevision > 0
+            ? EtcdStatus.Compacted
+            : RangeResponses.CheckRevision(rows, range.Revision);
 
-    private static EtcdStatus? Check(IRowReader rows, PutRequest put) 
-{
-if ((put.IgnoreValue || put.IgnoreLease) && rows.Get(TableNames.KeyValue, put.Key.Span, rows.Position.Revision) is null)
-{
-return EtcdStatus.KeyNotFound;
-}
+    private static EtcdStatus? Check(IRowReader rows, PutRequest put)
+    {
+        if (
+            (put.IgnoreValue || put.IgnoreLease)
+            && rows.Get(TableNames.KeyValue, put.Key.Span, rows.Position.Revision) is null
+        )
+        {
+            return EtcdStatus.KeyNotFound;
+        }
 
-if (HasLease(rows, put.Lease))
-{
-return null;
-}
+        if (HasLease(rows, put.Lease))
+        {
+            return null;
+        }
 
-return EtcdStatus.LeaseNotFound;
-}
+        return EtcdStatus.LeaseNotFound;
+    }
 
     /// <summary>The operations of all branches, with nested transactions flattened.</summary>
-    public static IEnumerable<RequestOp> All(TxnRequest request) => request.Success.Concat(request.Failure)
-        .SelectMany(static operation => operation.RequestTxn is { } inner ? All(inner) : [operation]);
+    public static IEnumerable<RequestOp> All(TxnRequest request) =>
+        request
+            .Success.Concat(request.Failure)
+            .SelectMany(static operation => operation.RequestTxn is { } inner ? All(inner) : [operation]);
 
     private async ValueTask FollowAsync(IRowReader rows, TxnRequest request, Pace pace, CancellationToken aborted)
     {

@@ -11,7 +11,12 @@ namespace RaftCluster.Node.Features.Etcd.Rows;
 /// <param name="Results">How many log operations it translates to.</param>
 /// <param name="Then">The branch of a nested transaction that is taken when its comparisons hold.</param>
 /// <param name="Else">The branch that is taken otherwise.</param>
-internal readonly record struct TransactionStep(RequestOp Request, int Results, TransactionPlan? Then, TransactionPlan? Else);
+internal readonly record struct TransactionStep(
+    RequestOp Request,
+    int Results,
+    TransactionPlan? Then,
+    TransactionPlan? Else
+);
 
 /// <summary>
 /// Translates one branch of an etcd transaction into the operations of a log entry. A request that returns previous
@@ -36,7 +41,7 @@ internal sealed class TransactionPlan
         {
             var before = _operations.Count;
             var then = (TransactionPlan?)null;
-var otherwise = (TransactionPlan?)null;
+            var otherwise = (TransactionPlan?)null;
             switch (request.RequestCase)
             {
                 case RequestOp.RequestOneofCase.RequestRange:
@@ -69,13 +74,14 @@ var otherwise = (TransactionPlan?)null;
 
     /// <summary>Whether these conditions and operations fit in a log entry.</summary>
     public static bool Fits(ImmutableArray<Condition> conditions, TransactionPlan then, TransactionPlan otherwise) =>
-        Math.Max(
-            conditions.Length, then._operations.Count + otherwise._operations.Count) <= Transaction.MaximumOperations
+        Math.Max(conditions.Length, then._operations.Count + otherwise._operations.Count)
+            <= Transaction.MaximumOperations
         && !then._hasOversizedNested
         && !otherwise._hasOversizedNested;
 
     /// <summary>The conditions of a transaction.</summary>
-    public static ImmutableArray<Condition> Conditions(TxnRequest request) => [.. request.Compare.SelectMany(Compares.Conditions)];
+    public static ImmutableArray<Condition> Conditions(TxnRequest request) =>
+        [.. request.Compare.SelectMany(Compares.Conditions)];
 
     private void AddRange(RangeRequest range)
     {
@@ -93,14 +99,17 @@ var otherwise = (TransactionPlan?)null;
 
         var keys = KeyRanges.Of(range.Key, range.RangeEnd);
         var isLimited = RangeResponses.IsByKey(range) && range.Limit > 0;
-        _operations.Add(new Operation.Range(
-            TableNames.KeyValue,
-            keys.Start,
-            keys.End,
-            isLimited ? (int)Math.Min(range.Limit + 1, int.MaxValue) : int.MaxValue,
-            KeysOnly: range.KeysOnly && range.SortTarget != RangeRequest.Types.SortTarget.Value,
-            CountOnly: range.CountOnly,
-            Descending: RangeResponses.IsByKey(range) && RangeResponses.IsDescending(range)));
+        _operations.Add(
+            new Operation.Range(
+                TableNames.KeyValue,
+                keys.Start,
+                keys.End,
+                isLimited ? (int)Math.Min(range.Limit + 1, int.MaxValue) : int.MaxValue,
+                KeysOnly: range.KeysOnly && range.SortTarget != RangeRequest.Types.SortTarget.Value,
+                CountOnly: range.CountOnly,
+                Descending: RangeResponses.IsByKey(range) && RangeResponses.IsDescending(range)
+            )
+        );
         if (isLimited && !range.CountOnly)
         {
             _operations.Add(new Operation.Range(TableNames.KeyValue, keys.Start, keys.End, 1, CountOnly: true));
@@ -114,11 +123,22 @@ var otherwise = (TransactionPlan?)null;
             _operations.Add(new Operation.Get(TableNames.KeyValue, put.Key.Memory));
         }
 
-        _operations.Add(put.IgnoreValue || put.IgnoreLease
-            ? new Operation.Rewrite(
-                TableNames.KeyValue, put.Key.Memory, put.IgnoreValue ? (ReadOnlyMemory<byte>?)null : put.Value.Memory, put.IgnoreLease ? null : put.Lease)
-            : new Operation.Put(TableNames.KeyValue, put.Key.Memory, put.Value.Memory, ContentType: null,
-                new LeaseChoice(put.Lease, 0)));
+        _operations.Add(
+            put.IgnoreValue || put.IgnoreLease
+                ? new Operation.Rewrite(
+                    TableNames.KeyValue,
+                    put.Key.Memory,
+                    put.IgnoreValue ? (ReadOnlyMemory<byte>?)null : put.Value.Memory,
+                    put.IgnoreLease ? null : put.Lease
+                )
+                : new Operation.Put(
+                    TableNames.KeyValue,
+                    put.Key.Memory,
+                    put.Value.Memory,
+                    ContentType: null,
+                    new LeaseChoice(put.Lease, 0)
+                )
+        );
     }
 
     private void AddDelete(DeleteRangeRequest delete)

@@ -25,7 +25,7 @@ internal sealed class TransactionResponseBuilder
     public TransactionResponseBuilder(Outcome.Transacted outcome, HistoryReads? historyReads)
     {
         _historyReads = historyReads;
-_after = outcome.Revision;
+        _after = outcome.Revision;
         _revision = _before = outcome.Results.Any(HasChanged) ? _after - 1 : _after;
     }
 
@@ -55,14 +55,22 @@ _after = outcome.Revision;
     }
 
     /// <summary>The response to a single put.</summary>
-    public static PutResponse Build(PutRequest request, ReadOnlySpan<OperationResult> results, ResponseHeader header) => new()
-    {
-        Header = header,
-        PrevKv = request.PrevKv && results[0] is OperationResult.Got { Row: { } before } ? RangeResponses.ToKeyValue(before) : null,
-    };
+    public static PutResponse Build(PutRequest request, ReadOnlySpan<OperationResult> results, ResponseHeader header) =>
+        new()
+        {
+            Header = header,
+            PrevKv =
+                request.PrevKv && results[0] is OperationResult.Got { Row: { } before }
+                    ? RangeResponses.ToKeyValue(before)
+                    : null,
+        };
 
     /// <summary>The response to a single delete.</summary>
-    public static DeleteRangeResponse Build(DeleteRangeRequest request, ReadOnlySpan<OperationResult> results, ResponseHeader header)
+    public static DeleteRangeResponse Build(
+        DeleteRangeRequest request,
+        ReadOnlySpan<OperationResult> results,
+        ResponseHeader header
+    )
     {
         var response = new DeleteRangeResponse
         {
@@ -121,22 +129,27 @@ _after = outcome.Revision;
             range.Revision = _historyReads!.IsAfter(operation) ? _after : _before;
         }
 
-        (PendingReads ??= []).Add(new OpenRead(range, read =>
-        {
-            if (response.ResponseRange is { } placeholder)
-            {
-                read.Header = placeholder.Header;
-                response.ResponseRange = read;
-            }
-            else if (response.ResponsePut is { } put)
-            {
-                put.PrevKv = read.Kvs.FirstOrDefault();
-            }
-            else
-            {
-                response.ResponseDeleteRange.PrevKvs.AddRange(read.Kvs);
-            }
-        }));
+        (PendingReads ??= []).Add(
+            new OpenRead(
+                range,
+                read =>
+                {
+                    if (response.ResponseRange is { } placeholder)
+                    {
+                        read.Header = placeholder.Header;
+                        response.ResponseRange = read;
+                    }
+                    else if (response.ResponsePut is { } put)
+                    {
+                        put.PrevKv = read.Kvs.FirstOrDefault();
+                    }
+                    else
+                    {
+                        response.ResponseDeleteRange.PrevKvs.AddRange(read.Kvs);
+                    }
+                }
+            )
+        );
     }
 
     private static RangeResponse Build(RangeRequest range, ReadOnlySpan<OperationResult> results)
@@ -148,22 +161,28 @@ _after = outcome.Revision;
 
         return results[0] is OperationResult.Ranged { Rows.IsEmpty: true, Count: > 0 } counted
             ? new RangeResponse { Count = counted.Count }
-            : RangeResponses.Of(range, RowsOf(results[0]), results.Length > 1 ? ((OperationResult.Ranged)results[1]).Count : null);
+            : RangeResponses.Of(
+                range,
+                RowsOf(results[0]),
+                results.Length > 1 ? ((OperationResult.Ranged)results[1]).Count : null
+            );
     }
 
-    private static bool HasChanged(OperationResult result) => result switch
-    {
-        OperationResult.Written => true,
-        OperationResult.Deleted deleted => deleted.Existed,
-        OperationResult.RangeDeleted range => range.Count > 0,
-        OperationResult.Chosen chosen => chosen.Results.Any(HasChanged),
-        _ => false,
-    };
+    private static bool HasChanged(OperationResult result) =>
+        result switch
+        {
+            OperationResult.Written => true,
+            OperationResult.Deleted deleted => deleted.Existed,
+            OperationResult.RangeDeleted range => range.Count > 0,
+            OperationResult.Chosen chosen => chosen.Results.Any(HasChanged),
+            _ => false,
+        };
 
-    private static ImmutableArray<Row> RowsOf(OperationResult result) => result switch
-    {
-        OperationResult.Got { Row: { } row } => [row],
-        OperationResult.Ranged ranged => ranged.Rows,
-        _ => [],
-    };
+    private static ImmutableArray<Row> RowsOf(OperationResult result) =>
+        result switch
+        {
+            OperationResult.Got { Row: { } row } => [row],
+            OperationResult.Ranged ranged => ranged.Rows,
+            _ => [],
+        };
 }

@@ -16,7 +16,11 @@ namespace RaftCluster.Node.Features.Etcd.Rows;
 /// <param name="proposals">Proposes the writes.</param>
 /// <param name="reads">Provides views of the rows.</param>
 internal sealed class TransactionService(
-    NodeServices api, EtcdHeaders headers, EtcdProposals proposals, EtcdReads reads)
+    NodeServices api,
+    EtcdHeaders headers,
+    EtcdProposals proposals,
+    EtcdReads reads
+)
 {
     /// <summary>The method for forwarding a transaction to the leader.</summary>
     public static readonly LeaderMethod Method = new("KV/Txn", TxnResponse.Parser);
@@ -30,9 +34,9 @@ internal sealed class TransactionService(
         }
 
         var writes = false;
-var isHistoric = false;
-var usesLeases = false;
-var isLocal = true;
+        var isHistoric = false;
+        var usesLeases = false;
+        var isLocal = true;
         foreach (var operation in TransactionPath.All(request))
         {
             writes |= operation.RequestRange is null;
@@ -120,11 +124,12 @@ var isLocal = true;
 
         using var rows = reads.Read();
         var isComplete = true;
-var pace = call.BeginRead();
+        var pace = call.BeginRead();
         foreach (var (range, fill) in pendingReads)
         {
             var response = new RangeResponse();
-            isComplete = isComplete
+            isComplete =
+                isComplete
                 && RangeResponses.CheckRevision(rows, range.Revision) is null
                 && await RangeResponses.ReadAsync(response, rows, range, call, pace) is null;
             fill(response);
@@ -199,13 +204,19 @@ var pace = call.BeginRead();
     }
 
     private static async ValueTask<EtcdStatus?> ReadAsync(
-        TxnResponse answer, IRowReader rows, TxnRequest request, TransactionPath path, EtcdCall call, Pace pace)
+        TxnResponse answer,
+        IRowReader rows,
+        TxnRequest request,
+        TransactionPath path,
+        EtcdCall call,
+        Pace pace
+    )
     {
         answer.Succeeded = path.HasSucceeded(request);
         foreach (var operation in answer.Succeeded ? request.Success : request.Failure)
         {
             var response = new ResponseOp();
-var header = new ResponseHeader();
+            var header = new ResponseHeader();
             EtcdStatus? rejection;
             if (operation.RequestTxn is { } inner)
             {
@@ -216,7 +227,13 @@ var header = new ResponseHeader();
             {
                 header.Revision = rows.Position.Revision;
                 response.ResponseRange = new RangeResponse { Header = header };
-                rejection = await RangeResponses.ReadAsync(response.ResponseRange, rows, operation.RequestRange, call, pace);
+                rejection = await RangeResponses.ReadAsync(
+                    response.ResponseRange,
+                    rows,
+                    operation.RequestRange,
+                    call,
+                    pace
+                );
             }
 
             if (rejection is not null)

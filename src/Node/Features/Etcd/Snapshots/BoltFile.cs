@@ -74,10 +74,10 @@ internal sealed class BoltFile
         }
 
         var rootPage = root.End();
-var count = pages.Count;
+        var count = pages.Count;
         Invariant.Holds(_count == 0 || (_root, _count) == (rootPage, count), "a file is written as it was laid out");
         _root = rootPage;
-_count = count;
+        _count = count;
         yield return pages.Written;
     }
 

@@ -18,7 +18,10 @@ internal sealed class BoltTree(BoltPages pages, uint flags)
     /// <summary>Adds a row, whose key must be greater than the previous one.</summary>
     public void Add(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value)
     {
-        if (_rows.Count > 0 && BoltPages.OverheadOf(_rows.Count + 1) + _data.WrittenCount + key.Length + value.Length > BoltPages.Length)
+        if (
+            _rows.Count > 0
+            && BoltPages.OverheadOf(_rows.Count + 1) + _data.WrittenCount + key.Length + value.Length > BoltPages.Length
+        )
         {
             EndLeaf();
         }

@@ -38,7 +38,11 @@ internal static class SnapshotContent
     /// <param name="position">The view's position in the log.</param>
     /// <param name="rows">The view's rows.</param>
     /// <param name="leases">The view's leases.</param>
-    public static IReadOnlyList<BoltBucket> Of(in AppliedPosition position, SortedRecords rows, IEnumerable<(long Id, TimeSpan Term)> leases)
+    public static IReadOnlyList<BoltBucket> Of(
+        in AppliedPosition position,
+        SortedRecords rows,
+        IEnumerable<(long Id, TimeSpan Term)> leases
+    )
     {
         var revision = new byte[SubRevisionOffset + sizeof(long)];
         WriteRevision(revision, position.Revision, 0);
@@ -50,16 +54,25 @@ internal static class SnapshotContent
             new("authUsers", []),
             new("cluster", []),
             new("key", Rows(rows)),
-            new("lease", [.. leases.OrderBy(static lease => lease.Id).Select(static lease => new BoltRow(Number(lease.Id), Lease(lease)))]),
+            new(
+                "lease",
+                [
+                    .. leases
+                        .OrderBy(static lease => lease.Id)
+                        .Select(static lease => new BoltRow(Number(lease.Id), Lease(lease))),
+                ]
+            ),
             new("members", []),
             new("members_removed", []),
-            new("meta",
-            [
-                new("consistent_index"u8.ToArray(), Number(position.Index)),
-                new("finishedCompactRev"u8.ToArray(), revision),
-                new("scheduledCompactRev"u8.ToArray(), revision),
-                new("term"u8.ToArray(), Number(position.Term)),
-            ]),
+            new(
+                "meta",
+                [
+                    new("consistent_index"u8.ToArray(), Number(position.Index)),
+                    new("finishedCompactRev"u8.ToArray(), revision),
+                    new("scheduledCompactRev"u8.ToArray(), revision),
+                    new("term"u8.ToArray(), Number(position.Term)),
+                ]
+            ),
         ];
     }
 
@@ -67,7 +80,7 @@ internal static class SnapshotContent
     {
         var key = new byte[SubRevisionOffset + sizeof(long)];
         var last = 0L;
-var sub = 0L;
+        var sub = 0L;
         foreach (var (revision, record) in rows.Read())
         {
             (last, sub) = (revision, revision == last ? sub + 1 : 0);

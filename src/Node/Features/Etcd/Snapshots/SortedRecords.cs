@@ -39,7 +39,10 @@ internal sealed class SortedRecords(string folder, int maxMemory, Func<long, boo
 
         if (_memory.Length - _used < length)
         {
-            Array.Resize(ref _memory, Math.Max(_used + length, Math.Min(maxMemory, Math.Max(2 * _memory.Length, 64 << 10))));
+            Array.Resize(
+                ref _memory,
+                Math.Max(_used + length, Math.Min(maxMemory, Math.Max(2 * _memory.Length, 64 << 10)))
+            );
         }
 
         _index.Add((number, _used, length));
@@ -101,7 +104,10 @@ internal sealed class SortedRecords(string folder, int maxMemory, Func<long, boo
     /// <inheritdoc/>
     public void Dispose() => _file?.Dispose();
 
-    private void Sort() => CollectionsMarshal.AsSpan(_index).Sort(static (one, other) => (one.Number, one.At).CompareTo((other.Number, other.At)));
+    private void Sort() =>
+        CollectionsMarshal
+            .AsSpan(_index)
+            .Sort(static (one, other) => (one.Number, one.At).CompareTo((other.Number, other.At)));
 
     private void Spill()
     {
@@ -202,11 +208,15 @@ internal sealed class SortedRecords(string folder, int maxMemory, Func<long, boo
             var buffer = count > _buffer.Length ? new byte[count] : _buffer;
             rest.CopyTo(buffer);
             _buffer = buffer;
-_at = 0;
-_filled = rest.Length;
+            _at = 0;
+            _filled = rest.Length;
             while (_filled < count)
             {
-                var read = RandomAccess.Read(file, _buffer.AsSpan(_filled, (int)Math.Min(_buffer.Length - _filled, end - _next)), _next);
+                var read = RandomAccess.Read(
+                    file,
+                    _buffer.AsSpan(_filled, (int)Math.Min(_buffer.Length - _filled, end - _next)),
+                    _next
+                );
                 if (read == 0)
                 {
                     throw new EndOfStreamException("a file is shorter than what was written to it");

@@ -41,13 +41,20 @@ internal sealed class Alarms(Http.HttpServices api)
         {
             using var limit = new CancellationTokenSource(_timeLimit, api.Time);
             var lines = Encoding.ASCII.GetString(await api.Forwarder.QueryAsync(leader, Path, limit.Token));
-            var reported = lines.Split('\n', StringSplitOptions.RemoveEmptyEntries)
+            var reported = lines
+                .Split('\n', StringSplitOptions.RemoveEmptyEntries)
                 .Select(static line => ulong.Parse(line, CultureInfo.InvariantCulture));
             return [.. reported.Union(LocalDiskAlarm())];
         }
-        catch (Exception unreachable) when (
-            unreachable is HttpRequestException or SocketException or IOException or OperationCanceledException
-                or FormatException or OverflowException)
+        catch (Exception unreachable)
+            when (unreachable
+                    is HttpRequestException
+                        or SocketException
+                        or IOException
+                        or OperationCanceledException
+                        or FormatException
+                        or OverflowException
+            )
         {
             return KnownAlarms();
         }
@@ -55,11 +62,12 @@ internal sealed class Alarms(Http.HttpServices api)
 
     private List<ulong> KnownAlarms()
     {
-        var members = LocalDiskAlarm().Concat(
-            api.Consensus.VotersLowOnSpace.Select(static voter => EtcdHeaders.IdOf(voter.Member.Id)));
+        var members = LocalDiskAlarm()
+            .Concat(api.Consensus.VotersLowOnSpace.Select(static voter => EtcdHeaders.IdOf(voter.Member.Id)));
         using var rows = api.Session.Read();
         return [.. Notes.IsOverQuota(rows) ? members.Union([EtcdHeaders.IdOf(api.Options.Node)]) : members];
     }
 
-    private ulong[] LocalDiskAlarm() => api.Space?.GetRecent().IsLow == true ? [EtcdHeaders.IdOf(api.Options.Node)] : [];
+    private ulong[] LocalDiskAlarm() =>
+        api.Space?.GetRecent().IsLow == true ? [EtcdHeaders.IdOf(api.Options.Node)] : [];
 }

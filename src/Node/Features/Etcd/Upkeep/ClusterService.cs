@@ -34,8 +34,10 @@ internal sealed class ClusterService(NodeServices api, EtcdHeaders headers, Etcd
     public ValueTask<Reply> AddAsync(EtcdCall call, MemberAddRequest request)
     {
         // Every member needs a distinct HTTP address. Until the node reports its own, the peer address is used.
-        if (ReadPeer(request.PeerURLs) is not { } peer
-            || Addresses.ReadUrl($"{Scheme}://{peer}", out var url) is not null)
+        if (
+            ReadPeer(request.PeerURLs) is not { } peer
+            || Addresses.ReadUrl($"{Scheme}://{peer}", out var url) is not null
+        )
         {
             return new(EtcdStatus.BadMemberUrls);
         }
@@ -54,59 +56,75 @@ internal sealed class ClusterService(NodeServices api, EtcdHeaders headers, Etcd
         var added = new ConfiguredMember(
             new Consensus.Member(UnstartedMember.NameOf(peer), url, peer),
             MemberRole.Learner,
-            request.IsLearner ? Promotion.Manual : Promotion.Auto);
+            request.IsLearner ? Promotion.Manual : Promotion.Auto
+        );
         return ChangeAsync(
             call,
             new MemberChange.Add(added.Member, added.Promotion),
-            () => new MemberAddResponse { Header = headers.At(0), Member = ToMessage(added), Members = { Members() } });
+            () =>
+                new MemberAddResponse
+                {
+                    Header = headers.At(0),
+                    Member = ToMessage(added),
+                    Members = { Members() },
+                }
+        );
     }
 
     /// <summary>Removes a member.</summary>
-    public ValueTask<Reply> RemoveAsync(EtcdCall call, MemberRemoveRequest request) => Find(request.ID, out var rejection) is not { } member
-        ? new(rejection)
-        : ChangeAsync(call, new MemberChange.Remove(member.Member.Id), () => new MemberRemoveResponse { Header = headers.At(0), Members = { Members() } });
+    public ValueTask<Reply> RemoveAsync(EtcdCall call, MemberRemoveRequest request) =>
+        Find(request.ID, out var rejection) is not { } member
+            ? new(rejection)
+            : ChangeAsync(
+                call,
+                new MemberChange.Remove(member.Member.Id),
+                () => new MemberRemoveResponse { Header = headers.At(0), Members = { Members() } }
+            );
 
     /// <summary>Gives a learner its vote.</summary>
-    public ValueTask<Reply> PromoteAsync(EtcdCall call, MemberPromoteRequest request) 
-{
-if (Find(request.ID, out var rejection) is not { } member)
-{
-return new(rejection);
-}
+    public ValueTask<Reply> PromoteAsync(EtcdCall call, MemberPromoteRequest request)
+    {
+        if (Find(request.ID, out var rejection) is not { } member)
+        {
+            return new(rejection);
+        }
 
-if (member.Configured.Role != MemberRole.Learner)
-{
-return new(EtcdStatus.NotLearner);
-}
+        if (member.Configured.Role != MemberRole.Learner)
+        {
+            return new(EtcdStatus.NotLearner);
+        }
 
-return ChangeAsync(
+        return ChangeAsync(
             call,
             new MemberChange.Alter(member.Member.Id) { Role = MemberRole.Voter },
-            () => new MemberPromoteResponse { Header = headers.At(0), Members = { Members() } });
-}
+            () => new MemberPromoteResponse { Header = headers.At(0), Members = { Members() } }
+        );
+    }
 
     /// <summary>Changes a member's peer address. A member has exactly one.</summary>
-    public ValueTask<Reply> UpdateAsync(EtcdCall call, MemberUpdateRequest request) 
-{
-if (ReadPeer(request.PeerURLs) is not { } peer)
-{
-return new(EtcdStatus.BadMemberUrls);
-}
+    public ValueTask<Reply> UpdateAsync(EtcdCall call, MemberUpdateRequest request)
+    {
+        if (ReadPeer(request.PeerURLs) is not { } peer)
+        {
+            return new(EtcdStatus.BadMemberUrls);
+        }
 
-if (Find(request.ID, out var rejection) is not { } member)
-{
-return new(rejection);
-}
+        if (Find(request.ID, out var rejection) is not { } member)
+        {
+            return new(rejection);
+        }
 
-return ChangeAsync(
+        return ChangeAsync(
             call,
             new MemberChange.Alter(member.Member.Id) { Peer = peer },
-            () => new MemberUpdateResponse { Header = headers.At(0), Members = { Members() } });
-}
+            () => new MemberUpdateResponse { Header = headers.At(0), Members = { Members() } }
+        );
+    }
 
     private static PeerAddress? ReadPeer(RepeatedField<string> urls) =>
-        urls is [var url] && url.Split("://") is ["http" or "https", var address]
-            && Addresses.ReadPeer(address, out var peer) is null
+        urls is [var url]
+        && url.Split("://") is ["http" or "https", var address]
+        && Addresses.ReadPeer(address, out var peer) is null
             ? peer
             : null;
 
@@ -155,7 +173,7 @@ return ChangeAsync(
         }
 
         message.Name = known.Id;
-message.IsLearner = !known.IsVoter;
+        message.IsLearner = !known.IsVoter;
         message.ClientURLs.Add(Addresses.Format(known.Member.Url));
         return message;
     }

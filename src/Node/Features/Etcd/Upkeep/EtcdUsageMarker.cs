@@ -26,9 +26,11 @@ internal sealed class EtcdUsageMarker(NodeServices api)
     public void Record()
     {
         var leadership = api.Consensus.Leadership;
-        if (Volatile.Read(ref _term) != leadership.Term
+        if (
+            Volatile.Read(ref _term) != leadership.Term
             && leadership.Leader is not null
-            && Interlocked.Exchange(ref _term, leadership.Term) != leadership.Term)
+            && Interlocked.Exchange(ref _term, leadership.Term) != leadership.Term
+        )
         {
             BackgroundTasks.StartJob("note of etcd clients", ProposeAsync, AllowRetry);
         }
@@ -38,9 +40,15 @@ internal sealed class EtcdUsageMarker(NodeServices api)
     {
         using var deadline = Deadline.Start(EtcdLimits.MaxWait, api.Time);
         var marker = EntryCodec.EncodeTransaction(Notes.RecordEtcdClients);
-        if (!await ProposalPath.RunAsync(
-            new InternalRequest(api), marker, removesMany: false, deadline,
-            static (_, proposal, _) => proposal is Consensus.Proposal.Done))
+        if (
+            !await ProposalPath.RunAsync(
+                new InternalRequest(api),
+                marker,
+                removesMany: false,
+                deadline,
+                static (_, proposal, _) => proposal is Consensus.Proposal.Done
+            )
+        )
         {
             AllowRetry();
         }

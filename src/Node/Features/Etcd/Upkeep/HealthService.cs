@@ -49,7 +49,9 @@ internal sealed class HealthService(NodeServices api)
 
     /// <summary>Reads the request without retaining it, because its service name may be long.</summary>
     private static async ValueTask<(bool IsKnown, EtcdStatus? Fault)> ReadServiceAsync(
-        EtcdCall call, IEtcdStream stream)
+        EtcdCall call,
+        IEtcdStream stream
+    )
     {
         var (request, error) = await stream.ReadAsync(HealthCheckRequest.Parser, call.Aborted);
         return request is null ? (false, error ?? EtcdStatus.NoMessage) : (request.Service.Length == 0, null);

@@ -21,7 +21,8 @@ namespace RaftCluster.Node.Features.Etcd.Upkeep;
 internal sealed class MaintenanceService(Http.HttpServices api, EtcdHeaders headers, EtcdProposals proposals)
 {
     private static readonly EtcdStatus _noActivation = EtcdStatus.Unsupported(
-        "raftcluster: only a low disk or a quota raises an alarm");
+        "raftcluster: only a low disk or a quota raises an alarm"
+    );
 
     private readonly Alarms _alarms = new(api);
 
@@ -37,7 +38,9 @@ internal sealed class MaintenanceService(Http.HttpServices api, EtcdHeaders head
             Version = api.Options.EtcdVersion.ToString(),
             DbSize = bytes,
             DbSizeInUse = bytes,
-            DbSizeQuota = api.Space?.Current is { } space ? bytes + Math.Max(0, space.Free - space.Reserve - space.Working) : 0,
+            DbSizeQuota = api.Space?.Current is { } space
+                ? bytes + Math.Max(0, space.Free - space.Reserve - space.Working)
+                : 0,
             DowngradeInfo = new DowngradeInfo(),
             Leader = status.Leader is { } leads ? EtcdHeaders.IdOf(leads.Id) : 0,
             RaftIndex = (ulong)status.CommitIndex,
@@ -52,7 +55,8 @@ internal sealed class MaintenanceService(Http.HttpServices api, EtcdHeaders head
         }
 
         response.Errors.AddRange(
-            alarms.Select(static member => FormattableString.Invariant($"memberID:{member} alarm:NOSPACE ")));
+            alarms.Select(static member => FormattableString.Invariant($"memberID:{member} alarm:NOSPACE "))
+        );
         return Reply.Of(response);
     }
 
@@ -99,13 +103,16 @@ internal sealed class MaintenanceService(Http.HttpServices api, EtcdHeaders head
     {
         using var rows = api.Session.Read();
         var revision = request.Revision > 0 ? request.Revision : rows.Position.Revision;
-        return RangeResponses.CheckRevision(rows, revision) ?? Reply.Of(new HashKVResponse
-        {
-            Header = headers.At(rows.Position.Revision),
-            Hash = await HashOfAsync(rows, revision, call.Aborted),
-            CompactRevision = rows.OldestRevision,
-            HashRevision = revision,
-        });
+        return RangeResponses.CheckRevision(rows, revision)
+            ?? Reply.Of(
+                new HashKVResponse
+                {
+                    Header = headers.At(rows.Position.Revision),
+                    Hash = await HashOfAsync(rows, revision, call.Aborted),
+                    CompactRevision = rows.OldestRevision,
+                    HashRevision = revision,
+                }
+            );
     }
 
     /// <summary>Transfers the leadership. The client must send this to the leader.</summary>
@@ -116,14 +123,19 @@ internal sealed class MaintenanceService(Http.HttpServices api, EtcdHeaders head
             return EtcdStatus.NotLeader;
         }
 
-        if (api.Consensus.Status.Members.FirstOrDefault(
-            member => ClusterService.HasId(member.Member, request.TargetID)) is not { } to)
+        if (
+            api.Consensus.Status.Members.FirstOrDefault(member => ClusterService.HasId(member.Member, request.TargetID))
+            is not { } to
+        )
         {
             return EtcdStatus.BadTransferee;
         }
 
         await LeadershipRequests.TransferAsync(
-            call.ForwardAs(new("Maintenance/MoveLeader", MoveLeaderResponse.Parser), request), to.Member.Id, []);
+            call.ForwardAs(new("Maintenance/MoveLeader", MoveLeaderResponse.Parser), request),
+            to.Member.Id,
+            []
+        );
         return call.Result switch
         {
             Result.Led => Reply.Of(new MoveLeaderResponse { Header = Header() }),
@@ -134,8 +146,8 @@ internal sealed class MaintenanceService(Http.HttpServices api, EtcdHeaders head
 
     private async ValueTask<EtcdStatus?> DisarmAsync(EtcdCall call, AlarmRequest request) =>
         request.Alarm == AlarmType.Nospace
-        ? (await proposals.ProposeAsync(EntryCodec.EncodeTransaction(Notes.ForgetRejection), call)).Refusal
-        : null;
+            ? (await proposals.ProposeAsync(EntryCodec.EncodeTransaction(Notes.ForgetRejection), call)).Refusal
+            : null;
 
     private ResponseHeader Header() => headers.At(api.Store.Applied.Revision);
 

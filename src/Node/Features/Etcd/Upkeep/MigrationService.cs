@@ -14,9 +14,12 @@ namespace RaftCluster.Node.Features.Etcd.Upkeep;
 internal sealed class MigrationService(EtcdProposals proposals)
 {
     private static readonly EtcdStatus _badVersion = new(
-        StatusCode.InvalidArgument, "raftcluster: a version is out of range");
+        StatusCode.InvalidArgument,
+        "raftcluster: a version is out of range"
+    );
     private static readonly EtcdStatus _tooOld = EtcdStatus.Unsupported(
-        "raftcluster: some members run an earlier version");
+        "raftcluster: some members run an earlier version"
+    );
 
     /// <summary>Writes changes in their order, up to the first revision that is rejected.</summary>
     public async ValueTask<Reply> ImportAsync(EtcdCall call, ImportRequest request)
@@ -26,9 +29,16 @@ internal sealed class MigrationService(EtcdProposals proposals)
             return error;
         }
 
-        var transaction = Transaction.Of([.. request.Changes.Select(static change => new Operation.Import(
-            TableNames.KeyValue, change.Key.Memory, change.Value.Memory, change.Lease, change.Version,
-            change.BeginsRevision))]);
+        var transaction = Transaction.Of([
+            .. request.Changes.Select(static change => new Operation.Import(
+                TableNames.KeyValue,
+                change.Key.Memory,
+                change.Value.Memory,
+                change.Lease,
+                change.Version,
+                change.BeginsRevision
+            )),
+        ]);
         var (outcome, rejection) = await proposals.ProposeAsync(EntryCodec.EncodeTransaction(transaction), call);
         if (outcome is Outcome.Transacted done)
         {
@@ -40,16 +50,19 @@ internal sealed class MigrationService(EtcdProposals proposals)
 
     private static EtcdStatus? Check(ImportRequest request, int maxLength) =>
         request.Changes.Count > Transaction.MaximumOperations
-        ? EtcdStatus.TooManyOperations
-        : request.Changes.Select(change => Check(change, maxLength)).FirstOrDefault(static error => error is not null);
+            ? EtcdStatus.TooManyOperations
+            : request
+                .Changes.Select(change => Check(change, maxLength))
+                .FirstOrDefault(static error => error is not null);
 
-    private static EtcdStatus? Check(ImportedChange change, int maxLength) => change switch
-    {
-        { Key.IsEmpty: true } => EtcdStatus.EmptyKey,
-        { Key.Length: > FieldLimits.MaximumLongKeyLength } => EtcdStatus.RequestTooLarge,
-        _ when change.Key.Length + change.Value.Length > maxLength => EtcdStatus.RequestTooLarge,
-        { Lease: < 0 } => EtcdStatus.LeaseNotFound,
-        { Version: < 0 or > Operation.Import.HighestVersion } => _badVersion,
-        _ => null,
-    };
+    private static EtcdStatus? Check(ImportedChange change, int maxLength) =>
+        change switch
+        {
+            { Key.IsEmpty: true } => EtcdStatus.EmptyKey,
+            { Key.Length: > FieldLimits.MaximumLongKeyLength } => EtcdStatus.RequestTooLarge,
+            _ when change.Key.Length + change.Value.Length > maxLength => EtcdStatus.RequestTooLarge,
+            { Lease: < 0 } => EtcdStatus.LeaseNotFound,
+            { Version: < 0 or > Operation.Import.HighestVersion } => _badVersion,
+            _ => null,
+        };
 }

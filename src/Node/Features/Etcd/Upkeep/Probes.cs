@@ -34,14 +34,22 @@ internal sealed class Probes(Http.HttpServices api)
         {
             case Version:
                 var version = api.Options.EtcdVersion;
-                await WriteAsync(http, isHealthy: true, "application/json",
-                    $$"""{"etcdserver":"{{version}}","etcdcluster":"{{version}}"}""");
+                await WriteAsync(
+                    http,
+                    isHealthy: true,
+                    "application/json",
+                    $$"""{"etcdserver":"{{version}}","etcdcluster":"{{version}}"}"""
+                );
                 break;
             case Health:
                 var reason = await CheckHealthAsync(http.Request.Query);
                 var health = reason is null ? "true" : "false";
                 await WriteAsync(
-                    http, reason is null, "application/json", $$"""{"health":"{{health}}","reason":"{{reason}}"}""");
+                    http,
+                    reason is null,
+                    "application/json",
+                    $$"""{"health":"{{health}}","reason":"{{reason}}"}"""
+                );
                 break;
             case Alarms.Path:
                 await WriteAsync(http, isHealthy: true, "text/plain", _alarms.Format());
@@ -72,7 +80,12 @@ internal sealed class Probes(Http.HttpServices api)
         };
         var name = path[(path.LastIndexOf('/') + 1)..];
         var passed = http.Request.Query.ContainsKey("verbose") ? $"[+]{name} ok\nok\n" : "ok\n";
-        await WriteAsync(http, failure is null, "text/plain", failure is null ? passed : $"[-]{name} failed: {failure}\n");
+        await WriteAsync(
+            http,
+            failure is null,
+            "text/plain",
+            failure is null ? passed : $"[-]{name} failed: {failure}\n"
+        );
     }
 
     /// <returns>The reason that <c>/health</c> gives; null when the node is healthy.</returns>

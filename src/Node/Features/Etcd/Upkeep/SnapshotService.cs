@@ -38,7 +38,12 @@ internal sealed class SnapshotService(NodeServices api, EtcdHeaders headers)
         }
 
         // A client that stops reading must not keep the backup slot and the disk space.
-        await using var stallTimer = api.Time.CreateTimer(static stream => ((IEtcdStream)stream!).AbortIfStalled(EtcdLimits.MaxStall), stream, _period, _period);
+        await using var stallTimer = api.Time.CreateTimer(
+            static stream => ((IEtcdStream)stream!).AbortIfStalled(EtcdLimits.MaxStall),
+            stream,
+            _period,
+            _period
+        );
         if (!api.Backups.TryEnter())
         {
             return EtcdStatus.TooManyRequests;
@@ -68,8 +73,16 @@ internal sealed class SnapshotService(NodeServices api, EtcdHeaders headers)
         using (var view = api.Session.Read())
         {
             position = view.Position;
-            leases = [.. view.Range(SystemTables.Leases, KeyRange.All, position.Revision).Select(static row =>
-                (LeaseRecord.IdOf(row.Key.Span), TimeSpan.FromMilliseconds(LeaseRecord.Read(row.Value.Span).TtlMs)))];
+            leases =
+            [
+                .. view.Range(SystemTables.Leases, KeyRange.All, position.Revision)
+                    .Select(static row =>
+                        (
+                            LeaseRecord.IdOf(row.Key.Span),
+                            TimeSpan.FromMilliseconds(LeaseRecord.Read(row.Value.Span).TtlMs)
+                        )
+                    ),
+            ];
             SnapshotContent.Sort(view, rows, stop);
         }
 
@@ -84,12 +97,22 @@ internal sealed class SnapshotService(NodeServices api, EtcdHeaders headers)
         {
             hash.AppendData(chunk.Span);
             left -= chunk.Length;
-            await stream.WriteAsync(new SnapshotResponse { Header = header, RemainingBytes = (ulong)left, Blob = UnsafeByteOperations.UnsafeWrap(chunk) });
+            await stream.WriteAsync(
+                new SnapshotResponse
+                {
+                    Header = header,
+                    RemainingBytes = (ulong)left,
+                    Blob = UnsafeByteOperations.UnsafeWrap(chunk),
+                }
+            );
         }
 
-        await stream.WriteAsync(new SnapshotResponse { Header = header, Blob = UnsafeByteOperations.UnsafeWrap(hash.GetHashAndReset()) });
+        await stream.WriteAsync(
+            new SnapshotResponse { Header = header, Blob = UnsafeByteOperations.UnsafeWrap(hash.GetHashAndReset()) }
+        );
     }
 
     /// <summary>Whether the disk has space for this many more bytes, beyond its reserve.</summary>
-    private bool HasDiskSpace(long bytes) => api.Space?.GetRecent() is not { Reserve: > 0 } space || space.Free - bytes >= space.Reserve + space.Working;
+    private bool HasDiskSpace(long bytes) =>
+        api.Space?.GetRecent() is not { Reserve: > 0 } space || space.Free - bytes >= space.Reserve + space.Working;
 }

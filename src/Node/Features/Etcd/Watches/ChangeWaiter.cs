@@ -12,7 +12,9 @@ internal sealed class ChangeWaiter : IDisposable
     private readonly ResponseMeter? _budget;
     private readonly WatchEvents _events;
     private readonly Watch _watch;
-    private readonly Channel<bool> _signal = Channel.CreateBounded<bool>(new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite });
+    private readonly Channel<bool> _signal = Channel.CreateBounded<bool>(
+        new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite }
+    );
 
     /// <param name="hub">The source of the changes.</param>
     /// <param name="keys">Which keys, and which changes.</param>
@@ -23,8 +25,8 @@ internal sealed class ChangeWaiter : IDisposable
     public ChangeWaiter(ChangeHub hub, WatchCreateRequest keys, long next, ResponseMeter? budget = null)
     {
         _hub = hub;
-_budget = budget;
-_events = new WatchEvents(budget);
+        _budget = budget;
+        _events = new WatchEvents(budget);
         _watch = new Watch(hub, 0, keys, next, _ => _signal.Writer.TryWrite(true));
     }
 

@@ -29,11 +29,11 @@ internal sealed class Watch : IDisposable
     public Watch(ChangeHub hub, long id, WatchCreateRequest request, long start, Action<Watch> wake)
     {
         Id = id;
-Start = start;
-Keys = KeyRanges.Of(request.Key, request.RangeEnd);
+        Start = start;
+        Keys = KeyRanges.Of(request.Key, request.RangeEnd);
         WantsPrevious = request.PrevKv;
-WantsProgress = request.ProgressNotify;
-AllowsFragments = request.Fragment;
+        WantsProgress = request.ProgressNotify;
+        AllowsFragments = request.Fragment;
         var operations = new List<ChangeOperation>();
         if (!request.Filters.Contains(WatchCreateRequest.Types.FilterType.Noput))
         {
@@ -115,7 +115,8 @@ AllowsFragments = request.Fragment;
         }
 
         var isPrefix = KeyRange.Prefix(keys.Start).End.Span.SequenceEqual(keys.End.Span);
-        var isSingleKey = keys.End.Length == start.Length + 1 && keys.End.Span.StartsWith(start) && keys.End.Span[^1] == 0;
+        var isSingleKey =
+            keys.End.Length == start.Length + 1 && keys.End.Span.StartsWith(start) && keys.End.Span[^1] == 0;
         if (isPrefix || isSingleKey)
         {
             return start.ToArray();

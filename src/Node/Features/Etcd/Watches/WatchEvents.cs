@@ -14,7 +14,11 @@ namespace RaftCluster.Node.Features.Etcd.Watches;
 /// 0.</param>
 /// <param name="Rejection">Why the next revision got no memory; null when it did.</param>
 internal readonly record struct WatchStep(
-    List<Event> Events, bool HasMore, long Compacted = 0, EtcdStatus? Rejection = null);
+    List<Event> Events,
+    bool HasMore,
+    long Compacted = 0,
+    EtcdStatus? Rejection = null
+);
 
 /// <summary>Converts the changes that a watch's cursor yields into etcd's events. Not thread-safe.</summary>
 /// <param name="budget">Counts their memory; null for a watch of a few small rows.</param>
@@ -40,17 +44,16 @@ internal sealed class WatchEvents(ResponseMeter? budget) : IChangeReceiver
     {
         var cursor = watch.Cursor;
         _watch = watch;
-_bytes = 0;
-_isContinuation = cursor.IsInsideTransaction;
-_failedAt = 0;
-_rejection = null;
+        _bytes = 0;
+        _isContinuation = cursor.IsInsideTransaction;
+        _failedAt = 0;
+        _rejection = null;
         var events = _events;
         FeedStep step;
         do
         {
             step = await cursor.ReadAsync(this, stop);
-        }
-        while (step == FeedStep.More && cursor.IsInsideTransaction && _failedAt == 0 && !watch.AllowsFragments);
+        } while (step == FeedStep.More && cursor.IsInsideTransaction && _failedAt == 0 && !watch.AllowsFragments);
 
         _events = [];
         if (step == FeedStep.Compacted)
@@ -93,14 +96,16 @@ _rejection = null;
         }
 
         var watchEvent = EventOf(change, before);
-        var bytes = ResponseMeter.SizeOf(watchEvent.Kv) + (watchEvent.PrevKv is null ? 0 : ResponseMeter.SizeOf(watchEvent.PrevKv));
+        var bytes =
+            ResponseMeter.SizeOf(watchEvent.Kv)
+            + (watchEvent.PrevKv is null ? 0 : ResponseMeter.SizeOf(watchEvent.PrevKv));
 
         // A revision whose first fragments were sent can't be restarted, so it is not subject to the budget. Its rest
         // is read one slice at a time.
         if (!_isContinuation && budget?.Charge(bytes) is { } rejection)
         {
             _failedAt = change.Revision;
-_rejection = rejection;
+            _rejection = rejection;
             return false;
         }
 
@@ -118,13 +123,14 @@ _rejection = rejection;
 
     private static Event EventOf(IChangeIterator change, Row? before)
     {
-        var watchEvent = change.Kind == ChangeOperation.Delete || change.ReadAfter() is not { } after
-            ? new Event
-            {
-                Type = Event.Types.EventType.Delete,
-                Kv = new KeyValue { Key = ByteString.CopyFrom(change.Key), ModRevision = change.Revision },
-            }
-            : new Event { Kv = RangeResponses.ToKeyValue(after) };
+        var watchEvent =
+            change.Kind == ChangeOperation.Delete || change.ReadAfter() is not { } after
+                ? new Event
+                {
+                    Type = Event.Types.EventType.Delete,
+                    Kv = new KeyValue { Key = ByteString.CopyFrom(change.Key), ModRevision = change.Revision },
+                }
+                : new Event { Kv = RangeResponses.ToKeyValue(after) };
         watchEvent.PrevKv = before is null ? null : RangeResponses.ToKeyValue(before);
         return watchEvent;
     }

@@ -38,14 +38,13 @@ internal sealed class WatchSender(EtcdHeaders headers, IEtcdStream stream, Respo
                         response.Header = headers.At(response.Events[^1].Kv.ModRevision);
                         await stream.WriteAsync(response);
                         response = null;
-size = 0;
+                        size = 0;
                     }
 
                     (response ??= new WatchResponse { WatchId = watch.Id }).Events.Add(watchEvent);
                     size += length;
                 }
-            }
-            while (watch.Cursor.IsInsideTransaction && step.Compacted == 0);
+            } while (watch.Cursor.IsInsideTransaction && step.Compacted == 0);
 
             if (response is not null && step.Compacted == 0)
             {

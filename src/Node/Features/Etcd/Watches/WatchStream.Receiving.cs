@@ -31,8 +31,12 @@ internal sealed partial class WatchStream
                 Wake();
             }
         }
-        catch (Exception left) when (left is IOException or OperationCanceledException
-            or Microsoft.AspNetCore.Connections.ConnectionAbortedException)
+        catch (Exception left)
+            when (left
+                    is IOException
+                        or OperationCanceledException
+                        or Microsoft.AspNetCore.Connections.ConnectionAbortedException
+            )
         {
             // The serving task notices the end by itself.
         }
@@ -49,7 +53,9 @@ internal sealed partial class WatchStream
         }
 
         var memory = api.Budgets.Watches.TryReserve(
-            Watch.CostOf(create), call.BudgetOwner ?? call.Http.Http.Connection.Id);
+            Watch.CostOf(create),
+            call.BudgetOwner ?? call.Http.Http.Connection.Id
+        );
         return new Received(memory is null ? new WatchRequest { CreateRequest = new() } : request, memory);
     }
 

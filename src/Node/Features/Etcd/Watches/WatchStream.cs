@@ -16,7 +16,13 @@ namespace RaftCluster.Node.Features.Etcd.Watches;
 /// and another serves all watches in turn. Only the second one writes, so a progress notification can never overtake an
 /// event.
 /// </summary>
-internal sealed partial class WatchStream(NodeServices api, EtcdHeaders headers, EtcdProposals proposals, EtcdCall call, IEtcdStream stream)
+internal sealed partial class WatchStream(
+    NodeServices api,
+    EtcdHeaders headers,
+    EtcdProposals proposals,
+    EtcdCall call,
+    IEtcdStream stream
+)
 {
     /// <summary>The watch id that addresses all watches of the stream.</summary>
     private const long All = -1;
@@ -28,7 +34,8 @@ internal sealed partial class WatchStream(NodeServices api, EtcdHeaders headers,
     private static readonly TimeSpan _period = TimeSpan.FromSeconds(1);
 
     /// <summary>The denial as etcd formats it in a cancel reason.</summary>
-    private static readonly string _denied = $"rpc error: code = PermissionDenied desc = {EtcdStatus.PermissionDenied.Text}";
+    private static readonly string _denied =
+        $"rpc error: code = PermissionDenied desc = {EtcdStatus.PermissionDenied.Text}";
 
     private static readonly TimeSpan _retryDelay = TimeSpan.FromMilliseconds(10);
     private static readonly TimeSpan _maxRetryDelay = TimeSpan.FromMilliseconds(1280);
@@ -41,7 +48,9 @@ internal sealed partial class WatchStream(NodeServices api, EtcdHeaders headers,
     private readonly Channel<Received> _requests = Channel.CreateBounded<Received>(MaxBatch);
 
     private readonly ConcurrentQueue<Watch> _due = new();
-    private readonly Channel<bool> _signal = Channel.CreateBounded<bool>(new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite });
+    private readonly Channel<bool> _signal = Channel.CreateBounded<bool>(
+        new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropWrite }
+    );
     private EtcdStatus? _error;
 
     /// <summary>
@@ -72,7 +81,12 @@ internal sealed partial class WatchStream(NodeServices api, EtcdHeaders headers,
 
         using var end = CancellationTokenSource.CreateLinkedTokenSource(call.Aborted);
         var period = _hub.Limits.ProgressInterval < _period ? _hub.Limits.ProgressInterval : _period;
-        await using var timer = _hub.Time.CreateTimer(static stream => ((WatchStream)stream!).Tick(), this, period, period);
+        await using var timer = _hub.Time.CreateTimer(
+            static stream => ((WatchStream)stream!).Tick(),
+            this,
+            period,
+            period
+        );
         var receiving = ReceiveAsync(end.Token);
         try
         {
@@ -142,13 +156,15 @@ internal sealed partial class WatchStream(NodeServices api, EtcdHeaders headers,
             foreach (var watch in _watches.Values.Where(watch => call.CheckRead(watch.Keys) is not null).ToList())
             {
                 Remove(watch);
-                await stream.WriteAsync(new WatchResponse
-                {
-                    Header = headers.At(api.Store.Applied.Revision),
-                    WatchId = watch.Id,
-                    Canceled = true,
-                    CancelReason = _denied,
-                });
+                await stream.WriteAsync(
+                    new WatchResponse
+                    {
+                        Header = headers.At(api.Store.Applied.Revision),
+                        WatchId = watch.Id,
+                        Canceled = true,
+                        CancelReason = _denied,
+                    }
+                );
             }
         }
 
@@ -165,18 +181,24 @@ internal sealed partial class WatchStream(NodeServices api, EtcdHeaders headers,
     /// <summary>The status with which the stream must end; null if it can continue.</summary>
     private EtcdStatus? CheckEnd()
     {
-        _leaderlessSince = api.Consensus.Leadership.Leader is null ? _leaderlessSince ?? _hub.Time.GetTimestamp() : null;
+        _leaderlessSince = api.Consensus.Leadership.Leader is null
+            ? _leaderlessSince ?? _hub.Time.GetTimestamp()
+            : null;
         if (_hub.IsStopping)
-{
-return EtcdStatus.Stopped;
-}
+        {
+            return EtcdStatus.Stopped;
+        }
 
-if (call.NeedsLeader && _leaderlessSince is { } since && _hub.Time.GetElapsedTime(since) >= EtcdLimits.MaxLeaderless)
-{
-return EtcdStatus.NoLeader;
-}
+        if (
+            call.NeedsLeader
+            && _leaderlessSince is { } since
+            && _hub.Time.GetElapsedTime(since) >= EtcdLimits.MaxLeaderless
+        )
+        {
+            return EtcdStatus.NoLeader;
+        }
 
-return null;
+        return null;
     }
 
     private async ValueTask ServeAsync()
@@ -212,9 +234,17 @@ return null;
             case WatchRequest.RequestUnionOneofCase.CreateRequest:
                 await CreateAsync(request.CreateRequest, received.Memory);
                 break;
-            case WatchRequest.RequestUnionOneofCase.CancelRequest when _watches.GetValueOrDefault(request.CancelRequest.WatchId) is { } watch:
+            case WatchRequest.RequestUnionOneofCase.CancelRequest
+                when _watches.GetValueOrDefault(request.CancelRequest.WatchId) is { } watch:
                 Remove(watch);
-                await stream.WriteAsync(new WatchResponse { Header = headers.At(api.Store.Applied.Revision), WatchId = watch.Id, Canceled = true });
+                await stream.WriteAsync(
+                    new WatchResponse
+                    {
+                        Header = headers.At(api.Store.Applied.Revision),
+                        WatchId = watch.Id,
+                        Canceled = true,
+                    }
+                );
                 break;
             case WatchRequest.RequestUnionOneofCase.ProgressRequest:
                 await api.Session.CatchUpAsync();
@@ -266,9 +296,11 @@ return null;
                 return EtcdStatus.TooManyRequests.Text;
             }
 
-            if (!request.RangeEnd.IsEmpty
+            if (
+                !request.RangeEnd.IsEmpty
                 && KeyRanges.Of(request.Key, request.RangeEnd) is { End.IsEmpty: false } keys
-                && keys.Start.Span.SequenceCompareTo(keys.End.Span) >= 0)
+                && keys.Start.Span.SequenceCompareTo(keys.End.Span) >= 0
+            )
             {
                 return "mvcc: watcher range is empty";
             }
@@ -290,18 +322,28 @@ return null;
         var watch = new Watch(_hub, id, request, start, MakeDue) { SentAt = _hub.Time.GetTimestamp(), Memory = memory };
         _watches.Add(id, watch);
         api.Get<EtcdMeters>().AddWatches(1);
-        await stream.WriteAsync(new WatchResponse { Header = headers.At(revision), WatchId = id, Created = true });
+        await stream.WriteAsync(
+            new WatchResponse
+            {
+                Header = headers.At(revision),
+                WatchId = id,
+                Created = true,
+            }
+        );
         MakeDue(watch);
     }
 
-    private ValueTask RejectAsync(string reason) => stream.WriteAsync(new WatchResponse
-    {
-        Header = headers.At(api.Store.Applied.Revision),
-        WatchId = All,
-        Created = true,
-        Canceled = true,
-        CancelReason = reason,
-    });
+    private ValueTask RejectAsync(string reason) =>
+        stream.WriteAsync(
+            new WatchResponse
+            {
+                Header = headers.At(api.Store.Applied.Revision),
+                WatchId = All,
+                Created = true,
+                Canceled = true,
+                CancelReason = reason,
+            }
+        );
 
     private void MakeDue(Watch watch)
     {
@@ -318,14 +360,16 @@ return null;
         if (step.Compacted > 0)
         {
             Remove(watch);
-            await stream.WriteAsync(new WatchResponse
-            {
-                Header = headers.At(api.Store.Applied.Revision),
-                WatchId = watch.Id,
-                Canceled = true,
-                CompactRevision = step.Compacted,
-                CancelReason = (step.Rejection ?? EtcdStatus.Compacted).Text,
-            });
+            await stream.WriteAsync(
+                new WatchResponse
+                {
+                    Header = headers.At(api.Store.Applied.Revision),
+                    WatchId = watch.Id,
+                    Canceled = true,
+                    CompactRevision = step.Compacted,
+                    CancelReason = (step.Rejection ?? EtcdStatus.Compacted).Text,
+                }
+            );
             return;
         }
 
@@ -388,13 +432,18 @@ return null;
 
         _isTickDue = false;
         var passed = _hub.Reached;
-        foreach (var watch in _watches.Values.Where(watch =>
-            watch.WantsProgress && watch.HasReached(passed)
-                && _hub.Time.GetElapsedTime(watch.SentAt) >= _hub.Limits.ProgressInterval))
+        foreach (
+            var watch in _watches.Values.Where(watch =>
+                watch.WantsProgress
+                && watch.HasReached(passed)
+                && _hub.Time.GetElapsedTime(watch.SentAt) >= _hub.Limits.ProgressInterval
+            )
+        )
         {
             watch.SentAt = _hub.Time.GetTimestamp();
             await stream.WriteAsync(
-                new WatchResponse { Header = headers.At(Math.Max(passed, watch.Cursor.Next - 1)), WatchId = watch.Id });
+                new WatchResponse { Header = headers.At(Math.Max(passed, watch.Cursor.Next - 1)), WatchId = watch.Id }
+            );
         }
     }
 }

@@ -20,7 +20,7 @@ internal sealed class ChunkedRangeWriter : IDisposable
     public ChunkedRangeWriter(HttpContext http, int length)
     {
         _http = http;
-_isJson = !GrpcStream.Matches(http.Request);
+        _isJson = !GrpcStream.Matches(http.Request);
         _limit = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted);
         _limit.CancelAfter(EtcdLimits.SendTimeout(length));
         if (_isJson)
@@ -74,7 +74,13 @@ _isJson = !GrpcStream.Matches(http.Request);
         if (chunk.Header is not null)
         {
             var rest = GatewayJson.Format(
-                new RangeResponse { Header = chunk.Header, More = chunk.More, Count = chunk.Count });
+                new RangeResponse
+                {
+                    Header = chunk.Header,
+                    More = chunk.More,
+                    Count = chunk.Count,
+                }
+            );
             output.Write("],"u8);
             Encoding.UTF8.GetBytes(rest.AsSpan(1), output);
         }

@@ -10,7 +10,11 @@ namespace RaftCluster.Node.Features.Etcd.Wire;
 internal abstract class EtcdMethod : RpcMethod
 {
     /// <summary>The placeholder for any method that does not exist.</summary>
-    public static readonly EtcdMethod Unknown = new StreamMethod(static (_, _) => new(EtcdStatus.NotCapable)) { Name = "other", Number = 0 };
+    public static readonly EtcdMethod Unknown = new StreamMethod(static (_, _) => new(EtcdStatus.NotCapable))
+    {
+        Name = "other",
+        Number = 0,
+    };
 
     /// <summary>Its action name in the audit log; null if it is not audited.</summary>
     public string? Action { get; set; }
@@ -42,14 +46,16 @@ internal sealed class UnaryMethod<T>(MessageParser<T> parser, Func<EtcdCall, T, 
     where T : class, IMessage<T>
 {
     /// <inheritdoc/>
-    public override ValueTask<Reply> RespondAsync(EtcdCall call, IEtcdStream stream) => stream.TryReadSingle(parser) switch
-    {
-        ({ } request, _) => RespondAsync(call, request),
-        (_, { } error) => new(error),
-        _ => ReceiveAsync(call, stream),
-    };
+    public override ValueTask<Reply> RespondAsync(EtcdCall call, IEtcdStream stream) =>
+        stream.TryReadSingle(parser) switch
+        {
+            ({ } request, _) => RespondAsync(call, request),
+            (_, { } error) => new(error),
+            _ => ReceiveAsync(call, stream),
+        };
 
-    private ValueTask<Reply> RespondAsync(EtcdCall call, T request) => Action is null ? handler(call, request) : AuditAsync(call, request);
+    private ValueTask<Reply> RespondAsync(EtcdCall call, T request) =>
+        Action is null ? handler(call, request) : AuditAsync(call, request);
 
     private ValueTask<Reply> AuditAsync(EtcdCall call, T request) =>
         new EtcdAudit(call.Http).RunAsync(this, request, () => handler(call, request));
@@ -79,8 +85,12 @@ internal sealed class StreamMethod(Func<EtcdCall, IEtcdStream, ValueTask<EtcdSta
     public override bool IsStream => true;
 
     /// <inheritdoc/>
-    public override async ValueTask<Reply> RespondAsync(EtcdCall call, IEtcdStream stream) => Action is null
-        ? await handler(call, stream)
-        : await new EtcdAudit(call.Http).RunAsync(
-            this, new SnapshotRequest(), async () => await handler(call, stream));
+    public override async ValueTask<Reply> RespondAsync(EtcdCall call, IEtcdStream stream) =>
+        Action is null
+            ? await handler(call, stream)
+            : await new EtcdAudit(call.Http).RunAsync(
+                this,
+                new SnapshotRequest(),
+                async () => await handler(call, stream)
+            );
 }

@@ -10,7 +10,8 @@ namespace RaftCluster.Node.Features.Etcd.Wire;
 internal static class GatewayJson
 {
     private static readonly JsonFormatter _formatter = new(
-        JsonFormatter.Settings.Default.WithPreserveProtoFieldNames(true));
+        JsonFormatter.Settings.Default.WithPreserveProtoFieldNames(true)
+    );
     private static readonly JsonParser _parser = new(JsonParser.Settings.Default.WithIgnoreUnknownFields(true));
 
     /// <summary>Writes a message.</summary>
@@ -36,7 +37,8 @@ internal static class GatewayJson
         try
         {
             return Encoding.UTF8.GetString(
-                JsonText.Write(json => WriteStandard(json, document.RootElement, descriptor, isBytes: false)));
+                JsonText.Write(json => WriteStandard(json, document.RootElement, descriptor, isBytes: false))
+            );
         }
         catch (InvalidOperationException noText)
         {
@@ -65,7 +67,8 @@ internal static class GatewayJson
                 json.WriteStartObject();
                 foreach (var member in value.EnumerateObject())
                 {
-                    var field = message.Fields.InDeclarationOrder()
+                    var field = message
+                        .Fields.InDeclarationOrder()
                         .FirstOrDefault(known => member.NameEquals(known.Name) || member.NameEquals(known.JsonName));
                     var inner = field?.FieldType == FieldType.Message ? field.MessageType : null;
                     json.WritePropertyName(member.Name);

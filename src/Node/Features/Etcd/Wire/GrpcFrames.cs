@@ -48,8 +48,13 @@ internal static class GrpcFrames
     /// <param name="maxLength">The maximum length of a message, also after decompression.</param>
     /// <returns>The message or the error. Both are null at the end of the stream.</returns>
     public static async ValueTask<(T? Message, EtcdStatus? Fault)> ReadAsync<T>(
-        PipeReader input, MessageParser<T> parser, string encoding, IMessageMemory memory, CancellationToken stop,
-        int maxLength = MaxMessageLength)
+        PipeReader input,
+        MessageParser<T> parser,
+        string encoding,
+        IMessageMemory memory,
+        CancellationToken stop,
+        int maxLength = MaxMessageLength
+    )
         where T : class, IMessage<T>
     {
         _ = memory.TryReserve(0);
@@ -60,7 +65,8 @@ internal static class GrpcFrames
             if (buffer.Length >= PrefixLength)
             {
                 var (isCompressed, length) = ReadPrefix(buffer);
-                var rejection = ValidatePrefix(isCompressed, length, encoding, maxLength)
+                var rejection =
+                    ValidatePrefix(isCompressed, length, encoding, maxLength)
                     ?? (memory.TryReserve((int)length) ? null : EtcdStatus.TooManyRequests);
                 if (rejection is not null)
                 {
@@ -89,7 +95,11 @@ internal static class GrpcFrames
 
     /// <inheritdoc cref="IEtcdStream.TryReadSingle"/>
     public static (T? Message, EtcdStatus? Fault)? TryReadOnly<T>(
-        PipeReader input, MessageParser<T> parser, int maxLength, IMessageMemory memory)
+        PipeReader input,
+        MessageParser<T> parser,
+        int maxLength,
+        IMessageMemory memory
+    )
         where T : class, IMessage<T>
     {
         if (!input.TryRead(out var read))
@@ -98,8 +108,13 @@ internal static class GrpcFrames
         }
 
         var length = read.Buffer.Length - PrefixLength;
-        if (read.IsCompleted && length >= 0 && length <= Math.Min(maxLength, DecodeLimiter.Small)
-            && ReadPrefix(read.Buffer) == (false, length) && memory.TryReserve((int)length))
+        if (
+            read.IsCompleted
+            && length >= 0
+            && length <= Math.Min(maxLength, DecodeLimiter.Small)
+            && ReadPrefix(read.Buffer) == (false, length)
+            && memory.TryReserve((int)length)
+        )
         {
             return Decode(input, read.Buffer, (int)length, parser, maxLength, memory);
         }
@@ -152,7 +167,9 @@ internal static class GrpcFrames
 
     /// <summary>The first message of a body; empty when it has none.</summary>
     public static ReadOnlyMemory<byte> Unframe(ReadOnlyMemory<byte> body) =>
-        body.Length >= PrefixLength && BinaryPrimitives.ReadUInt32BigEndian(body.Span[1..]) is var length && length <= body.Length - PrefixLength
+        body.Length >= PrefixLength
+        && BinaryPrimitives.ReadUInt32BigEndian(body.Span[1..]) is var length
+        && length <= body.Length - PrefixLength
             ? body.Slice(PrefixLength, (int)length)
             : default;
 
@@ -160,8 +177,13 @@ internal static class GrpcFrames
 
     /// <summary>Waits, with a timeout, for the rest of a message whose memory is reserved.</summary>
     private static async ValueTask<(T? Message, EtcdStatus? Fault)> ReadRestAsync<T>(
-        PipeReader input, MessageParser<T> parser, int length, int maxLength, IMessageMemory memory,
-        CancellationToken stop)
+        PipeReader input,
+        MessageParser<T> parser,
+        int length,
+        int maxLength,
+        IMessageMemory memory,
+        CancellationToken stop
+    )
         where T : class, IMessage<T>
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(stop);
@@ -186,8 +208,13 @@ internal static class GrpcFrames
         }
         catch (OperationCanceledException) when (!stop.IsCancellationRequested)
         {
-            return (null, new EtcdStatus(
-                StatusCode.DeadlineExceeded, $"grpc: a message of {length} bytes began, and was not there after {EtcdLimits.MaxArrival.TotalSeconds} s"));
+            return (
+                null,
+                new EtcdStatus(
+                    StatusCode.DeadlineExceeded,
+                    $"grpc: a message of {length} bytes began, and was not there after {EtcdLimits.MaxArrival.TotalSeconds} s"
+                )
+            );
         }
     }
 
@@ -197,33 +224,53 @@ internal static class GrpcFrames
         {
             return encoding is "" or "identity"
                 ? new EtcdStatus(StatusCode.Internal, "grpc: compressed flag set with identity or empty encoding")
-                : new EtcdStatus(StatusCode.Unimplemented, $"grpc: Decompressor is not installed for grpc-encoding \"{encoding}\"");
+                : new EtcdStatus(
+                    StatusCode.Unimplemented,
+                    $"grpc: Decompressor is not installed for grpc-encoding \"{encoding}\""
+                );
         }
 
         return length > maxLength
             ? new EtcdStatus(
-                StatusCode.ResourceExhausted, $"grpc: received message larger than max ({length} vs. {maxLength})")
+                StatusCode.ResourceExhausted,
+                $"grpc: received message larger than max ({length} vs. {maxLength})"
+            )
             : null;
     }
 
     private static ValueTask<(T? Message, EtcdStatus? Fault)> DecodeAsync<T>(
-        PipeReader input, ReadOnlySequence<byte> buffer, int length, MessageParser<T> parser, int maxLength,
-        IMessageMemory memory, CancellationToken stop)
+        PipeReader input,
+        ReadOnlySequence<byte> buffer,
+        int length,
+        MessageParser<T> parser,
+        int maxLength,
+        IMessageMemory memory,
+        CancellationToken stop
+    )
         where T : class, IMessage<T> =>
         ReadPrefix(buffer).IsCompressed || length > DecodeLimiter.Small
             ? DecodeWhenPermittedAsync(input, buffer, length, parser, maxLength, memory, stop)
             : new(Decode(input, buffer, length, parser, maxLength, memory));
 
     private static async ValueTask<(T? Message, EtcdStatus? Fault)> DecodeWhenPermittedAsync<T>(
-        PipeReader input, ReadOnlySequence<byte> buffer, int length, MessageParser<T> parser, int maxLength,
-        IMessageMemory memory, CancellationToken stop)
+        PipeReader input,
+        ReadOnlySequence<byte> buffer,
+        int length,
+        MessageParser<T> parser,
+        int maxLength,
+        IMessageMemory memory,
+        CancellationToken stop
+    )
         where T : class, IMessage<T>
     {
         try
         {
             var cost = ReadPrefix(buffer).IsCompressed ? length * DecodeLimiter.CompressedByteCost : length;
             return await memory.DecodeQueuedAsync(
-                cost, () => Decode(input, buffer, length, parser, maxLength, memory), stop);
+                cost,
+                () => Decode(input, buffer, length, parser, maxLength, memory),
+                stop
+            );
         }
         catch (OperationCanceledException)
         {
@@ -234,8 +281,13 @@ internal static class GrpcFrames
     }
 
     private static (T? Message, EtcdStatus? Fault) Decode<T>(
-        PipeReader input, in ReadOnlySequence<byte> buffer, int length, MessageParser<T> parser, int maxLength,
-        IMessageMemory memory)
+        PipeReader input,
+        in ReadOnlySequence<byte> buffer,
+        int length,
+        MessageParser<T> parser,
+        int maxLength,
+        IMessageMemory memory
+    )
         where T : class, IMessage<T>
     {
         var body = buffer.Slice(PrefixLength, length);
@@ -248,12 +300,20 @@ internal static class GrpcFrames
         }
         catch (InvalidDataException damaged)
         {
-            return (null, new EtcdStatus(
-                StatusCode.Internal, $"grpc: failed to decompress the received message: {damaged.Message}"));
+            return (
+                null,
+                new EtcdStatus(
+                    StatusCode.Internal,
+                    $"grpc: failed to decompress the received message: {damaged.Message}"
+                )
+            );
         }
         catch (InvalidProtocolBufferException malformed)
         {
-            return (null, new EtcdStatus(StatusCode.Internal, $"grpc: error unmarshalling request: {malformed.Message}"));
+            return (
+                null,
+                new EtcdStatus(StatusCode.Internal, $"grpc: error unmarshalling request: {malformed.Message}")
+            );
         }
         finally
         {
@@ -267,7 +327,11 @@ internal static class GrpcFrames
     /// its length.
     /// </summary>
     private static (T? Message, EtcdStatus? Fault) Decompress<T>(
-        in ReadOnlySequence<byte> body, MessageParser<T> parser, int maxLength, IMessageMemory memory)
+        in ReadOnlySequence<byte> body,
+        MessageParser<T> parser,
+        int maxLength,
+        IMessageMemory memory
+    )
         where T : class, IMessage<T>
     {
         using var gzip = new GZipStream(new MemoryStream(body.ToArray()), CompressionMode.Decompress);
@@ -277,9 +341,13 @@ internal static class GrpcFrames
             plain.Advance(read);
             if (plain.WrittenCount > maxLength)
             {
-                return (null, new EtcdStatus(
-                    StatusCode.ResourceExhausted,
-                    $"grpc: received message after decompression larger than max ({maxLength})"));
+                return (
+                    null,
+                    new EtcdStatus(
+                        StatusCode.ResourceExhausted,
+                        $"grpc: received message after decompression larger than max ({maxLength})"
+                    )
+                );
             }
         }
 

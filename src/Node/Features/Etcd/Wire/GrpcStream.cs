@@ -19,7 +19,8 @@ namespace RaftCluster.Node.Features.Etcd.Wire;
 /// <param name="decodeLimiter">Queues the decoding of compressed and long messages.</param>
 /// <param name="maxLength">The maximum length of a message.</param>
 internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeLimiter decodeLimiter, int maxLength)
-    : IEtcdStream, IMessageMemory
+    : IEtcdStream,
+        IMessageMemory
 {
     /// <summary>
     /// The media type of requests and responses. A request may append the messages' encoding after a plus sign.
@@ -70,7 +71,10 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeLi
     }
 
     /// <inheritdoc/>
-    public ValueTask<(T? Message, EtcdStatus? Fault)> ReadAsync<T>(MessageParser<T> parser, CancellationToken stop = default)
+    public ValueTask<(T? Message, EtcdStatus? Fault)> ReadAsync<T>(
+        MessageParser<T> parser,
+        CancellationToken stop = default
+    )
         where T : class, IMessage<T> =>
         GrpcFrames.ReadAsync(
             http.Request.BodyReader,
@@ -78,7 +82,8 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeLi
             http.Request.Headers[MessageEncoding].ToString(),
             this,
             stop.CanBeCanceled ? stop : http.RequestAborted,
-            maxLength);
+            maxLength
+        );
 
     /// <inheritdoc/>
     public (T? Message, EtcdStatus? Fault)? TryReadSingle<T>(MessageParser<T> parser)
@@ -210,7 +215,15 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeLi
             return null;
         }
 
-        if (text.Length is > 1 and <= 9 && long.TryParse(text.AsSpan(0, text.Length - 1), NumberStyles.None, CultureInfo.InvariantCulture, out var number))
+        if (
+            text.Length is > 1 and <= 9
+            && long.TryParse(
+                text.AsSpan(0, text.Length - 1),
+                NumberStyles.None,
+                CultureInfo.InvariantCulture,
+                out var number
+            )
+        )
         {
             wait = text[^1] switch
             {
@@ -228,7 +241,8 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeLi
     }
 
     /// <summary>Formats a timeout for the header.</summary>
-    public static string FormatTimeout(TimeSpan wait) => string.Create(CultureInfo.InvariantCulture, $"{Math.Max(1, (long)wait.TotalMilliseconds)}m");
+    public static string FormatTimeout(TimeSpan wait) =>
+        string.Create(CultureInfo.InvariantCulture, $"{Math.Max(1, (long)wait.TotalMilliseconds)}m");
 
     /// <summary>Rejects a call with a problem of the HTTP layer, which applies to every request on the port.</summary>
     public static void Reject(HttpContext http, Problem problem)
@@ -273,23 +287,25 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeLi
         }
 
         var status = new EtcdStatus(
-            (StatusCode)byte.Parse(code, CultureInfo.InvariantCulture), Uri.UnescapeDataString(Find(Message) ?? ""));
+            (StatusCode)byte.Parse(code, CultureInfo.InvariantCulture),
+            Uri.UnescapeDataString(Find(Message) ?? "")
+        );
         return status == EtcdStatus.NotLeader ? EtcdStatus.NotLeader : status;
 
-        string? Find(string name) 
-{
-if (response.TrailingHeaders.TryGetValues(name, out var trailing))
-{
-return trailing.First();
-}
+        string? Find(string name)
+        {
+            if (response.TrailingHeaders.TryGetValues(name, out var trailing))
+            {
+                return trailing.First();
+            }
 
-if (response.Headers.TryGetValues(name, out var leading))
-{
-return leading.First();
-}
+            if (response.Headers.TryGetValues(name, out var leading))
+            {
+                return leading.First();
+            }
 
-return null;
-}
+            return null;
+        }
     }
 
     private static string Number(StatusCode code) => ((byte)code).ToString(CultureInfo.InvariantCulture);

@@ -19,8 +19,12 @@ namespace RaftCluster.Node.Features.Etcd.Wire;
 /// <param name="isStream">Whether the method streams.</param>
 /// <param name="maxLength">The maximum length of a message, before base64 encoding.</param>
 internal sealed class JsonStream(
-    HttpContext http, BodyReceiver bodies, DecodeLimiter decodeLimiter, bool isStream, int maxLength = GrpcFrames.MaxMessageLength)
-    : IEtcdStream
+    HttpContext http,
+    BodyReceiver bodies,
+    DecodeLimiter decodeLimiter,
+    bool isStream,
+    int maxLength = GrpcFrames.MaxMessageLength
+) : IEtcdStream
 {
     private readonly WriteStallTracker _stall = new();
     private ReadOnlyMemory<byte>? _rest;
@@ -29,7 +33,10 @@ internal sealed class JsonStream(
     public RequestContext? Call { get; init; }
 
     /// <inheritdoc/>
-    public async ValueTask<(T? Message, EtcdStatus? Fault)> ReadAsync<T>(MessageParser<T> parser, CancellationToken stop = default)
+    public async ValueTask<(T? Message, EtcdStatus? Fault)> ReadAsync<T>(
+        MessageParser<T> parser,
+        CancellationToken stop = default
+    )
         where T : class, IMessage<T>
     {
         stop = stop.CanBeCanceled ? stop : http.RequestAborted;
@@ -40,7 +47,11 @@ internal sealed class JsonStream(
 
         var rest = _rest!.Value;
         var (message, error) = await decodeLimiter.DecodeJsonAsync(
-            Call?.BudgetOwner ?? http.Connection.Id, rest.Length, () => ParseNext(ref rest, parser), stop);
+            Call?.BudgetOwner ?? http.Connection.Id,
+            rest.Length,
+            () => ParseNext(ref rest, parser),
+            stop
+        );
         _rest = rest;
 
         // As in etcd, a call without a body has the empty request.
@@ -139,7 +150,8 @@ internal sealed class JsonStream(
             case ReceiveStatus.Stalled:
                 return new EtcdStatus(
                     StatusCode.DeadlineExceeded,
-                    $"raftcluster: the body began, and no more of it came for {bodies.MaxStall.TotalSeconds} s");
+                    $"raftcluster: the body began, and no more of it came for {bodies.MaxStall.TotalSeconds} s"
+                );
         }
 
         _rest = body.ToArray();
@@ -169,24 +181,32 @@ internal sealed class JsonStream(
             rest = rest[end..];
             return ((T)GatewayJson.Parse(text, parser.ParseFrom([]).Descriptor), null);
         }
-        catch (Exception malformed) when (malformed is JsonException or InvalidProtocolBufferException or InvalidJsonException or FormatException)
+        catch (Exception malformed)
+            when (malformed
+                    is JsonException
+                        or InvalidProtocolBufferException
+                        or InvalidJsonException
+                        or FormatException
+            )
         {
             rest = ReadOnlyMemory<byte>.Empty;
             return (null, new EtcdStatus(StatusCode.InvalidArgument, malformed.Message));
         }
     }
 
-    private static int HttpStatusOf(StatusCode code) => code switch
-    {
-        StatusCode.Ok => StatusCodes.Status200OK,
-        StatusCode.InvalidArgument or StatusCode.FailedPrecondition or StatusCode.OutOfRange => StatusCodes.Status400BadRequest,
-        StatusCode.Unauthenticated => StatusCodes.Status401Unauthorized,
-        StatusCode.PermissionDenied => StatusCodes.Status403Forbidden,
-        StatusCode.NotFound => StatusCodes.Status404NotFound,
-        StatusCode.ResourceExhausted => StatusCodes.Status429TooManyRequests,
-        StatusCode.Unimplemented => StatusCodes.Status501NotImplemented,
-        StatusCode.Unavailable => StatusCodes.Status503ServiceUnavailable,
-        StatusCode.DeadlineExceeded => StatusCodes.Status504GatewayTimeout,
-        _ => StatusCodes.Status500InternalServerError,
-    };
+    private static int HttpStatusOf(StatusCode code) =>
+        code switch
+        {
+            StatusCode.Ok => StatusCodes.Status200OK,
+            StatusCode.InvalidArgument or StatusCode.FailedPrecondition or StatusCode.OutOfRange =>
+                StatusCodes.Status400BadRequest,
+            StatusCode.Unauthenticated => StatusCodes.Status401Unauthorized,
+            StatusCode.PermissionDenied => StatusCodes.Status403Forbidden,
+            StatusCode.NotFound => StatusCodes.Status404NotFound,
+            StatusCode.ResourceExhausted => StatusCodes.Status429TooManyRequests,
+            StatusCode.Unimplemented => StatusCodes.Status501NotImplemented,
+            StatusCode.Unavailable => StatusCodes.Status503ServiceUnavailable,
+            StatusCode.DeadlineExceeded => StatusCodes.Status504GatewayTimeout,
+            _ => StatusCodes.Status500InternalServerError,
+        };
 }

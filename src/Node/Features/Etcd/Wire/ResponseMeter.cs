@@ -86,7 +86,8 @@ internal sealed class ResponseMeter(Reservation memory, bool isJson)
             return new EtcdStatus(
                 StatusCode.ResourceExhausted,
                 $"raftcluster: the answer would have more than {ByteSize.Format(_largest / _copies)}, which is all that "
-                + "this node's memory allows for one: ask for less at once");
+                    + "this node's memory allows for one: ask for less at once"
+            );
         }
 
         _requested = Math.Min((size * _copies) + Step, _largest);

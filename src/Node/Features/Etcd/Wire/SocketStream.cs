@@ -9,8 +9,8 @@ using RaftCluster.Node.Platform.Budgets;
 namespace RaftCluster.Node.Features.Etcd.Wire;
 
 /// <summary>
-/// A stream of the JSON gateway over a WebSocket, as etcd serves it: each message is a request or a response. So a client
-/// can send further requests on a running watch.
+/// A stream of the JSON gateway over a WebSocket, as etcd serves it: each message is a request or a response. So a
+/// client can send further requests on a running watch.
 /// </summary>
 internal sealed class SocketStream : IEtcdStream, IAsyncDisposable
 {
@@ -59,7 +59,9 @@ internal sealed class SocketStream : IEtcdStream, IAsyncDisposable
 
     /// <inheritdoc/>
     public async ValueTask<(T? Message, EtcdStatus? Fault)> ReadAsync<T>(
-        MessageParser<T> parser, CancellationToken stop = default)
+        MessageParser<T> parser,
+        CancellationToken stop = default
+    )
         where T : class, IMessage<T>
     {
         while (true)
@@ -68,7 +70,8 @@ internal sealed class SocketStream : IEtcdStream, IAsyncDisposable
                 _call.BudgetOwner ?? _call.Http.Connection.Id,
                 _rest.Length,
                 () => JsonStream.ParseNext(ref _rest, parser),
-                stop);
+                stop
+            );
             if (_rest.IsEmpty || message is null)
             {
                 _rest = default;
@@ -178,8 +181,11 @@ internal sealed class SocketStream : IEtcdStream, IAsyncDisposable
             while (true)
             {
                 memory = _call.Api.Budgets.Bodies.Open(_call.BudgetOwner);
-                if (await ReceiveMessageAsync(memory) is not { } bytes || !await _requests.Writer.WaitToWriteAsync()
-                    || !_requests.Writer.TryWrite(new Request(bytes, memory)))
+                if (
+                    await ReceiveMessageAsync(memory) is not { } bytes
+                    || !await _requests.Writer.WaitToWriteAsync()
+                    || !_requests.Writer.TryWrite(new Request(bytes, memory))
+                )
                 {
                     break;
                 }

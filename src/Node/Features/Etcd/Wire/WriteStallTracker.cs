@@ -14,5 +14,6 @@ internal sealed class WriteStallTracker
     public void End() => Volatile.Write(ref _since, 0);
 
     /// <summary>Whether the current write has been blocked for at least this long.</summary>
-    public bool Exceeds(TimeSpan limit) => Volatile.Read(ref _since) is > 0 and var since && Environment.TickCount64 - since >= limit.TotalMilliseconds;
+    public bool Exceeds(TimeSpan limit) =>
+        Volatile.Read(ref _since) is > 0 and var since && Environment.TickCount64 - since >= limit.TotalMilliseconds;
 }

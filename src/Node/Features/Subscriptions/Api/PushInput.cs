@@ -21,7 +21,16 @@ internal sealed record PushInput(PushTarget Target, ImmutableArray<string?> Valu
     private const string NameSymbols = "!#$%&'*+-.^_`|~";
 
     private static readonly string[] _reservedHeaders =
-        ["host", "connection", "keep-alive", "transfer-encoding", "te", "trailer", "upgrade", "expect"];
+    [
+        "host",
+        "connection",
+        "keep-alive",
+        "transfer-encoding",
+        "te",
+        "trailer",
+        "upgrade",
+        "expect",
+    ];
 
     private static readonly string[] _reservedPrefixes = ["content-", "webhook-", "proxy-"];
 
@@ -32,10 +41,14 @@ internal sealed record PushInput(PushTarget Target, ImmutableArray<string?> Valu
         var url = ReadUrl(reader);
         var headers = ReadHeaders(reader);
         var timeout = SubscriptionInput.Time(
-            reader, "timeout", TimeSpan.FromMilliseconds(100), TimeSpan.FromMinutes(5));
+            reader,
+            "timeout",
+            TimeSpan.FromMilliseconds(100),
+            TimeSpan.FromMinutes(5)
+        );
         var concurrency = (int)(reader.Integer("concurrency", 1, MaxConcurrency) ?? 16);
         var max = (int)(reader.Integer("most", 1, MaxEvents) ?? 1);
-var key = ReadKey(reader);
+        var key = ReadKey(reader);
         reader.End();
         if (reader.Fault is { } fault)
         {
@@ -68,18 +81,26 @@ var key = ReadKey(reader);
     /// <param name="headers">All headers.</param>
     /// <returns>The error; null if every header has a value.</returns>
     public Fault? JoinHeaders(
-        PushTarget? previous, PushSecrets? stored, out ImmutableArray<KeyValuePair<string, string>> headers)
+        PushTarget? previous,
+        PushSecrets? stored,
+        out ImmutableArray<KeyValuePair<string, string>> headers
+    )
     {
         headers = [];
-        var isSameHost = previous?.Url.GetLeftPart(UriPartial.Authority) == Target.Url.GetLeftPart(UriPartial.Authority);
+        var isSameHost =
+            previous?.Url.GetLeftPart(UriPartial.Authority) == Target.Url.GetLeftPart(UriPartial.Authority);
         var reusable = isSameHost ? stored?.Headers ?? [] : [];
         foreach (var (name, specified) in Target.HeaderNames.Zip(Values))
         {
-            var value = specified
+            var value =
+                specified
                 ?? reusable.FirstOrDefault(one => one.Key.Equals(name, StringComparison.OrdinalIgnoreCase)).Value;
             if (value is null)
             {
-                return new Fault(JsonPaths.Member("push.headers", name), "is null, but no value is stored for this host");
+                return new Fault(
+                    JsonPaths.Member("push.headers", name),
+                    "is null, but no value is stored for this host"
+                );
             }
 
             headers = headers.Add(new(name, value));
@@ -127,8 +148,12 @@ var key = ReadKey(reader);
         foreach (var header in json.EnumerateObject())
         {
             var value = header.Value.ValueKind == JsonValueKind.String ? header.Value.GetString() : null;
-            if (header.Name.Length == 0
-                || !header.Name.All(static character => char.IsAsciiLetterOrDigit(character) || NameSymbols.Contains(character)))
+            if (
+                header.Name.Length == 0
+                || !header.Name.All(static character =>
+                    char.IsAsciiLetterOrDigit(character) || NameSymbols.Contains(character)
+                )
+            )
             {
                 // The name is not echoed, because it may be a whole header line with its secret.
                 reader.Fail("headers", "has a name that no header can have: letters, digits and '-' are expected");
@@ -146,15 +171,17 @@ var key = ReadKey(reader);
         return headers;
     }
 
-    private static string? Check(JsonProperty header, string? value) => value switch
-    {
-        _ when _reservedHeaders.Contains(header.Name, StringComparer.OrdinalIgnoreCase)
-            || _reservedPrefixes.Any(prefix => header.Name.StartsWith(prefix, StringComparison.OrdinalIgnoreCase)) =>
-            "is a header that the node sets itself",
-        null => header.Value.ValueKind == JsonValueKind.Null ? null : "is no string",
-        { Length: > MaxTextLength } => $"has more than {MaxTextLength} characters",
-        _ when value.AsSpan().ContainsAnyExceptInRange(' ', '~') =>
-            "has a line break, or another character that is not printable ASCII",
-        _ => null,
-    };
+    private static string? Check(JsonProperty header, string? value) =>
+        value switch
+        {
+            _ when _reservedHeaders.Contains(header.Name, StringComparer.OrdinalIgnoreCase)
+                    || _reservedPrefixes.Any(prefix =>
+                        header.Name.StartsWith(prefix, StringComparison.OrdinalIgnoreCase)
+                    ) => "is a header that the node sets itself",
+            null => header.Value.ValueKind == JsonValueKind.Null ? null : "is no string",
+            { Length: > MaxTextLength } => $"has more than {MaxTextLength} characters",
+            _ when value.AsSpan().ContainsAnyExceptInRange(' ', '~') =>
+                "has a line break, or another character that is not printable ASCII",
+            _ => null,
+        };
 }

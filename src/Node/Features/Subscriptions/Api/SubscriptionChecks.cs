@@ -10,17 +10,22 @@ internal static class SubscriptionChecks
     /// Checks that a caller may see a subscription: it must be able to read all of its rows, and a webhook needs an
     /// administrator.
     /// </summary>
-    public static Problem? Authorize(Caller? caller, SubscriptionDefinition definition) => caller is null
-        ? null
-        : caller.Require(definition.Push is null ? Right.Read : Right.Admin)
-            ?? RequestAccess.CheckFeed(caller.AsReader(), definition.Table, definition.PrefixBytes());
+    public static Problem? Authorize(Caller? caller, SubscriptionDefinition definition) =>
+        caller is null
+            ? null
+            : caller.Require(definition.Push is null ? Right.Read : Right.Admin)
+                ?? RequestAccess.CheckFeed(caller.AsReader(), definition.Table, definition.PrefixBytes());
 
     /// <summary>
     /// Checks that a caller who may see a subscription may also claim its events, or change it. Both can discard work
     /// that others rely on, so they need its owner, or a token that could delete the rows as well.
     /// </summary>
     public static Problem? AuthorizeUse(
-        Caller? caller, string name, SubscriptionDefinition definition, SubscriptionOwner owner)
+        Caller? caller,
+        string name,
+        SubscriptionDefinition definition,
+        SubscriptionOwner owner
+    )
     {
         if (caller is null || owner.Token is null || owner.Token == caller.Name || MayWrite(caller, definition))
         {
@@ -30,30 +35,36 @@ internal static class SubscriptionChecks
         return new Problem(
             ProblemCode.Forbidden,
             $"subscription '{name}' belongs to the token '{owner.Token}', and '{caller.Name}' may not write its rows: "
-            + $"an administrator can hand it over with 'raftctl subscription create {name} --or-change --owner "
-            + $"{caller.Name}'");
+                + $"an administrator can hand it over with 'raftctl subscription create {name} --or-change --owner "
+                + $"{caller.Name}'"
+        );
     }
 
     /// <summary>Whether a caller may write all rows that a subscription covers.</summary>
-    public static bool MayWrite(Caller? caller, SubscriptionDefinition definition) => caller is null
-        || (caller.Require(Right.Write) is null
-            && RequestAccess.CheckFeed(caller, definition.Table, definition.PrefixBytes()) is null);
+    public static bool MayWrite(Caller? caller, SubscriptionDefinition definition) =>
+        caller is null
+        || (
+            caller.Require(Right.Write) is null
+            && RequestAccess.CheckFeed(caller, definition.Table, definition.PrefixBytes()) is null
+        );
 
     public static Problem Absent(string name) => new(ProblemCode.Absent, $"there is no subscription '{name}'", "name");
 
-    public static Problem Lost(SubscriptionStatus status) => new(
-        ProblemCode.Compacted,
-        $"subscription '{status.Name}' is lost: {status.Reason}; replay it from 0 for all rows, from a revision, or "
-        + "from \"now\"")
-    {
-        OldestRevision = status.Missed?.To,
-    };
+    public static Problem Lost(SubscriptionStatus status) =>
+        new(
+            ProblemCode.Compacted,
+            $"subscription '{status.Name}' is lost: {status.Reason}; replay it from 0 for all rows, from a revision, or "
+                + "from \"now\""
+        )
+        {
+            OldestRevision = status.Missed?.To,
+        };
 
     /// <summary>Checks that events can be delivered from a revision on.</summary>
     public static Problem? CheckFrom(IRowReader rows, long? from)
     {
         var oldest = rows.OldestRevision;
-var newest = rows.Position.Revision;
+        var newest = rows.Position.Revision;
         if (from > newest + 1)
         {
             return Problem.Malformed("from", $"from is {from}, but the newest revision is {newest}");
@@ -63,8 +74,11 @@ var newest = rows.Position.Revision;
             ? new Problem(
                 ProblemCode.Compacted,
                 $"revision {first} was compacted; the oldest that can be delivered is {oldest + 1}, and 0 is all rows",
-                "from")
-            { OldestRevision = oldest }
+                "from"
+            )
+            {
+                OldestRevision = oldest,
+            }
             : null;
     }
 }

@@ -29,18 +29,18 @@ internal sealed record SubscriptionInput(SubscriptionDefinition Definition, long
     public static Fault? Read(JsonElement json, out SubscriptionInput input)
     {
         var reader = new ObjectReader(json);
-var defaults = new SubscriptionDefinition();
+        var defaults = new SubscriptionDefinition();
         var words = SubscriptionDefinition.Operations.Select(SubscriptionDefinition.NameOf).ToArray();
         var on = Texts(reader, "on", MaxListItems, word => words.Contains(word) ? null : NoneOf(word, words));
-        var retries = Texts(
-            reader, "retries", MaxRetries, text => CheckTime(text, default, Ledger.MaxPause, out _));
+        var retries = Texts(reader, "retries", MaxRetries, text => CheckTime(text, default, Ledger.MaxPause, out _));
         var push = reader.Optional("push") is { } target ? PushInput.Read(reader, target) : null;
         var definition = new SubscriptionDefinition
         {
             Table = reader.Text("table"),
             Prefix = reader.Text("prefix") ?? "",
             On = defaults.On.RemoveAll(operation => on?.Contains(SubscriptionDefinition.NameOf(operation)) == false),
-            Where = Texts(reader, "where", MaxListItems, text => Where.Parse(text) is null ? $"is not {Where.Form}" : null)
+            Where =
+                Texts(reader, "where", MaxListItems, text => Where.Parse(text) is null ? $"is not {Where.Form}" : null)
                 ?? [],
             Changed = Texts(reader, "changed", MaxListItems, static name => name.Length == 0 ? "is empty" : null) ?? [],
             IsTotal = Choice(reader, "order", "key", "total") == 1,
@@ -93,9 +93,10 @@ var defaults = new SubscriptionDefinition();
         var isPresent = reader.Has(name);
         foreach (var item in Items(reader, name, max))
         {
-            var error = item.ValueKind == JsonValueKind.String
-                ? check(item.GetString()!)
-                : $"is {ColumnTypes.Describe(item)}: a string is expected";
+            var error =
+                item.ValueKind == JsonValueKind.String
+                    ? check(item.GetString()!)
+                    : $"is {ColumnTypes.Describe(item)}: a string is expected";
             if (error is not null)
             {
                 reader.Fail(JsonPaths.Item(name, texts.Count), error);
@@ -137,14 +138,22 @@ var defaults = new SubscriptionDefinition();
         };
         return definition switch
         {
-            { Table: { } table } when SystemTables.IsSystem(table) =>
-                new("table", "is one of the cluster's own tables, which no subscription covers: follow /v1/changes"),
-            { Table: { } table } when !TableNames.IsValid(table) =>
-                new("table", $"is no name of a table: {TableNames.Form}"),
-            { Table: null or TableNames.KeyValue } when columnMember is not null =>
-                new(columnMember, "is about columns: it needs table, and one other than kv"),
-            _ when Encoding.UTF8.GetByteCount(definition.Prefix) > FieldLimits.MaximumKeyLength =>
-                new("prefix", $"has more than {FieldLimits.MaximumKeyLength} bytes"),
+            { Table: { } table } when SystemTables.IsSystem(table) => new(
+                "table",
+                "is one of the cluster's own tables, which no subscription covers: follow /v1/changes"
+            ),
+            { Table: { } table } when !TableNames.IsValid(table) => new(
+                "table",
+                $"is no name of a table: {TableNames.Form}"
+            ),
+            { Table: null or TableNames.KeyValue } when columnMember is not null => new(
+                columnMember,
+                "is about columns: it needs table, and one other than kv"
+            ),
+            _ when Encoding.UTF8.GetByteCount(definition.Prefix) > FieldLimits.MaximumKeyLength => new(
+                "prefix",
+                $"has more than {FieldLimits.MaximumKeyLength} bytes"
+            ),
             { On.IsEmpty: true } => new("on", "is empty: leave it out for all changes"),
             { By: "" } => new("by", "is empty: leave it out to keep the order of each row"),
             { By: not null, IsTotal: true } => new("by", "does not go with the order total"),

@@ -16,13 +16,19 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
 
     /// <inheritdoc/>
     protected override Problem? Decide(
-        RequestContext request, IRowReader rows, SubscriptionRow? found, List<Operation> operations)
+        RequestContext request,
+        IRowReader rows,
+        SubscriptionRow? found,
+        List<Operation> operations
+    )
     {
         var requested = input.Definition;
-        var changesScope = found is not null
+        var changesScope =
+            found is not null
             && (found.Definition.Table, found.Definition.Prefix) != (requested.Table, requested.Prefix);
         var storedOwner = found is null ? null : SubscriptionOwner.Read(rows, Name);
-        var rejection = CheckTable(request.Node, rows)
+        var rejection =
+            CheckTable(request.Node, rows)
             ?? CheckHold(request.Caller, found)
             ?? CheckOwner(request, storedOwner)
             ?? (found is null ? CheckNew(request.Caller, rows) : null);
@@ -39,8 +45,12 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
 
         var json = requested.ToJson();
         var owner = NewOwner(request, storedOwner);
-        if (found is not null && owner is null && found.Row.Value.Span.SequenceEqual(json)
-            && secrets.AsSpan().SequenceEqual(stored?.ToArray()))
+        if (
+            found is not null
+            && owner is null
+            && found.Row.Value.Span.SequenceEqual(json)
+            && secrets.AsSpan().SequenceEqual(stored?.ToArray())
+        )
         {
             return null;
         }
@@ -55,8 +65,12 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
         {
             operations.AddRange(StartAt(request, input.From, before: null));
         }
-        else if (changesScope && found.ReadProgress(rows) is var progress && progress.RowsAt > 0
-            && progress.Next == progress.RowsAt)
+        else if (
+            changesScope
+            && found.ReadProgress(rows) is var progress
+            && progress.RowsAt > 0
+            && progress.Next == progress.RowsAt
+        )
         {
             // It is still delivering the initial rows, whose positions count within the table and the prefix. So it
             // starts again.
@@ -79,7 +93,8 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
             { Definition.Leaderless: not null } => Problem.Malformed(
                 "table",
                 $"{name} has no leader, so it has no change log: subscribe to a table with a leader, or read its rows "
-                + $"at /v1/tables/{name}/rows; nothing was done"),
+                    + $"at /v1/tables/{name}/rows; nothing was done"
+            ),
             var table => input.Definition.CheckColumns(table.Definition) is { } fault
                 ? Rejections.OfInput(fault)
                 : null,
@@ -93,14 +108,15 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
     private Problem? CheckHold(Caller? caller, SubscriptionRow? found)
     {
         var hold = input.Definition.Hold;
-var maximum = SubscriptionDefinition.DefaultHold;
+        var maximum = SubscriptionDefinition.DefaultHold;
         var isLonger = hold > maximum && (found is null || hold > found.Definition.Hold);
         return !isLonger || SubscriptionChecks.MayWrite(caller, input.Definition)
             ? null
             : new Problem(
                 ProblemCode.Forbidden,
                 $"a hold of more than {Duration.Format(maximum)} needs a token that may write the subscription's rows",
-                "hold");
+                "hold"
+            );
     }
 
     private Problem? CheckOwner(RequestContext request, SubscriptionOwner? stored)
@@ -140,7 +156,9 @@ var maximum = SubscriptionDefinition.DefaultHold;
         if (free <= 0)
         {
             return new Problem(
-                ProblemCode.Conflict, $"a cluster has at most {SubscriptionManager.MaxSubscriptions} subscriptions: delete one");
+                ProblemCode.Conflict,
+                $"a cluster has at most {SubscriptionManager.MaxSubscriptions} subscriptions: delete one"
+            );
         }
 
         // As with the memory budgets, a read-only token must leave at least as many free as it owns.
@@ -148,7 +166,8 @@ var maximum = SubscriptionDefinition.DefaultHold;
         {
             return new Problem(
                 ProblemCode.Conflict,
-                $"a token that only reads may own no more subscriptions than the {free} that stay free: delete one");
+                $"a token that only reads may own no more subscriptions than the {free} that stay free: delete one"
+            );
         }
 
         return SubscriptionChecks.CheckFrom(rows, input.From);
@@ -161,11 +180,13 @@ var maximum = SubscriptionDefinition.DefaultHold;
     /// Rejects a change of table or prefix while there are dead letters, because a reader of the new rows must not see
     /// events of the old ones.
     /// </summary>
-    private Problem? CheckScopeChange(IRowReader rows) => DeadLetters.Read(rows, Name).Any()
-        ? new Problem(
-            ProblemCode.Conflict,
-            $"subscription '{Name}' has dead letters: replay or discard them before its table or prefix changes")
-        : null;
+    private Problem? CheckScopeChange(IRowReader rows) =>
+        DeadLetters.Read(rows, Name).Any()
+            ? new Problem(
+                ProblemCode.Conflict,
+                $"subscription '{Name}' has dead letters: replay or discard them before its table or prefix changes"
+            )
+            : null;
 
     private Problem? DecideSecrets(NodeServices node, SubscriptionRow? found, PushSecrets? stored, out byte[]? secrets)
     {
@@ -189,7 +210,8 @@ var maximum = SubscriptionDefinition.DefaultHold;
         }
 
         GeneratedKey = push.Key is null && stored is null ? PushSecrets.NewKey() : null;
-        var keys = stored?.With(push.Key ?? stored.Key, node.Time.GetUtcNow(), node.Consensus.StateVersion)
+        var keys =
+            stored?.With(push.Key ?? stored.Key, node.Time.GetUtcNow(), node.Consensus.StateVersion)
             ?? new PushSecrets(push.Key ?? GeneratedKey!, FormerKey: null, default, []);
         secrets = (keys with { Headers = headers }).ToArray();
         return null;

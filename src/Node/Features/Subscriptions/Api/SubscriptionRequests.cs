@@ -19,83 +19,102 @@ internal static class SubscriptionRequests
     public const int MaxLetters = 1000;
 
     /// <summary>Lists the subscriptions that the caller may see.</summary>
-    public static ValueTask ListAsync(RequestContext request) => LeaderPath.RunAsync(request, async (_, cancellation) =>
-    {
-        var keeper = request.Node.Get<SubscriptionManager>();
-        if (!await keeper.LeadsAsync(confirms: true, cancellation))
-        {
-            return null;
-        }
-
-        var all = keeper.FindAll();
-        var allowed = all.FindAll(one => SubscriptionChecks.Authorize(request.Caller, one.Definition) is null);
-        var found = await Task.WhenAll(allowed.Select(one => StatusAsync(one, cancellation).AsTask()));
-        request.IsFresh = found.All(static one => one is not null) && await keeper.LeadsAsync(false, cancellation);
-        var items = found.Select(static one => one!.Status).OrderBy(static one => one.Name, StringComparer.Ordinal);
-        return request.IsFresh ? new SubscriptionsListed([.. items]) : null;
-    });
-
-    public static ValueTask GetAsync(RequestContext request, string name) => RunAsync(
-        request,
-        name,
-        async (found, cancellation) => await StatusAsync(found, cancellation),
-        confirmsLeadership: true,
-        isReadOnly: true);
-
-    public static ValueTask PauseAsync(RequestContext request, string name) => RunAsync(
-        request,
-        name,
-        (found, cancellation) =>
-        {
-            found.Change(static ledger => ledger.PauseFor("it was paused on request"));
-            return SaveAsync(request, found, cancellation);
-        },
-        confirmsLeadership: true);
-
-    public static ValueTask ResumeAsync(RequestContext request, string name) => RunAsync(
-        request,
-        name,
-        async (found, cancellation) =>
-        {
-            if (await StatusAsync(found, cancellation) is { Status: { State: SubscriptionState.Lost } lost })
+    public static ValueTask ListAsync(RequestContext request) =>
+        LeaderPath.RunAsync(
+            request,
+            async (_, cancellation) =>
             {
-                return new Result.Refused(SubscriptionChecks.Lost(lost));
-            }
-
-            using (var rows = request.Node.Store.Read())
-            {
-                if (found.FindDefinitionError(rows) is { } fault)
+                var keeper = request.Node.Get<SubscriptionManager>();
+                if (!await keeper.LeadsAsync(confirms: true, cancellation))
                 {
-                    return new Result.Refused(new Problem(ProblemCode.Conflict, $"'{name}' can't be resumed: {fault}"));
+                    return null;
                 }
-            }
 
-            found.Change(static ledger => ledger.Resume());
-            return await SaveAsync(request, found, cancellation);
-        },
-        confirmsLeadership: true);
+                var all = keeper.FindAll();
+                var allowed = all.FindAll(one => SubscriptionChecks.Authorize(request.Caller, one.Definition) is null);
+                var found = await Task.WhenAll(allowed.Select(one => StatusAsync(one, cancellation).AsTask()));
+                request.IsFresh =
+                    found.All(static one => one is not null) && await keeper.LeadsAsync(false, cancellation);
+                var items = found
+                    .Select(static one => one!.Status)
+                    .OrderBy(static one => one.Name, StringComparer.Ordinal);
+                return request.IsFresh ? new SubscriptionsListed([.. items]) : null;
+            }
+        );
+
+    public static ValueTask GetAsync(RequestContext request, string name) =>
+        RunAsync(
+            request,
+            name,
+            async (found, cancellation) => await StatusAsync(found, cancellation),
+            confirmsLeadership: true,
+            isReadOnly: true
+        );
+
+    public static ValueTask PauseAsync(RequestContext request, string name) =>
+        RunAsync(
+            request,
+            name,
+            (found, cancellation) =>
+            {
+                found.Change(static ledger => ledger.PauseFor("it was paused on request"));
+                return SaveAsync(request, found, cancellation);
+            },
+            confirmsLeadership: true
+        );
+
+    public static ValueTask ResumeAsync(RequestContext request, string name) =>
+        RunAsync(
+            request,
+            name,
+            async (found, cancellation) =>
+            {
+                if (await StatusAsync(found, cancellation) is { Status: { State: SubscriptionState.Lost } lost })
+                {
+                    return new Result.Refused(SubscriptionChecks.Lost(lost));
+                }
+
+                using (var rows = request.Node.Store.Read())
+                {
+                    if (found.FindDefinitionError(rows) is { } fault)
+                    {
+                        return new Result.Refused(
+                            new Problem(ProblemCode.Conflict, $"'{name}' can't be resumed: {fault}")
+                        );
+                    }
+                }
+
+                found.Change(static ledger => ledger.Resume());
+                return await SaveAsync(request, found, cancellation);
+            },
+            confirmsLeadership: true
+        );
 
     /// <summary>Delivers the dead letters again.</summary>
     public static ValueTask ReplayLettersAsync(RequestContext request, string name, ReadOnlyMemory<byte> body) =>
         RunAsync(
             request,
             name,
-            async (found, cancellation) => await found.ReplayLettersAsync(cancellation) switch
-            {
-                true => await SaveAsync(request, found, cancellation),
-                false => Overloaded("the unfinished events of all subscriptions take the memory for a replay"),
-                null => null,
-            },
-            body);
+            async (found, cancellation) =>
+                await found.ReplayLettersAsync(cancellation) switch
+                {
+                    true => await SaveAsync(request, found, cancellation),
+                    false => Overloaded("the unfinished events of all subscriptions take the memory for a replay"),
+                    null => null,
+                },
+            body
+        );
 
-    public static ValueTask DiscardLettersAsync(RequestContext request, string name) => RunAsync(
-        request,
-        name,
-        async (found, cancellation) =>
-        {
-            request.MayBeApplied = true;
-            return await found.DiscardLettersAsync(cancellation) ? await StatusAsync(found, cancellation) : null;
-        });
+    public static ValueTask DiscardLettersAsync(RequestContext request, string name) =>
+        RunAsync(
+            request,
+            name,
+            async (found, cancellation) =>
+            {
+                request.MayBeApplied = true;
+                return await found.DiscardLettersAsync(cancellation) ? await StatusAsync(found, cancellation) : null;
+            }
+        );
 
     /// <summary>Lists a page of dead letters.</summary>
     public static async ValueTask ListLettersAsync(RequestContext request, string name, string? after, int max)
@@ -136,7 +155,8 @@ internal static class SubscriptionRequests
         SubscriptionStep step,
         ReadOnlyMemory<byte> body = default,
         bool confirmsLeadership = false,
-        bool isReadOnly = false)
+        bool isReadOnly = false
+    )
     {
         var keeper = request.Node.Get<SubscriptionManager>();
         return LeaderPath.RunAsync(request, DecideAsync, body);
@@ -148,7 +168,9 @@ internal static class SubscriptionRequests
                 return null;
             }
 
-            var rejection = found is null ? SubscriptionChecks.Absent(name) : Authorize(context.Caller, found, isReadOnly);
+            var rejection = found is null
+                ? SubscriptionChecks.Absent(name)
+                : Authorize(context.Caller, found, isReadOnly);
             var result = rejection is null ? await step(found!, cancellation) : new Result.Refused(rejection);
             // A deposed leader may have stale state, so it confirms its leadership before it rejects a request.
             var needsConfirmation = result is Result.Refused && !confirmsLeadership;
@@ -169,7 +191,9 @@ internal static class SubscriptionRequests
     /// Returns the status after saving its position, so that no election rolls the reported position back.
     /// </summary>
     private static async ValueTask<SubscriptionFound?> StatusAsync(
-        Subscription subscription, CancellationToken cancellation)
+        Subscription subscription,
+        CancellationToken cancellation
+    )
     {
         await subscription.CatchUpAsync(cancellation);
         var status = subscription.GetStatus();
@@ -177,17 +201,25 @@ internal static class SubscriptionRequests
     }
 
     private static async ValueTask<Result?> SaveAsync(
-        RequestContext request, Subscription subscription, CancellationToken cancellation)
+        RequestContext request,
+        Subscription subscription,
+        CancellationToken cancellation
+    )
     {
         request.MayBeApplied = true;
         return await StatusAsync(subscription, cancellation);
     }
 
     private static Result ReadLetters(
-        NodeServices node, Subscription found, EventPlace from, int max, Reservation memory)
+        NodeServices node,
+        Subscription found,
+        EventPlace from,
+        int max,
+        Reservation memory
+    )
     {
         var name = found.Name;
-var ids = found.Ids;
+        var ids = found.Ids;
         using var rows = node.Store.Read();
         using var renderer = new EventRenderer(name, ids, rows, node.Definitions, memory);
         var items = new List<(string Id, DeadLetter Letter, byte[] Event)>();

@@ -28,5 +28,5 @@ internal sealed record EventsTaken(Delivery? Delivery, TimeSpan Until, bool IsPa
 internal sealed record ClaimKept(long Claim, int Open, TimeSpan? Until) : Result;
 
 /// <summary>A page of dead letters, each with its event's JSON.</summary>
-internal sealed record LettersListed(
-    IReadOnlyList<(string Id, DeadLetter Letter, byte[] Event)> Items, string? Next) : Result;
+internal sealed record LettersListed(IReadOnlyList<(string Id, DeadLetter Letter, byte[] Event)> Items, string? Next)
+    : Result;

@@ -47,9 +47,16 @@ internal abstract class SubscriptionWrite(string name) : Write
 
         // If the row has changed meanwhile, the progress operation fails, and the write is prepared again.
         var unchanged = new Operation.SaveProgress(
-            name, ProgressPart.None, default, Definition: found?.Row.Revision ?? 0);
-        return Plan.Propose(EntryCodec.EncodeTransaction(
-            Transaction.Of([unchanged, .. operations, new Operation.Get(SystemTables.Subscriptions, Key)])));
+            name,
+            ProgressPart.None,
+            default,
+            Definition: found?.Row.Revision ?? 0
+        );
+        return Plan.Propose(
+            EntryCodec.EncodeTransaction(
+                Transaction.Of([unchanged, .. operations, new Operation.Get(SystemTables.Subscriptions, Key)])
+            )
+        );
     }
 
     /// <inheritdoc/>
@@ -73,7 +80,11 @@ internal abstract class SubscriptionWrite(string name) : Write
     /// <summary>Adds the write's operations. The one on the subscription's row must come first.</summary>
     /// <returns>The error; null if the write is valid.</returns>
     protected abstract Problem? Decide(
-        RequestContext request, IRowReader rows, SubscriptionRow? found, List<Operation> operations);
+        RequestContext request,
+        IRowReader rows,
+        SubscriptionRow? found,
+        List<Operation> operations
+    );
 
     protected Operation Define(ReadOnlyMemory<byte> json) =>
         new Operation.Put(SystemTables.Subscriptions, Key, json, SystemTables.ContentType);
@@ -104,7 +115,11 @@ internal abstract class SubscriptionWrite(string name) : Write
         {
             var key = SubscriptionStart.KeyOf(name);
             yield return new Operation.Put(
-                SystemTables.SubscriptionInfo, key, start.ToArray(), SystemTables.ContentType);
+                SystemTables.SubscriptionInfo,
+                key,
+                start.ToArray(),
+                SystemTables.ContentType
+            );
         }
     }
 }
@@ -114,10 +129,18 @@ internal sealed class SubscriptionRemoval(string name) : SubscriptionWrite(name)
 {
     /// <inheritdoc/>
     protected override Problem? Decide(
-        RequestContext request, IRowReader rows, SubscriptionRow? found, List<Operation> operations)
+        RequestContext request,
+        IRowReader rows,
+        SubscriptionRow? found,
+        List<Operation> operations
+    )
     {
         operations.AddRange(
-            Remove(), Save(ProgressPart.Position, null), Save(ProgressPart.Secrets, null), DeadLetters.RemoveAll(Name));
+            Remove(),
+            Save(ProgressPart.Position, null),
+            Save(ProgressPart.Secrets, null),
+            DeadLetters.RemoveAll(Name)
+        );
         if (StoresInfo(request))
         {
             operations.Add(new Operation.Delete(SystemTables.SubscriptionInfo, SubscriptionStart.KeyOf(Name)));
@@ -138,7 +161,11 @@ internal sealed class SubscriptionReplay(string name, long? from) : Subscription
 
     /// <inheritdoc/>
     protected override Problem? Decide(
-        RequestContext request, IRowReader rows, SubscriptionRow? found, List<Operation> operations)
+        RequestContext request,
+        IRowReader rows,
+        SubscriptionRow? found,
+        List<Operation> operations
+    )
     {
         if (found is null)
         {
@@ -158,7 +185,11 @@ internal sealed class SecretChange(string name, byte[]? key) : SubscriptionWrite
 {
     /// <inheritdoc/>
     protected override Problem? Decide(
-        RequestContext request, IRowReader rows, SubscriptionRow? found, List<Operation> operations)
+        RequestContext request,
+        IRowReader rows,
+        SubscriptionRow? found,
+        List<Operation> operations
+    )
     {
         if (found is null)
         {
@@ -171,7 +202,11 @@ internal sealed class SecretChange(string name, byte[]? key) : SubscriptionWrite
         }
 
         GeneratedKey = key is null ? PushSecrets.NewKey() : null;
-        var next = secrets.With(key ?? GeneratedKey!, request.Node.Time.GetUtcNow(), request.Node.Consensus.StateVersion);
+        var next = secrets.With(
+            key ?? GeneratedKey!,
+            request.Node.Time.GetUtcNow(),
+            request.Node.Consensus.StateVersion
+        );
         operations.AddRange(Define(found.Row.Value), Save(ProgressPart.Secrets, next.ToArray()));
         return null;
     }

@@ -23,13 +23,19 @@ internal static class WorkerRequests
     /// Checks the caller's token again after a wait, and returns the error if it was revoked.
     /// </param>
     public static async ValueTask TakeAsync(
-        RequestContext request, string name, int max, TimeSpan wait, Func<Problem?> recheck)
+        RequestContext request,
+        string name,
+        int max,
+        TimeSpan wait,
+        Func<Problem?> recheck
+    )
     {
         var node = request.Node;
-var started = request.Node.Time.GetTimestamp();
+        var started = request.Node.Time.GetTimestamp();
         // A forwarded request may have less time left. Reserve some to save the claim and send the response.
-        var limit = request.Options.Wait - TimeSpan.FromTicks(
-            Math.Min(TimeSpan.TicksPerSecond, request.Options.Wait.Ticks / 4));
+        var limit =
+            request.Options.Wait
+            - TimeSpan.FromTicks(Math.Min(TimeSpan.TicksPerSecond, request.Options.Wait.Ticks / 4));
         wait = wait < limit ? wait : limit;
         Delivery? claimed = null;
         try
@@ -74,10 +80,15 @@ var started = request.Node.Time.GetTimestamp();
 
                 using var timer = new CancellationTokenSource(left, node.Time);
                 using var end = CancellationTokenSource.CreateLinkedTokenSource(
-                    timer.Token, request.Aborted, node.Health.Ending);
+                    timer.Token,
+                    request.Aborted,
+                    node.Health.Ending
+                );
                 _ = await found.WaitAsync(end.Token);
-                if ((recheck() ?? SubscriptionRequests.Authorize(request.Caller, found, isReadOnly: false))
-                    is { } revoked)
+                if (
+                    (recheck() ?? SubscriptionRequests.Authorize(request.Caller, found, isReadOnly: false)) is
+                    { } revoked
+                )
                 {
                     return new Result.Refused(revoked);
                 }
@@ -89,7 +100,11 @@ var started = request.Node.Time.GetTimestamp();
 
     /// <summary>Records a worker's results for the events of its claim.</summary>
     public static ValueTask SettleAsync(
-        RequestContext request, string name, JsonElement json, ReadOnlyMemory<byte> body)
+        RequestContext request,
+        string name,
+        JsonElement json,
+        ReadOnlyMemory<byte> body
+    )
     {
         var reader = new ObjectReader(json);
         var claim = ReadClaim(reader);
@@ -117,12 +132,14 @@ var started = request.Node.Time.GetTimestamp();
             var open = 0;
             var unclaimed = found.Change(ledger =>
                 verdicts.Find(verdict => verdict.IsDone && found.IsDead(ledger, verdict.Place))?.Place
-                ?? ledger.Settle(claim, verdicts, out open));
+                ?? ledger.Settle(claim, verdicts, out open)
+            );
             if (unclaimed is { } position)
             {
                 return Conflict(
                     $"claim {claim} does not hold event {found.Ids.Of(position)}: the claim ran out, gave the event back, "
-                    + "or never had it; nothing was settled");
+                        + "or never had it; nothing was settled"
+                );
             }
 
             request.MayBeApplied = true;
@@ -132,7 +149,11 @@ var started = request.Node.Time.GetTimestamp();
 
     /// <summary>Renews a claim for its full duration.</summary>
     public static ValueTask ExtendAsync(
-        RequestContext request, string name, JsonElement json, ReadOnlyMemory<byte> body)
+        RequestContext request,
+        string name,
+        JsonElement json,
+        ReadOnlyMemory<byte> body
+    )
     {
         var reader = new ObjectReader(json);
         var claim = ReadClaim(reader);
@@ -140,7 +161,13 @@ var started = request.Node.Time.GetTimestamp();
         // A new leader also gives every claim its full duration, so nothing needs to be saved.
         return reader.Fault is { } fault
             ? request.RejectAsync(Rejections.OfInput(fault))
-            : SubscriptionRequests.RunAsync(request, name, (found, _) => new(Extend(found)), body, confirmsLeadership: true);
+            : SubscriptionRequests.RunAsync(
+                request,
+                name,
+                (found, _) => new(Extend(found)),
+                body,
+                confirmsLeadership: true
+            );
 
         Result Extend(Subscription found)
         {
@@ -156,7 +183,10 @@ var started = request.Node.Time.GetTimestamp();
     }
 
     private static async ValueTask<Result?> HandOutAsync(
-        Subscription subscription, Delivery delivery, CancellationToken cancellation)
+        Subscription subscription,
+        Delivery delivery,
+        CancellationToken cancellation
+    )
     {
         if (!await subscription.SaveAsync(cancellation))
         {
@@ -192,12 +222,17 @@ var started = request.Node.Time.GetTimestamp();
         var listByPosition = new Dictionary<EventPlace, string>();
         foreach (var list in (string[])["done", "release"])
         {
-            _ = SubscriptionInput.Texts(reader, list, MaxEvents, id =>
-            {
-                var error = ReadId(id, list, out var position);
-                verdicts.Add(new Verdict(position, IsDone: list == "done") { IsReleased = list == "release" });
-                return error;
-            });
+            _ = SubscriptionInput.Texts(
+                reader,
+                list,
+                MaxEvents,
+                id =>
+                {
+                    var error = ReadId(id, list, out var position);
+                    verdicts.Add(new Verdict(position, IsDone: list == "done") { IsReleased = list == "release" });
+                    return error;
+                }
+            );
         }
 
         foreach (var (at, json) in SubscriptionInput.Items(reader, "again", MaxEvents).Index())
@@ -223,14 +258,23 @@ var started = request.Node.Time.GetTimestamp();
         {
             allIds.Add((list, id));
             return EventIds.Parse(id, out position)
-                ?? (listByPosition.TryAdd(position, list) || listByPosition[position] == list ? null : $"is in {listByPosition[position]} too");
+                ?? (
+                    listByPosition.TryAdd(position, list) || listByPosition[position] == list
+                        ? null
+                        : $"is in {listByPosition[position]} too"
+                );
         }
     }
 
-    private static Result.Refused? RejectIfWebhook(Subscription subscription) => subscription.Definition.Push is null
-        ? null
-        : new(new Problem(
-            ProblemCode.Conflict, $"subscription '{subscription.Name}' pushes its events: it has no workers"));
+    private static Result.Refused? RejectIfWebhook(Subscription subscription) =>
+        subscription.Definition.Push is null
+            ? null
+            : new(
+                new Problem(
+                    ProblemCode.Conflict,
+                    $"subscription '{subscription.Name}' pushes its events: it has no workers"
+                )
+            );
 
     private static Result.Refused? RejectUnknownClaim(Subscription subscription, long claim) =>
         claim > subscription.Change(static ledger => ledger.LastClaim)

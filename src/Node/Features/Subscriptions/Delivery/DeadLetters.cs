@@ -17,7 +17,15 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// <param name="Attempts">How many attempts have failed.</param>
 /// <param name="Why">Why the last attempt failed.</param>
 internal sealed record DeadLetter(
-    long Revision, long Position, long Time, ulong Lane, int Bytes, DateTimeOffset At, int Attempts, string Why)
+    long Revision,
+    long Position,
+    long Time,
+    ulong Lane,
+    int Bytes,
+    DateTimeOffset At,
+    int Attempts,
+    string Why
+)
 {
     public EventPlace Place() => new(Revision, Position);
 
@@ -76,11 +84,13 @@ internal static class DeadLetters
         }
     }
 
-    public static Operation Write(string name, DeadLetter letter) => new Operation.Put(
-        SystemTables.Dead,
-        LetterKey(name, letter.Place()),
-        JsonSerializer.SerializeToUtf8Bytes(letter, SubscriptionJson.Default.DeadLetter),
-        SystemTables.ContentType);
+    public static Operation Write(string name, DeadLetter letter) =>
+        new Operation.Put(
+            SystemTables.Dead,
+            LetterKey(name, letter.Place()),
+            JsonSerializer.SerializeToUtf8Bytes(letter, SubscriptionJson.Default.DeadLetter),
+            SystemTables.ContentType
+        );
 
     public static Operation[] Remove(string name, EventPlace place) =>
         [new Operation.Delete(SystemTables.Dead, LetterKey(name, place)), RemoveRange(PiecesOf(name, place))];

@@ -35,9 +35,11 @@ internal sealed class EventIds
     public static string? Parse(string id, out EventPlace place)
     {
         place = default;
-        if (id.Split('-') is not [var first, var second, { Length: ShortMark or LongMark }]
+        if (
+            id.Split('-') is not [var first, var second, { Length: ShortMark or LongMark }]
             || !long.TryParse(first, NumberStyles.None, CultureInfo.InvariantCulture, out var revision)
-            || !long.TryParse(second, NumberStyles.None, CultureInfo.InvariantCulture, out var position))
+            || !long.TryParse(second, NumberStyles.None, CultureInfo.InvariantCulture, out var position)
+        )
         {
             return "is no id of an event: one looks like 812-0-3f9c07d2a41be655";
         }

@@ -51,13 +51,17 @@ internal sealed class EventReader : IChangeReceiver, IDisposable
     /// <param name="sink">Receives the events.</param>
     /// <param name="wake">Called when there may be more.</param>
     public EventReader(
-        SubscriptionDefinition definition, SubscriptionProgress saved, SubscriptionServices node, IEventSink sink,
-        Action wake)
+        SubscriptionDefinition definition,
+        SubscriptionProgress saved,
+        SubscriptionServices node,
+        IEventSink sink,
+        Action wake
+    )
     {
         var hub = node.Hub;
         _definition = definition;
-_store = hub.Store;
-_sink = sink;
+        _store = hub.Store;
+        _sink = sink;
         _selector = new EventSelector(definition, node.Tables);
         _openView = () => _view ??= _store.Read();
         _rest = KeyRange.Prefix(definition.PrefixBytes());
@@ -66,7 +70,10 @@ _sink = sink;
         _cursor = new ChangeCursor(hub, filter, _row is null ? saved.Next : saved.Next + 1, wake: wake)
         {
             // An event's position counts the rows of a removed range that come before the prefix, too.
-            Keys = _rest with { Start = default },
+            Keys = _rest with
+            {
+                Start = default,
+            },
         };
     }
 
@@ -122,9 +129,7 @@ _sink = sink;
         return !_sink.IsFull;
     }
 
-    void IChangeReceiver.EndTransaction()
-    {
-    }
+    void IChangeReceiver.EndTransaction() { }
 
     private async ValueTask<bool> ReadChangesAsync(long awaited, CancellationToken cancellation)
     {
@@ -153,9 +158,10 @@ _sink = sink;
         }
 
         _tables ??= new(
-            _definition.Table is { } one ? [one] : view.Tables().Where(name => !SystemTables.IsSystem(name)));
+            _definition.Table is { } one ? [one] : view.Tables().Where(name => !SystemTables.IsSystem(name))
+        );
         var time = ChangeTimes.Of(view, revision);
-var left = (long)BytesInSlice;
+        var left = (long)BytesInSlice;
         while (_tables.TryPeek(out var table))
         {
             foreach (var row in view.Range(table, _rest, revision))

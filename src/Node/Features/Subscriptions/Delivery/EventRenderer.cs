@@ -58,8 +58,8 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
     public DeliveredEvent? Render(PendingEvent pending)
     {
         var position = pending.Place;
-var attempt = pending.Attempts + 1;
-var facts = pending.Facts!;
+        var attempt = pending.Attempts + 1;
+        var facts = pending.Facts!;
         if (Compose(HeadOf(position, facts.Time, attempt), pending) is not { } json)
         {
             return null;
@@ -67,7 +67,16 @@ var facts = pending.Facts!;
 
         facts = pending.IsLetter ? Complete(facts, EventFields.Read(json)) : facts;
         var at = UnixTime.FromMicroseconds(facts.Time);
-        return new DeliveredEvent(ids.Of(position), position.Revision, at, facts.Op, facts.Table, facts.Key, attempt, json);
+        return new DeliveredEvent(
+            ids.Of(position),
+            position.Revision,
+            at,
+            facts.Op,
+            facts.Table,
+            facts.Key,
+            attempt,
+            json
+        );
     }
 
     /// <summary>A dead letter's event, as its last attempt had it.</summary>
@@ -79,14 +88,15 @@ var facts = pending.Facts!;
     /// <summary>
     /// Fills in the row's table and key, which a dead letter has only in its change, because a key may be long.
     /// </summary>
-    private static EventFacts Complete(EventFacts facts, EventFields fields) => facts with
-    {
-        Op = Encoding.UTF8.GetString(fields.Operation),
-        Table = EventFields.TextOf(fields.Table),
-        Key = fields.Key64.IsEmpty
-            ? Encoding.UTF8.GetBytes(EventFields.TextOf(fields.Key))
-            : JsonElement.Parse(fields.Key64).GetBytesFromBase64(),
-    };
+    private static EventFacts Complete(EventFacts facts, EventFields fields) =>
+        facts with
+        {
+            Op = Encoding.UTF8.GetString(fields.Operation),
+            Table = EventFields.TextOf(fields.Table),
+            Key = fields.Key64.IsEmpty
+                ? Encoding.UTF8.GetBytes(EventFields.TextOf(fields.Key))
+                : JsonElement.Parse(fields.Key64).GetBytesFromBase64(),
+        };
 
     /// <summary>The event's own fields, which come before those of its change.</summary>
     private string HeadOf(EventPlace position, long time, int attempt)
@@ -94,13 +104,14 @@ var facts = pending.Facts!;
         var at = UnixTime.FromMicroseconds(time).ToString("yyyy-MM-ddTHH:mm:ss.fffZ", CultureInfo.InvariantCulture);
         return string.Create(
             CultureInfo.InvariantCulture,
-            $"{{\"id\":\"{ids.Of(position)}\",\"revision\":{position.Revision},\"at\":\"{at}\",\"attempt\":{attempt},");
+            $"{{\"id\":\"{ids.Of(position)}\",\"revision\":{position.Revision},\"at\":\"{at}\",\"attempt\":{attempt},"
+        );
     }
 
     private byte[]? Compose(string head, PendingEvent pending)
     {
         var facts = pending.Facts!;
-var revision = pending.Place.Revision;
+        var revision = pending.Place.Revision;
         if (pending.IsLetter)
         {
             return DeadLetters.Find(rows, name, pending.Place) is { } letter ? Compose(head, letter) : null;
@@ -114,13 +125,14 @@ var revision = pending.Place.Revision;
         var before = facts.Op is "update" or "delete" ? rows.Get(facts.Table, facts.Key, revision - 1) : null;
         var after = facts.Op is "delete" ? null : rows.Get(facts.Table, facts.Key, revision);
         var op = Encoding.UTF8.GetBytes(facts.Op);
-var table = Encoding.UTF8.GetBytes(facts.Table);
+        var table = Encoding.UTF8.GetBytes(facts.Table);
         before = _shaper.Shape(rows, table, revision, before);
         after = _shaper.Shape(rows, table, revision, after);
         return Compose(
             head,
             facts.Key.Length + (before?.Value.Length ?? 0) + (after?.Value.Length ?? 0),
-            output => _json.WriteChange(output, op, table, facts.Key, (before, after), facts.Site));
+            output => _json.WriteChange(output, op, table, facts.Key, (before, after), facts.Site)
+        );
     }
 
     private byte[]? Compose(string head, DeadLetter letter) =>
@@ -137,7 +149,7 @@ var table = Encoding.UTF8.GetBytes(facts.Table);
         }
 
         var json = Array.Empty<byte>();
-var start = head.Length - 1;
+        var start = head.Length - 1;
         if (stored <= MaxBufferedBytes)
         {
             _buffer.ResetWrittenCount();

@@ -146,9 +146,10 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
         return XxHash3.HashToUInt64(plain is null ? json : Encoding.UTF8.GetBytes(plain));
     }
 
-    private bool Differ(ReadOnlyMemory<byte> before, ReadOnlyMemory<byte> after) => _changed.Any(
-        column =>
-            !JsonValues.Holds(RowFilter.Member(before, column), Comparison.Equal, RowFilter.Member(after, column)));
+    private bool Differ(ReadOnlyMemory<byte> before, ReadOnlyMemory<byte> after) =>
+        _changed.Any(column =>
+            !JsonValues.Holds(RowFilter.Member(before, column), Comparison.Equal, RowFilter.Member(after, column))
+        );
 
     private void Bind(IRowReader rows, long revision)
     {
@@ -164,7 +165,7 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
         {
             var table = tables.Find(rows, definition.Table!, at);
             var columns = table?.Definition ?? TableDefinition.Free;
-var wheres = definition.Where.Select(Where.Parse);
+            var wheres = definition.Where.Select(Where.Parse);
             _shape = new RowShape(columns);
             _fits = definition.CheckColumns(columns) is null;
             if (RowFilter.Bind(wheres!, columns, out _filter) is not null)

@@ -103,8 +103,11 @@ internal sealed class EventWindow
     public PendingEvent? Oldest => _changes.Count > 0 ? _changes.First().Value : null;
 
     /// <summary>The oldest revision that is still needed.</summary>
-    public long Next => Parked.All.Aggregate(
-        (Oldest?.Place ?? _read).Revision, static (oldest, lane) => Math.Min(oldest, lane.From.Revision));
+    public long Next =>
+        Parked.All.Aggregate(
+            (Oldest?.Place ?? _read).Revision,
+            static (oldest, lane) => Math.Min(oldest, lane.From.Revision)
+        );
 
     private bool IsAtLimit =>
         _changes.Count >= MaxEvents || Bytes >= MaxBytes || _budget?.MayGrow(Bytes, HasConsumers) == false;
@@ -284,7 +287,8 @@ internal sealed class EventWindow
         open.RemoveAll(one => one.Claim < 0 && StateMachine.Mutant.Is(StateMachine.Mutant.ProgressBeforeResponse));
 #endif
         var others = open.Concat(_letters.Values).Where(one => !ending.Contains(one)).Select(one => one.ToOpen());
-        var kept = ending.Where(one => keepsEnding && !one.IsFinished)
+        var kept = ending
+            .Where(one => keepsEnding && !one.IsFinished)
             .Select(static one => one.ToOpen() with { IsLetter = true });
         return new SubscriptionProgress(cluster, reached)
         {

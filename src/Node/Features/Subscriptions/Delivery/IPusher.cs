@@ -63,14 +63,13 @@ internal sealed record DeliveredEvent(
     string Table,
     ReadOnlyMemory<byte> Key,
     int Attempt,
-    ReadOnlyMemory<byte> Json);
+    ReadOnlyMemory<byte> Json
+);
 
 /// <summary>The outcome of a push request.</summary>
 internal abstract record DeliveryOutcome
 {
-    private DeliveryOutcome()
-    {
-    }
+    private DeliveryOutcome() { }
 
     /// <summary>The receiver accepted all its events.</summary>
     public sealed record Delivered : DeliveryOutcome;

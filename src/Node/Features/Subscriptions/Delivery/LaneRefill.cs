@@ -9,7 +9,8 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// <param name="services">The node's services.</param>
 /// <param name="wake">Called when there may be more.</param>
 internal sealed class LaneRefill(Subscription subscription, SubscriptionServices services, Action wake)
-    : IEventSink, IDisposable
+    : IEventSink,
+        IDisposable
 {
     private EventReader? _reader;
 
@@ -46,13 +47,15 @@ internal sealed class LaneRefill(Subscription subscription, SubscriptionServices
         _reader = null;
     }
 
-    void IEventSink.Add(EventPlace position, EventFacts facts) => subscription.Inspect(ledger =>
-    {
-        ledger.Window.Refill(position, facts);
-        return true;
-    });
+    void IEventSink.Add(EventPlace position, EventFacts facts) =>
+        subscription.Inspect(ledger =>
+        {
+            ledger.Window.Refill(position, facts);
+            return true;
+        });
 
-    void IEventSink.ReadUpTo(EventPlace position) => subscription.Change(ledger => ledger.Window.RefilledUpTo(position));
+    void IEventSink.ReadUpTo(EventPlace position) =>
+        subscription.Change(ledger => ledger.Window.RefilledUpTo(position));
 
     private bool IsRefilling() => subscription.Inspect(static ledger => ledger.Window.Parked.IsRefilling);
 }

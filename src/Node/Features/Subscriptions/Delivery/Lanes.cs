@@ -42,8 +42,8 @@ internal sealed class Lanes
         }
 
         pending.Claim = claim;
-pending.Due = due;
-pending.IsFinished = isFinished;
+        pending.Due = due;
+        pending.IsFinished = isFinished;
         if (lane is not null)
         {
             Offer(pending.Facts!.Lane, lane);
@@ -67,12 +67,12 @@ pending.IsFinished = isFinished;
     /// The lanes with changes behind a failed event, and those with more than <paramref name="longerThan"/> changes.
     /// </summary>
     public List<(ulong Lane, bool HasFailed)> Backlogs(int longerThan) =>
-    [
-        .. from lane in _lanes
-           let hasFailed = lane.Value.Events.Peek().HasFailed
-           where lane.Value.Changes > (hasFailed ? 1 : longerThan)
-           select (lane.Key, hasFailed),
-    ];
+        [
+            .. from lane in _lanes
+            let hasFailed = lane.Value.Events.Peek().HasFailed
+            where lane.Value.Changes > (hasFailed ? 1 : longerThan)
+            select (lane.Key, hasFailed),
+        ];
 
     /// <summary>
     /// Removes a lane's newest changes, as far as reading them again from the change log loses nothing.
@@ -109,9 +109,10 @@ pending.IsFinished = isFinished;
     }
 
     /// <summary>The oldest ready events, one of each lane.</summary>
-    public List<PendingEvent> ForWorker(int maxCount) => _ready.Min is { GoesAlone: true } first
-        ? [first]
-        : [.. _ready.TakeWhile(static one => !one.GoesAlone).Take(maxCount)];
+    public List<PendingEvent> ForWorker(int maxCount) =>
+        _ready.Min is { GoesAlone: true } first
+            ? [first]
+            : [.. _ready.TakeWhile(static one => !one.GoesAlone).Take(maxCount)];
 
     /// <summary>The events of one request: one that has failed before, or several that have not.</summary>
     public List<PendingEvent> ForRequest(int maxCount)

@@ -37,22 +37,27 @@ internal sealed partial class Ledger
     private long? _lastTake;
 
     // In the order of their changes, so that a key's dead letters are written in order.
-    private readonly SortedSet<PendingEvent> _pendingDeadLetters =
-        new(Comparer<PendingEvent>.Create(static (one, other) => one.Place.CompareTo(other.Place)));
+    private readonly SortedSet<PendingEvent> _pendingDeadLetters = new(
+        Comparer<PendingEvent>.Create(static (one, other) => one.Place.CompareTo(other.Place))
+    );
 
     /// <summary>
     /// Resumes from saved progress. Every claim gets its full duration, so an election never shortens one.
     /// </summary>
     public Ledger(
-        SubscriptionDefinition definition, SubscriptionProgress saved, TimeProvider time, WindowBudget? budget = null)
+        SubscriptionDefinition definition,
+        SubscriptionProgress saved,
+        TimeProvider time,
+        WindowBudget? budget = null
+    )
     {
         _definition = definition;
-_time = time;
-_cluster = saved.Cluster;
-_rowsAt = saved.RowsAt;
+        _time = time;
+        _cluster = saved.Cluster;
+        _rowsAt = saved.RowsAt;
         Pause = saved.Pause;
-LastClaim = saved.LastClaim;
-FailingSince = saved.FailingSince;
+        LastClaim = saved.LastClaim;
+        FailingSince = saved.FailingSince;
 #if CHAOS
         if (StateMachine.Mutant.Is(StateMachine.Mutant.ForgetClaims))
         {
@@ -65,7 +70,9 @@ FailingSince = saved.FailingSince;
             _claims[claim.Key] = new ActiveClaim([.. claim]) { Since = time.GetTimestamp() };
         }
 
-        _pendingDeadLetters.UnionWith(Window.Events.Where(one => one.Due == PendingEvent.Never && !definition.StopsOnFailure));
+        _pendingDeadLetters.UnionWith(
+            Window.Events.Where(one => one.Due == PendingEvent.Never && !definition.StopsOnFailure)
+        );
     }
 
     public EventWindow Window { get; }
@@ -90,14 +97,14 @@ FailingSince = saved.FailingSince;
     public long DeadLettered { get; private set; }
 
     /// <summary>The events that wait to be written as dead letters. Their keys wait with them.</summary>
-    public IEnumerable<PendingEvent> PendingDeadLetters => _pendingDeadLetters.Where(static one => one is { Facts: not null, IsFinished: false });
+    public IEnumerable<PendingEvent> PendingDeadLetters =>
+        _pendingDeadLetters.Where(static one => one is { Facts: not null, IsFinished: false });
 
     /// <summary>The dead letters that were delivered by a replay, and whose rows are still to be removed.</summary>
     public HashSet<EventPlace> RedeliveredLetters { get; } = [];
 
     /// <summary>Whether events can be handed out now.</summary>
-    public bool HasReady =>
-        Pause is null && Window is { IsLoaded: true, Lanes.Ready: > 0 } && _backoff.Until <= Now;
+    public bool HasReady => Pause is null && Window is { IsLoaded: true, Lanes.Ready: > 0 } && _backoff.Until <= Now;
 
     private long Now => _time.GetUtcNow().ToUnixTimeMilliseconds();
 
@@ -297,9 +304,10 @@ FailingSince = saved.FailingSince;
             ? why
             : why[..(char.IsHighSurrogate(why[MaxReasonLength - 1]) ? MaxReasonLength - 1 : MaxReasonLength)];
 
-    private bool MaySettle(long claim, Verdict verdict) => Window.Find(verdict.Place) is { } pending
-        ? pending.Claim == claim || (pending.Returned == claim && !verdict.IsDone)
-        : Window.HasPassed(verdict.Place);
+    private bool MaySettle(long claim, Verdict verdict) =>
+        Window.Find(verdict.Place) is { } pending
+            ? pending.Claim == claim || (pending.Returned == claim && !verdict.IsDone)
+            : Window.HasPassed(verdict.Place);
 
     private List<PendingEvent> HeldBy(long claim) =>
         _claims.GetValueOrDefault(claim)?.Events.FindAll(one => one.Claim == claim) ?? [];
@@ -325,8 +333,8 @@ FailingSince = saved.FailingSince;
         }
 
         FailingSince = 0;
-Delivered = Delivered + 1;
-Version = Version + 1;
+        Delivered = Delivered + 1;
+        Version = Version + 1;
     }
 
     private sealed class ActiveClaim(List<PendingEvent> events)

@@ -29,8 +29,11 @@ internal sealed class ParkedLanes
     /// <summary>The first position that the second reader has not read.</summary>
     public EventPlace Reached => _reached;
 
-    public IEnumerable<ParkedLane> All => _from.Select(lane => new ParkedLane(
-        lane.Key, _refilling.Contains(lane.Key) ? EventPlace.Max(lane.Value, _reached) : lane.Value));
+    public IEnumerable<ParkedLane> All =>
+        _from.Select(lane => new ParkedLane(
+            lane.Key,
+            _refilling.Contains(lane.Key) ? EventPlace.Max(lane.Value, _reached) : lane.Value
+        ));
 
     public bool Contains(ulong lane) => _from.ContainsKey(lane);
 

@@ -20,7 +20,11 @@ internal sealed record RetiredKey(byte[] Key, DateTimeOffset Until)
 /// <param name="FormerUntil">Until when the former key signs too.</param>
 /// <param name="Headers">The user's own headers.</param>
 internal sealed record PushSecrets(
-    byte[] Key, byte[]? FormerKey, DateTimeOffset FormerUntil, ImmutableArray<KeyValuePair<string, string>> Headers)
+    byte[] Key,
+    byte[]? FormerKey,
+    DateTimeOffset FormerUntil,
+    ImmutableArray<KeyValuePair<string, string>> Headers
+)
 {
     /// <summary>What a secret looks like.</summary>
     public const string Form = "whsec_ and 24 to 64 bytes in base64";
@@ -44,11 +48,12 @@ internal sealed record PushSecrets(
     public static byte[]? ParseKey(string secret)
     {
         var key = new byte[64];
-        return secret.StartsWith(Prefix, StringComparison.Ordinal)
+        return
+            secret.StartsWith(Prefix, StringComparison.Ordinal)
             && Convert.TryFromBase64String(secret[Prefix.Length..], key, out var length)
             && length >= 24
-                ? key[..length]
-                : null;
+            ? key[..length]
+            : null;
     }
 
     /// <summary>Reads a subscription's secrets; null when it has none.</summary>

@@ -32,30 +32,37 @@ internal sealed partial class Subscription
         _ = await UnderSaveLockAsync(
             () =>
             {
-                fits = Inspect(ledger => ledger.Window.HasMemoryForLetters(_letters.Count - ledger.Window.Letters.Count));
+                fits = Inspect(ledger =>
+                    ledger.Window.HasMemoryForLetters(_letters.Count - ledger.Window.Letters.Count)
+                );
                 if (fits.Value)
                 {
                     using var rows = Store.Read();
-                    var letters = DeadLetters.Read(rows, Name)
-                        .Select(static one => (one.Place(), one.Facts())).ToList();
+                    var letters = DeadLetters
+                        .Read(rows, Name)
+                        .Select(static one => (one.Place(), one.Facts()))
+                        .ToList();
                     Change(ledger => ledger.Replay(letters));
                 }
 
                 return new(true);
             },
-            cancellation);
+            cancellation
+        );
         return fits;
     }
 
     /// <summary>Whether an event that the ledger no longer has became a dead letter. Call it under the lock.</summary>
     public bool IsDead(Ledger ledger, EventPlace position) =>
-        ledger.Window.Find(position) is null && !ledger.RedeliveredLetters.Contains(position) && FindLetters([position]).Count > 0;
+        ledger.Window.Find(position) is null
+        && !ledger.RedeliveredLetters.Contains(position)
+        && FindLetters([position]).Count > 0;
 
     /// <summary>Counts the stored letters, and completes the replayed ones.</summary>
     private void LoadLetters(IRowReader rows)
     {
         var count = 0;
-var bytes = 0L;
+        var bytes = 0L;
         foreach (var letter in DeadLetters.Read(rows, Name))
         {
             count++;
@@ -99,7 +106,8 @@ var bytes = 0L;
 
     /// <summary>Renders some of the events that are to become dead letters. The others come later.</summary>
     private (HashSet<PendingEvent> Events, List<DeadLetter> Letters, List<Operation.Put> Pieces) PrepareLetters(
-        Reservation memory)
+        Reservation memory
+    )
     {
         HashSet<PendingEvent> events = [];
         List<DeadLetter> letters = [];
@@ -130,11 +138,13 @@ var bytes = 0L;
             }
 
             var position = pending.Place;
-var facts = pending.Facts!;
-var why = pending.Why ?? "its attempts ran out";
+            var facts = pending.Facts!;
+            var why = pending.Why ?? "its attempts ran out";
             var now = _services.Time.GetUtcNow();
-var bytes = stored?.Bytes ?? change.Length;
-            letters.Add(new(position.Revision, position.Position, facts.Time, facts.Lane, bytes, now, pending.Attempts, why));
+            var bytes = stored?.Bytes ?? change.Length;
+            letters.Add(
+                new(position.Revision, position.Position, facts.Time, facts.Lane, bytes, now, pending.Attempts, why)
+            );
             pieces.AddRange(stored is null ? DeadLetters.WriteChange(Name, position, change) : []);
             _ = events.Add(pending);
         }

@@ -121,7 +121,7 @@ internal sealed partial class Subscription : IEventSink
     private SubscriptionStatus StatusOf(Ledger ledger, IRowReader rows)
     {
         var next = ledger.Window.Next;
-var events = ledger.Window.Events;
+        var events = ledger.Window.Events;
         var behind = Math.Max(0, rows.Position.Revision - next + 1);
         var isLost = !EventRenderer.Has(rows, next);
         var oldest = ledger.Window.Oldest is { } first && first.Place.Revision == next ? first : null;
@@ -155,14 +155,16 @@ var events = ledger.Window.Events;
             return status with { State = SubscriptionState.Lost, Reason = Reason, Held = null };
         }
 
-        return !isLost ? status : status with
-        {
-            State = SubscriptionState.Lost,
-            Reason =
-                $"revisions {next} to {rows.OldestRevision} were dropped from the history before they were delivered",
-            Held = null,
-            Missed = new MissedRevisions(next, rows.OldestRevision),
-        };
+        return !isLost
+            ? status
+            : status with
+            {
+                State = SubscriptionState.Lost,
+                Reason =
+                    $"revisions {next} to {rows.OldestRevision} were dropped from the history before they were delivered",
+                Held = null,
+                Missed = new MissedRevisions(next, rows.OldestRevision),
+            };
     }
 
     private static double SecondsOf(TimeSpan time) => Math.Round(Math.Max(0, time.TotalSeconds), 3);

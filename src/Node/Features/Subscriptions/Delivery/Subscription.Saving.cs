@@ -43,20 +43,23 @@ internal sealed partial class Subscription
         var version = Inspect(static ledger => ledger.Version);
         return UnderSaveLockAsync(
             async () => (_savedVersion >= version && !savesPosition) || await SaveChangesAsync(cancellation),
-            cancellation);
+            cancellation
+        );
     }
 
     /// <summary>Removes all dead letters.</summary>
     /// <returns>False when they may not have been removed.</returns>
-    public ValueTask<bool> DiscardLettersAsync(CancellationToken cancellation) => UnderSaveLockAsync(
-        async () =>
-        {
-            Change(static ledger => ledger.ForgetLetters());
-            _mustRecount = true;
-            return await ProposeAsync([DeadLetters.RemoveAll(Name)], progress: null, cancellation)
-                && await SaveChangesAsync(cancellation);
-        },
-        cancellation);
+    public ValueTask<bool> DiscardLettersAsync(CancellationToken cancellation) =>
+        UnderSaveLockAsync(
+            async () =>
+            {
+                Change(static ledger => ledger.ForgetLetters());
+                _mustRecount = true;
+                return await ProposeAsync([DeadLetters.RemoveAll(Name)], progress: null, cancellation)
+                    && await SaveChangesAsync(cancellation);
+            },
+            cancellation
+        );
 
     private async ValueTask<bool> UnderSaveLockAsync(Func<ValueTask<bool>> save, CancellationToken cancellation)
     {
@@ -92,7 +95,9 @@ internal sealed partial class Subscription
                 Change(IsolateFailingKeys);
             }
 
-            var hasLetters = Change(static ledger => ledger.RedeliveredLetters.Count > 0 || ledger.PendingDeadLetters.Any());
+            var hasLetters = Change(static ledger =>
+                ledger.RedeliveredLetters.Count > 0 || ledger.PendingDeadLetters.Any()
+            );
             _ = await SaveAsync(Stopped, savesPosition || hasLetters);
         }
     }
@@ -149,8 +154,9 @@ internal sealed partial class Subscription
             while (pieces.Sum(static piece => (long)piece.Value.Length) > 2 * DeadLetters.PieceBytes)
             {
                 var bytes = 0L;
-                var part = pieces.TakeWhile(
-                    piece => (bytes += piece.Value.Length) <= 2 * DeadLetters.PieceBytes).ToList();
+                var part = pieces
+                    .TakeWhile(piece => (bytes += piece.Value.Length) <= 2 * DeadLetters.PieceBytes)
+                    .ToList();
                 if (!await ProposeAsync(part, progress: null, cancellation))
                 {
                     return false;
@@ -159,8 +165,13 @@ internal sealed partial class Subscription
                 pieces.RemoveRange(0, part.Count);
             }
 
-            var (version, progress, revived) = Inspect(
-                ledger => (ledger.Version, ledger.ToProgress(dying), ledger.RedeliveredLetters.Take(MaxLettersPerTransaction).ToList()));
+            var (version, progress, revived) = Inspect(ledger =>
+                (
+                    ledger.Version,
+                    ledger.ToProgress(dying),
+                    ledger.RedeliveredLetters.Take(MaxLettersPerTransaction).ToList()
+                )
+            );
             var revivedLetters = FindLetters(revived);
             _mustRecount |= revived.Count > 0;
             List<Operation> rows =
@@ -203,7 +214,10 @@ internal sealed partial class Subscription
 
     /// <summary>Writes rows and progress together, and only in this term and under this definition.</summary>
     private async ValueTask<bool> ProposeAsync(
-        IEnumerable<Operation> rows, SubscriptionProgress? progress, CancellationToken cancellation)
+        IEnumerable<Operation> rows,
+        SubscriptionProgress? progress,
+        CancellationToken cancellation
+    )
     {
         var part = progress is null ? ProgressPart.None : ProgressPart.Position;
         var save = new Operation.SaveProgress(Name, part, progress?.ToArray(), _term, Revision);

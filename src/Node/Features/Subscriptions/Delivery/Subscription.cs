@@ -17,8 +17,15 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// <param name="Log">Receives a warning when a subscription stops delivering.</param>
 /// <param name="IsDiskLow">Whether any voter's disk is low.</param>
 internal sealed record SubscriptionServices(
-    IConsensus Consensus, ChangeHub Hub, Definitions Tables, NodeBudgets Budgets, ulong Cluster, TimeProvider Time,
-    ILogger Log, Func<bool> IsDiskLow)
+    IConsensus Consensus,
+    ChangeHub Hub,
+    Definitions Tables,
+    NodeBudgets Budgets,
+    ulong Cluster,
+    TimeProvider Time,
+    ILogger Log,
+    Func<bool> IsDiskLow
+)
 {
     /// <summary>
     /// The minimum time for which history is retained, with or without a hold; null when only a request drops it.
@@ -71,9 +78,9 @@ internal sealed partial class Subscription : IDeliveries
     public Subscription(SubscriptionServices services, long term, SubscriptionRow row, IRowReader rows)
     {
         _services = services;
-_term = term;
-_row = row;
-_secrets = PushSecrets.Read(rows, row.Name);
+        _term = term;
+        _row = row;
+        _secrets = PushSecrets.Read(rows, row.Name);
         Owner = SubscriptionOwner.Read(rows, Name);
         var history = services.Consensus.HistoryId;
         Ids = Owner.HasOwnIds ? EventIds.Unique(history, Name) : EventIds.Shared(history);
@@ -97,7 +104,12 @@ _secrets = PushSecrets.Read(rows, row.Name);
         _ledger = new Ledger(row.Definition, _start, services.Consensus.Clock, _windowBudget);
 
         // The reader needs only the position to start at. The saved events would stay in memory outside the budget.
-        _start = _start with { Reached = _ledger.Window.NextNeeded, Open = [], Parked = [] };
+        _start = _start with
+        {
+            Reached = _ledger.Window.NextNeeded,
+            Open = [],
+            Parked = [],
+        };
         LoadLetters(rows);
         services.LetterQuota.Track(Name, _letters);
         _ledger.Window.Letters.Where(static letter => letter.Facts is null).ToList().ForEach(_ledger.Window.Finish);
@@ -132,12 +144,14 @@ _secrets = PushSecrets.Read(rows, row.Name);
     private bool HasCapacityToPush => Volatile.Read(ref _pushedBytes) < MaxPushedBytes;
 
     /// <summary>Reads its events and has them pushed, until <see cref="End"/>.</summary>
-    public Task RunAsync(IPusher? pusher) => Task.WhenAll(
-        GuardAsync(ReadAsync),
-        GuardAsync(SavePeriodicallyAsync),
-        pusher is not null && Definition.Push is not null && _secrets is not null
-            ? GuardAsync(() => pusher.PushAsync(this, Stopped))
-            : Task.CompletedTask);
+    public Task RunAsync(IPusher? pusher) =>
+        Task.WhenAll(
+            GuardAsync(ReadAsync),
+            GuardAsync(SavePeriodicallyAsync),
+            pusher is not null && Definition.Push is not null && _secrets is not null
+                ? GuardAsync(() => pusher.PushAsync(this, Stopped))
+                : Task.CompletedTask
+        );
 
     /// <summary>Stops serving the subscription. No waiter's continuation runs inside this call.</summary>
     public void End()
@@ -176,8 +190,11 @@ _secrets = PushSecrets.Read(rows, row.Name);
         using var renderer = new EventRenderer(Name, Ids, rows, _services.Tables, memory);
         try
         {
-            while (rendered.Count < events.Count && renderer.Bytes < BatchBytes
-                && renderer.Render(events[rendered.Count]) is { } one)
+            while (
+                rendered.Count < events.Count
+                && renderer.Bytes < BatchBytes
+                && renderer.Render(events[rendered.Count]) is { } one
+            )
             {
                 rendered.Add(one);
             }
@@ -228,11 +245,12 @@ _secrets = PushSecrets.Read(rows, row.Name);
     }
 
     /// <inheritdoc cref="Change{T}"/>
-    public void Change(Action<Ledger> change) => Change(ledger =>
-    {
-        change(ledger);
-        return true;
-    });
+    public void Change(Action<Ledger> change) =>
+        Change(ledger =>
+        {
+            change(ledger);
+            return true;
+        });
 
     /// <summary>Why it can't deliver as it is defined; null when it can.</summary>
     public string? FindDefinitionError(IRowReader rows)
@@ -242,8 +260,10 @@ _secrets = PushSecrets.Read(rows, row.Name);
             return "its secret is not in the restored backup: define it again";
         }
 
-        if (Definition.Table is not { } name
-            || _services.Tables.Find(rows, name, rows.Position.Revision) is not { } table)
+        if (
+            Definition.Table is not { } name
+            || _services.Tables.Find(rows, name, rows.Position.Revision) is not { } table
+        )
         {
             return null;
         }
@@ -291,7 +311,9 @@ _secrets = PushSecrets.Read(rows, row.Name);
             // Wait in the pool's queue. The claim that follows reserves the memory that is released here.
             using var either = CancellationTokenSource.CreateLinkedTokenSource(cancellation, Stopped);
             using var memory = _services.Budgets.SubscriptionEvents.Open(BudgetOwner);
-            await memory.ResizeAsync(bytes, either.Token).AsTask()
+            await memory
+                .ResizeAsync(bytes, either.Token)
+                .AsTask()
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
@@ -363,7 +385,11 @@ _secrets = PushSecrets.Read(rows, row.Name);
     [LoggerMessage(1452, LogLevel.Warning, "subscription {Name} is {State}: {Reason}")]
     private static partial void LogStopped(ILogger logger, string name, string state, string reason);
 
-    [LoggerMessage(1453, LogLevel.Warning, "subscription {Name} delivers finished events again, because this leader "
-        + "has too little memory for its saved progress: give all voters the same memory")]
+    [LoggerMessage(
+        1453,
+        LogLevel.Warning,
+        "subscription {Name} delivers finished events again, because this leader "
+            + "has too little memory for its saved progress: give all voters the same memory"
+    )]
     private static partial void LogForgotten(ILogger logger, string name);
 }

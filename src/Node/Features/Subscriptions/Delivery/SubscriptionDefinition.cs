@@ -24,7 +24,12 @@ internal enum EventFormat
 /// <param name="Concurrency">The maximum number of concurrent requests.</param>
 /// <param name="Max">The maximum number of events in a request.</param>
 internal sealed record PushTarget(
-    Uri Url, ImmutableArray<string> HeaderNames, TimeSpan Timeout, int Concurrency, int Max);
+    Uri Url,
+    ImmutableArray<string> HeaderNames,
+    TimeSpan Timeout,
+    int Concurrency,
+    int Max
+);
 
 /// <summary>What a subscription delivers, and how: its row in <see cref="SystemTables.Subscriptions"/>.</summary>
 internal sealed record SubscriptionDefinition
@@ -34,7 +39,11 @@ internal sealed record SubscriptionDefinition
 
     /// <summary>The changes that can be subscribed to.</summary>
     public static readonly ImmutableArray<ChangeOperation> Operations =
-        [ChangeOperation.Insert, ChangeOperation.Update, ChangeOperation.Delete];
+    [
+        ChangeOperation.Insert,
+        ChangeOperation.Update,
+        ChangeOperation.Delete,
+    ];
 
     public static readonly TimeSpan DefaultHold = TimeSpan.FromHours(96);
 
@@ -69,7 +78,7 @@ internal sealed record SubscriptionDefinition
 
     /// <summary>The pauses between attempts. The default is the schedule that Standard Webhooks suggests.</summary>
     public ImmutableArray<TimeSpan> Retries { get; init; } =
-        [.. ((int[])[5, 300, 1800, 7200, 18_000, 36_000, 50_400, 72_000, 86_400]).Select(SecondsOf)];
+    [.. ((int[])[5, 300, 1800, 7200, 18_000, 36_000, 50_400, 72_000, 86_400]).Select(SecondsOf)];
 
     /// <summary>Whether a key waits after its last attempt. Otherwise the event becomes a dead letter.</summary>
     public bool StopsOnFailure { get; init; }
@@ -106,12 +115,13 @@ internal sealed record SubscriptionDefinition
     }
 
     /// <summary>The name of an operation.</summary>
-    public static string NameOf(ChangeOperation operation) => operation switch
-    {
-        ChangeOperation.Insert => "insert",
-        ChangeOperation.Update => "update",
-        _ => "delete",
-    };
+    public static string NameOf(ChangeOperation operation) =>
+        operation switch
+        {
+            ChangeOperation.Insert => "insert",
+            ChangeOperation.Update => "update",
+            _ => "delete",
+        };
 
     /// <summary>Reads what <see cref="ToJson"/> wrote.</summary>
     public static SubscriptionDefinition Read(ReadOnlyMemory<byte> row)
@@ -134,7 +144,12 @@ internal sealed record SubscriptionDefinition
             Format = (EventFormat)Array.IndexOf(Formats, stored.Format),
             Push = stored.Push is { } push
                 ? new PushTarget(
-                    new Uri(push.Url), [.. push.Headers.Keys], TimeOf(push.Timeout), push.Concurrency, push.Most)
+                    new Uri(push.Url),
+                    [.. push.Headers.Keys],
+                    TimeOf(push.Timeout),
+                    push.Concurrency,
+                    push.Most
+                )
                 : null,
         };
     }
@@ -156,14 +171,19 @@ internal sealed record SubscriptionDefinition
             [.. Retries.Select(Duration.Format)],
             StopsOnFailure ? "stop" : "dead",
             Formats[(int)Format],
-            Push is null ? null : new StoredPush(
-                Push.Url.OriginalString,
-                Push.HeaderNames.ToDictionary(static name => name, static string? (_) => null),
-                Duration.Format(Push.Timeout),
-                Push.Concurrency,
-                Push.Max));
-        return JsonText.Write(
-            json => JsonSerializer.Serialize(json, stored, SubscriptionJson.Default.StoredSubscription));
+            Push is null
+                ? null
+                : new StoredPush(
+                    Push.Url.OriginalString,
+                    Push.HeaderNames.ToDictionary(static name => name, static string? (_) => null),
+                    Duration.Format(Push.Timeout),
+                    Push.Concurrency,
+                    Push.Max
+                )
+        );
+        return JsonText.Write(json =>
+            JsonSerializer.Serialize(json, stored, SubscriptionJson.Default.StoredSubscription)
+        );
     }
 
     private static TimeSpan SecondsOf(int seconds) => TimeSpan.FromSeconds(seconds);
@@ -187,16 +207,23 @@ internal sealed record StoredSubscription(
     string[] Retries,
     string OnFailure,
     string Format,
-    StoredPush? Push);
+    StoredPush? Push
+);
 
 /// <summary>A push as JSON. Each header's value is null.</summary>
 internal sealed record StoredPush(
-    string Url, Dictionary<string, string?> Headers, string Timeout, int Concurrency, int Most);
+    string Url,
+    Dictionary<string, string?> Headers,
+    string Timeout,
+    int Concurrency,
+    int Most
+);
 
 /// <summary>What subscriptions store as JSON.</summary>
 [JsonSourceGenerationOptions(
     PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
-    DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull)]
+    DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull
+)]
 [JsonSerializable(typeof(StoredSubscription))]
 [JsonSerializable(typeof(PushSecrets))]
 [JsonSerializable(typeof(DeadLetter))]

@@ -35,8 +35,14 @@ internal sealed class SubscriptionManager(SubscriptionServices services) : IAsyn
     public SubscriptionServices Services => services;
 
     /// <summary>Begins to serve whenever this node leads.</summary>
-    public void Start() => _running = WhileLeading.RunAsync(
-        "subscriptions", services.Consensus, ServeAsync, services.Consensus.Fail, _stop.Token);
+    public void Start() =>
+        _running = WhileLeading.RunAsync(
+            "subscriptions",
+            services.Consensus,
+            ServeAsync,
+            services.Consensus.Fail,
+            _stop.Token
+        );
 
     /// <summary>Whether this node leads, and has all that earlier leaders saved.</summary>
     /// <param name="confirms">Whether a round to the majority must confirm the leadership now.</param>
@@ -44,7 +50,7 @@ internal sealed class SubscriptionManager(SubscriptionServices services) : IAsyn
     public async ValueTask<bool> LeadsAsync(bool confirms, CancellationToken cancellation)
     {
         var term = Volatile.Read(ref _term);
-var consensus = services.Consensus;
+        var consensus = services.Consensus;
         if (term > 0 && (confirms || Volatile.Read(ref _confirmed) != term))
         {
             try
@@ -81,8 +87,11 @@ var consensus = services.Consensus;
 
             using var rows = services.Hub.Store.Read();
             var row = SubscriptionRow.RowOf(rows, name);
-            if (_served.TryGetValue(name, out found) && found.Revision == row?.Revision
-                && !found.Stopped.IsCancellationRequested)
+            if (
+                _served.TryGetValue(name, out found)
+                && found.Revision == row?.Revision
+                && !found.Stopped.IsCancellationRequested
+            )
             {
                 return true;
             }
@@ -114,11 +123,14 @@ var consensus = services.Consensus;
     {
         if (Names().Count > 0 && await LeadsAsync(confirms: false, cancellation))
         {
-            await Task.WhenAll(FindAll().Select(async subscription =>
-            {
-                await subscription.CatchUpAsync(cancellation);
-                _ = await subscription.SaveAsync(cancellation, savesPosition: true);
-            }));
+            await Task.WhenAll(
+                FindAll()
+                    .Select(async subscription =>
+                    {
+                        await subscription.CatchUpAsync(cancellation);
+                        _ = await subscription.SaveAsync(cancellation, savesPosition: true);
+                    })
+            );
         }
     }
 
@@ -155,7 +167,11 @@ var consensus = services.Consensus;
             for (var ticks = 0L; ; ticks++)
             {
                 var isCheckTick = ticks % TicksPerCheck == 0;
-                if (isCheckTick && (Served().Count > 0 || Names().Count > 0) && await LeadsAsync(confirms: false, leadershipEnded))
+                if (
+                    isCheckTick
+                    && (Served().Count > 0 || Names().Count > 0)
+                    && await LeadsAsync(confirms: false, leadershipEnded)
+                )
                 {
                     _ = FindAll();
                 }

@@ -24,9 +24,11 @@ internal sealed record SubscriptionOwner(string? Token, bool HasQuota, bool HasO
             : None;
 
     /// <summary>The operation that stores it.</summary>
-    public Operation Write(string name) => new Operation.Put(
-        SystemTables.SubscriptionInfo,
-        KeyOf(name),
-        JsonSerializer.SerializeToUtf8Bytes(this, SubscriptionJson.Default.SubscriptionOwner),
-        SystemTables.ContentType);
+    public Operation Write(string name) =>
+        new Operation.Put(
+            SystemTables.SubscriptionInfo,
+            KeyOf(name),
+            JsonSerializer.SerializeToUtf8Bytes(this, SubscriptionJson.Default.SubscriptionOwner),
+            SystemTables.ContentType
+        );
 }

@@ -21,10 +21,10 @@ internal sealed record SubscriptionRow(string Name, Row Row)
 
     /// <summary>The names of all subscriptions, in order.</summary>
     public static List<string> Names(IRowReader rows) =>
-    [
-        .. rows.Range(SystemTables.Subscriptions, KeyRange.All, rows.Position.Revision)
-            .Select(static row => Encoding.UTF8.GetString(row.Key.Span)),
-    ];
+        [
+            .. rows.Range(SystemTables.Subscriptions, KeyRange.All, rows.Position.Revision)
+                .Select(static row => Encoding.UTF8.GetString(row.Key.Span)),
+        ];
 
     /// <summary>
     /// Reads its progress. A restore to a revision can leave none; it then starts from its creation, marked as another

@@ -32,7 +32,7 @@ internal sealed class EventResponse
         var length = response.Segments().Sum(static segment => (long)segment.Length);
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
         call.Response.ContentType = "application/json";
-call.Response.ContentLength = length;
+        call.Response.ContentLength = length;
         if (!call.IsHead)
         {
             call.ReserveResponse(Math.Min(length, ChunkSize));
@@ -91,7 +91,7 @@ call.Response.ContentLength = length;
                 }
 
                 rest = rest[left..];
-left = ChunkSize;
+                left = ChunkSize;
             }
 
             call.Response.BodyWriter.Write(rest.Span);

@@ -12,8 +12,25 @@ internal static class HiddenSecrets
 
     private static readonly HashSet<string> _safeMembers =
     [
-        "table", "prefix", "on", "where", "changed", "order", "by", "origin", "from", "hold", "claimFor", "retries",
-        "onFailure", "format", "dead", "timeout", "concurrency", "most", "owner",
+        "table",
+        "prefix",
+        "on",
+        "where",
+        "changed",
+        "order",
+        "by",
+        "origin",
+        "from",
+        "hold",
+        "claimFor",
+        "retries",
+        "onFailure",
+        "format",
+        "dead",
+        "timeout",
+        "concurrency",
+        "most",
+        "owner",
     ];
 
     /// <summary>Writes a body without its secrets.</summary>
@@ -46,7 +63,8 @@ internal static class HiddenSecrets
         json.WriteEndObject();
     }
 
-    private static bool IsPlainAddress(JsonElement url) => url.ValueKind == JsonValueKind.String
+    private static bool IsPlainAddress(JsonElement url) =>
+        url.ValueKind == JsonValueKind.String
         && Uri.TryCreate(url.GetString(), UriKind.Absolute, out var address)
         && address is { Scheme: "http" or "https", UserInfo: "" };
 }

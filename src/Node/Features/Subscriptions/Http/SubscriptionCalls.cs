@@ -36,66 +36,91 @@ internal static class SubscriptionCalls
     public static ValueTask DeleteAsync(Call call) =>
         WithName(call, static (request, name) => WritePath.RunAsync(request, new SubscriptionRemoval(name), default));
 
-    public static ValueTask PutAsync(Call call) => WithJsonAsync(call, MaxDefinitionLength, (name, json, body) =>
-        SubscriptionInput.Read(json, out var input) is { } fault
-            ? call.RejectAsync(Rejections.OfInput(fault))
-            : WritePath.RunAsync(call, new SubscriptionPut(name, input), body));
+    public static ValueTask PutAsync(Call call) =>
+        WithJsonAsync(
+            call,
+            MaxDefinitionLength,
+            (name, json, body) =>
+                SubscriptionInput.Read(json, out var input) is { } fault
+                    ? call.RejectAsync(Rejections.OfInput(fault))
+                    : WritePath.RunAsync(call, new SubscriptionPut(name, input), body)
+        );
 
     public static ValueTask SettleAsync(Call call) =>
         WithJsonAsync(
-            call, MaxSettlementLength, (name, json, body) => WorkerRequests.SettleAsync(call, name, json, body));
+            call,
+            MaxSettlementLength,
+            (name, json, body) => WorkerRequests.SettleAsync(call, name, json, body)
+        );
 
     public static ValueTask ExtendAsync(Call call) =>
         WithJsonAsync(
-            call, MaxDefinitionLength, (name, json, body) => WorkerRequests.ExtendAsync(call, name, json, body));
+            call,
+            MaxDefinitionLength,
+            (name, json, body) => WorkerRequests.ExtendAsync(call, name, json, body)
+        );
 
-    public static ValueTask ReplayAsync(Call call) => WithJsonAsync(call, MaxDefinitionLength, (name, json, body) =>
-    {
-        var reader = new ObjectReader(json);
-        var hasFrom = reader.Has("from");
-var isDead = reader.Flag("dead");
-        var word = reader.Kind("from") == JsonValueKind.String ? reader.Text("from") : null;
-        var from = reader.Integer("from", 0, Operation.Compact.HighestRaise);
-        reader.End();
-        if (hasFrom == isDead || word is not (null or "now"))
-        {
-            reader.Fail("from", "is a revision, 0 for all rows, or \"now\"; or state \"dead\":true instead");
-        }
+    public static ValueTask ReplayAsync(Call call) =>
+        WithJsonAsync(
+            call,
+            MaxDefinitionLength,
+            (name, json, body) =>
+            {
+                var reader = new ObjectReader(json);
+                var hasFrom = reader.Has("from");
+                var isDead = reader.Flag("dead");
+                var word = reader.Kind("from") == JsonValueKind.String ? reader.Text("from") : null;
+                var from = reader.Integer("from", 0, Operation.Compact.HighestRaise);
+                reader.End();
+                if (hasFrom == isDead || word is not (null or "now"))
+                {
+                    reader.Fail("from", "is a revision, 0 for all rows, or \"now\"; or state \"dead\":true instead");
+                }
 
-        if (reader.Fault is { } fault)
-        {
-            return call.RejectAsync(Rejections.OfInput(fault));
-        }
+                if (reader.Fault is { } fault)
+                {
+                    return call.RejectAsync(Rejections.OfInput(fault));
+                }
 
-        return isDead
-            ? SubscriptionRequests.ReplayLettersAsync(call, name, body)
-            : WritePath.RunAsync(call, new SubscriptionReplay(name, from), body);
-    });
+                return isDead
+                    ? SubscriptionRequests.ReplayLettersAsync(call, name, body)
+                    : WritePath.RunAsync(call, new SubscriptionReplay(name, from), body);
+            }
+        );
 
     public static ValueTask SecretAsync(Call call)
     {
-        if (call.Http.Features.Get<Microsoft.AspNetCore.Http.Features.IHttpRequestBodyDetectionFeature>()
-            is { CanHaveBody: false } || call.Request.ContentLength == 0)
+        if (
+            call.Http.Features.Get<Microsoft.AspNetCore.Http.Features.IHttpRequestBodyDetectionFeature>()
+                is { CanHaveBody: false }
+            || call.Request.ContentLength == 0
+        )
         {
             return WithName(
-                call, static (request, name) => WritePath.RunAsync(request, new SecretChange(name, null), default));
+                call,
+                static (request, name) => WritePath.RunAsync(request, new SecretChange(name, null), default)
+            );
         }
 
-        return WithJsonAsync(call, MaxDefinitionLength, (name, json, body) =>
-        {
-            var reader = new ObjectReader(json);
-            var key = PushInput.ReadKey(reader);
-            reader.End();
-            return reader.Fault is { } fault
-                ? call.RejectAsync(Rejections.OfInput(fault))
-                : WritePath.RunAsync(call, new SecretChange(name, key), body);
-        });
+        return WithJsonAsync(
+            call,
+            MaxDefinitionLength,
+            (name, json, body) =>
+            {
+                var reader = new ObjectReader(json);
+                var key = PushInput.ReadKey(reader);
+                reader.End();
+                return reader.Fault is { } fault
+                    ? call.RejectAsync(Rejections.OfInput(fault))
+                    : WritePath.RunAsync(call, new SecretChange(name, key), body);
+            }
+        );
     }
 
     public static ValueTask TakeAsync(Call call)
     {
         var options = call.Options;
-var worker = call.Query.Take("worker");
+        var worker = call.Query.Take("worker");
         var problem = ReadCount("most", call.Query.Take("most"), WorkerRequests.MaxEvents, out var max);
         if (worker?.Length > FieldLimits.MaximumOwnerLength)
         {
@@ -116,7 +141,9 @@ var worker = call.Query.Take("worker");
         }
 
         return WithName(
-            call, (request, name) => WorkerRequests.TakeAsync(request, name, max, wait, () => Recheck(call)));
+            call,
+            (request, name) => WorkerRequests.TakeAsync(request, name, max, wait, () => Recheck(call))
+        );
     }
 
     public static ValueTask ListLettersAsync(Call call)
@@ -174,16 +201,23 @@ var worker = call.Query.Take("worker");
         if (!NodeName.IsValid(name) || !char.IsAsciiLetterOrDigit(name[0]))
         {
             return Problem.Malformed(
-                "name", $"name is no name of a subscription: {NodeName.Form}, with a letter or a digit first");
+                "name",
+                $"name is no name of a subscription: {NodeName.Form}, with a letter or a digit first"
+            );
         }
 
-        return call.Query.RejectUnknown() ?? call.Options switch
-        {
-            { Condition: { } header } when call.IsWrite =>
-                Problem.Malformed(header, $"{header} is about a row; a subscription has no entity tag"),
-            { Durability: Durability.Leader } when call.IsWrite =>
-                Problem.Malformed(HeaderNames.Durability, "a subscription's progress must not be lost: quorum or all"),
-            _ => null,
-        };
+        return call.Query.RejectUnknown()
+            ?? call.Options switch
+            {
+                { Condition: { } header } when call.IsWrite => Problem.Malformed(
+                    header,
+                    $"{header} is about a row; a subscription has no entity tag"
+                ),
+                { Durability: Durability.Leader } when call.IsWrite => Problem.Malformed(
+                    HeaderNames.Durability,
+                    "a subscription's progress must not be lost: quorum or all"
+                ),
+                _ => null,
+            };
     }
 }

@@ -31,73 +31,87 @@ internal static class SubscriptionResponses
         return ResponseJson.EndAsync(call, found.Status, StatusJson.Default.SubscriptionStatus);
     }
 
-    public static ValueTask WriteResponseAsync(Call call, SubscriptionsListed listed) => OkAsync(call, json =>
-    {
-        json.WriteNumber("revision", call.Api.Store.Applied.Revision);
-        json.WriteStartArray("items");
-        foreach (var status in listed.Items)
-        {
-            JsonSerializer.Serialize(json, status, StatusJson.Default.SubscriptionStatus);
-        }
+    public static ValueTask WriteResponseAsync(Call call, SubscriptionsListed listed) =>
+        OkAsync(
+            call,
+            json =>
+            {
+                json.WriteNumber("revision", call.Api.Store.Applied.Revision);
+                json.WriteStartArray("items");
+                foreach (var status in listed.Items)
+                {
+                    JsonSerializer.Serialize(json, status, StatusJson.Default.SubscriptionStatus);
+                }
 
-        json.WriteEndArray();
-    });
+                json.WriteEndArray();
+            }
+        );
 
     public static ValueTask WriteResponseAsync(Call call, EventsTaken taken) =>
-        EventResponse.EndAsync(call, (json, events) =>
-    {
-        if (taken.Delivery is { } delivery)
-        {
-            json.WriteNumber("claim", delivery.Claim);
-            json.WriteString("until", Duration.Format(taken.Until));
-        }
+        EventResponse.EndAsync(
+            call,
+            (json, events) =>
+            {
+                if (taken.Delivery is { } delivery)
+                {
+                    json.WriteNumber("claim", delivery.Claim);
+                    json.WriteString("until", Duration.Format(taken.Until));
+                }
 
-        json.WriteStartArray("events");
-        foreach (var one in taken.Delivery?.Events ?? [])
-        {
-            events.Add(json, one.Json);
-        }
+                json.WriteStartArray("events");
+                foreach (var one in taken.Delivery?.Events ?? [])
+                {
+                    events.Add(json, one.Json);
+                }
 
-        json.WriteEndArray();
-        if (taken.IsPaused)
-        {
-            json.WriteString("state", "paused");
-        }
-    });
+                json.WriteEndArray();
+                if (taken.IsPaused)
+                {
+                    json.WriteString("state", "paused");
+                }
+            }
+        );
 
-    public static ValueTask WriteResponseAsync(Call call, ClaimKept claim) => OkAsync(call, json =>
-    {
-        json.WriteNumber("claim", claim.Claim);
-        if (claim.Until is { } until)
-        {
-            json.WriteString("until", Duration.Format(until));
-        }
+    public static ValueTask WriteResponseAsync(Call call, ClaimKept claim) =>
+        OkAsync(
+            call,
+            json =>
+            {
+                json.WriteNumber("claim", claim.Claim);
+                if (claim.Until is { } until)
+                {
+                    json.WriteString("until", Duration.Format(until));
+                }
 
-        json.WriteNumber("open", claim.Open);
-    });
+                json.WriteNumber("open", claim.Open);
+            }
+        );
 
     public static ValueTask WriteResponseAsync(Call call, LettersListed page) =>
-        EventResponse.EndAsync(call, (json, events) =>
-    {
-        json.WriteStartArray("items");
-        foreach (var (id, letter, eventJson) in page.Items)
-        {
-            json.WriteStartObject();
-            json.WriteString("id", id);
-            json.WriteString("at", letter.At.UtcDateTime);
-            json.WriteNumber("attempts", letter.Attempts);
-            json.WriteString("why", letter.Why);
-            json.WritePropertyName("event");
-            events.Add(json, eventJson);
-            json.WriteEndObject();
-        }
+        EventResponse.EndAsync(
+            call,
+            (json, events) =>
+            {
+                json.WriteStartArray("items");
+                foreach (var (id, letter, eventJson) in page.Items)
+                {
+                    json.WriteStartObject();
+                    json.WriteString("id", id);
+                    json.WriteString("at", letter.At.UtcDateTime);
+                    json.WriteNumber("attempts", letter.Attempts);
+                    json.WriteString("why", letter.Why);
+                    json.WritePropertyName("event");
+                    events.Add(json, eventJson);
+                    json.WriteEndObject();
+                }
 
-        json.WriteEndArray();
-        if (page.Next is not null)
-        {
-            json.WriteString("next", page.Next);
-        }
-    });
+                json.WriteEndArray();
+                if (page.Next is not null)
+                {
+                    json.WriteString("next", page.Next);
+                }
+            }
+        );
 
     private static ValueTask OkAsync(Call call, Action<Utf8JsonWriter> write)
     {
@@ -113,6 +127,7 @@ internal sealed class StateConverter() : JsonStringEnumConverter<SubscriptionSta
 [JsonSourceGenerationOptions(
     PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
     DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull,
-    Converters = [typeof(StateConverter)])]
+    Converters = [typeof(StateConverter)]
+)]
 [JsonSerializable(typeof(SubscriptionStatus))]
 internal sealed partial class StatusJson : JsonSerializerContext;

@@ -23,28 +23,48 @@ internal static class SubscriptionRoutes
         Of(
             One,
             Get(SubscriptionCalls.GetAsync, SubscriptionSpec.Get),
-            Put(Audited.As("subscription.define", SubscriptionCalls.PutAsync, HiddenSecrets.Write),
-                SubscriptionSpec.Put),
-            Delete(Audited.As("subscription.delete", SubscriptionCalls.DeleteAsync), SubscriptionSpec.Delete)),
+            Put(
+                Audited.As("subscription.define", SubscriptionCalls.PutAsync, HiddenSecrets.Write),
+                SubscriptionSpec.Put
+            ),
+            Delete(Audited.As("subscription.delete", SubscriptionCalls.DeleteAsync), SubscriptionSpec.Delete)
+        ),
         Of(One + "/take", Open(Post(SubscriptionCalls.TakeAsync, SubscriptionSpec.Take))),
         Of(One + "/settle", Post(SubscriptionCalls.SettleAsync, SubscriptionSpec.Settle)),
         Of(One + "/extend", Post(SubscriptionCalls.ExtendAsync, SubscriptionSpec.Extend)),
-        Of(One + "/pause",
-            Post(Audited.As("subscription.pause", SubscriptionCalls.PauseAsync, HiddenSecrets.Write),
-                SubscriptionSpec.Pause)),
-        Of(One + "/resume",
-            Post(Audited.As("subscription.resume", SubscriptionCalls.ResumeAsync, HiddenSecrets.Write),
-                SubscriptionSpec.Resume)),
-        Of(One + "/replay",
-            Post(Audited.As("subscription.replay", SubscriptionCalls.ReplayAsync, HiddenSecrets.Write),
-                SubscriptionSpec.Replay)),
-        new(One + "/secret",
-            Post(Audited.As("subscription.secret", SubscriptionCalls.SecretAsync, HiddenSecrets.Write),
-                SubscriptionSpec.Secret)),
+        Of(
+            One + "/pause",
+            Post(
+                Audited.As("subscription.pause", SubscriptionCalls.PauseAsync, HiddenSecrets.Write),
+                SubscriptionSpec.Pause
+            )
+        ),
+        Of(
+            One + "/resume",
+            Post(
+                Audited.As("subscription.resume", SubscriptionCalls.ResumeAsync, HiddenSecrets.Write),
+                SubscriptionSpec.Resume
+            )
+        ),
+        Of(
+            One + "/replay",
+            Post(
+                Audited.As("subscription.replay", SubscriptionCalls.ReplayAsync, HiddenSecrets.Write),
+                SubscriptionSpec.Replay
+            )
+        ),
+        new(
+            One + "/secret",
+            Post(
+                Audited.As("subscription.secret", SubscriptionCalls.SecretAsync, HiddenSecrets.Write),
+                SubscriptionSpec.Secret
+            )
+        ),
         Of(
             One + "/dead",
             Get(SubscriptionCalls.ListLettersAsync, SubscriptionSpec.ListLetters),
-            Delete(Audited.As("subscription.discard", SubscriptionCalls.DiscardAsync), SubscriptionSpec.Discard)),
+            Delete(Audited.As("subscription.discard", SubscriptionCalls.DiscardAsync), SubscriptionSpec.Discard)
+        ),
     ];
 
     /// <summary>The route of a path; null when it is none of these.</summary>
@@ -61,5 +81,10 @@ internal static class SubscriptionRoutes
     }
 
     private static Route Of(string path, params RouteVerb[] verbs) =>
-        new(path, verbs) { RightToRead = Right.Read, RightToWrite = Right.Read, CheckScope = EarlyRejection.NoCheck };
+        new(path, verbs)
+        {
+            RightToRead = Right.Read,
+            RightToWrite = Right.Read,
+            CheckScope = EarlyRejection.NoCheck,
+        };
 }

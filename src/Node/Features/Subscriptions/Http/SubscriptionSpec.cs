@@ -9,16 +9,23 @@ namespace RaftCluster.Node.Features.Subscriptions;
 /// <summary>Describes <c>/v1/subscriptions</c>.</summary>
 internal static class SubscriptionSpec
 {
-    private const string Rights = "A token must be able to read all rows that it covers. To take events or change it, "
+    private const string Rights =
+        "A token must be able to read all rows that it covers. To take events or change it, "
         + "the token must also own it, or be able to write those rows. A push needs admin.";
 
     private static readonly Parameter _name = InPath("name", Identifier, "The subscription's name.");
     private static readonly Parameter[] _ofLeader = [_name, .. RequestHeaders.OfLeader];
     private static readonly Parameter[] _ofWrite = [_name, .. RequestHeaders.OfWrites];
     private static readonly Field _claim = Required(
-        "claim", Long.AtLeast(1), "The number that take has answered with.");
+        "claim",
+        Long.AtLeast(1),
+        "The number that take has answered with."
+    );
     private static readonly Field _secret = Optional(
-        "secret", Text, $"A secret of the caller's own: {PushSecrets.Form}.");
+        "secret",
+        Text,
+        $"A secret of the caller's own: {PushSecrets.Form}."
+    );
 
     private static readonly Field[] _push =
     [
@@ -26,7 +33,8 @@ internal static class SubscriptionSpec
         Optional(
             "headers",
             MapOf(Text.OrNull()).AtMost(PushInput.MaxHeaders),
-            "Headers of each request. Answers show null for each value, and null keeps the stored value."),
+            "Headers of each request. Answers show null for each value, and null keeps the stored value."
+        ),
         Optional("timeout", Period.Default("15s"), "How long a request may take."),
         Optional("concurrency", Int.Between(1, PushInput.MaxConcurrency).Default(16), "The most requests at once."),
         Optional("most", Int.Between(1, PushInput.MaxEvents).Default(1), "The most events in a request."),
@@ -38,7 +46,10 @@ internal static class SubscriptionSpec
         Optional("prefix", Text, "What the keys begin with."),
         Optional("on", ArrayOf(Words("insert", "update", "delete")), "Which changes. Left out, all."),
         Optional(
-            "where", ArrayOf(Text), "Filters as column:op:value, on the row after the change, or before a delete."),
+            "where",
+            ArrayOf(Text),
+            "Filters as column:op:value, on the row after the change, or before a delete."
+        ),
         Optional("changed", ArrayOf(Text), "An update counts only if it changes one of these columns."),
         Optional("order", Words("key", "total").Default("key"), "Which events are delivered one at a time."),
         Optional("by", Text, "The column whose value orders events in place of the row's key."),
@@ -46,161 +57,233 @@ internal static class SubscriptionSpec
         Optional("hold", Period.Default("96h"), "For how long it keeps history from being dropped."),
         Optional("claimFor", Period.Default("30s"), "How long a worker's claim lasts."),
         Optional("retries", ArrayOf(Period).AtMost(SubscriptionInput.MaxRetries), "The pauses between attempts."),
-        Optional("onFailure", Words("dead", "stop").Default("dead"),
-            "After the last attempt: a dead letter, or the key waits."),
+        Optional(
+            "onFailure",
+            Words("dead", "stop").Default("dead"),
+            "After the last attempt: a dead letter, or the key waits."
+        ),
         Optional("format", Words(SubscriptionDefinition.Formats).Default("json"), "How a push renders its events."),
     ];
 
-    private static readonly Schema _newSubscription = Named("NewSubscription", ObjectOf(
-    [
-        .. _options,
-        Optional("from", Amount, "Of a new one: the first revision, or 0 for all rows. Left out, the next change."),
-        Optional("owner", Text, "The token that owns it, which admin may name. Left out, its maker or owner."),
-        Optional("push", ObjectOf([.. _push, _secret]).Closed(), "Left out, workers take the events."),
-    ]).Closed());
+    private static readonly Schema _newSubscription = Named(
+        "NewSubscription",
+        ObjectOf([
+                .. _options,
+                Optional(
+                    "from",
+                    Amount,
+                    "Of a new one: the first revision, or 0 for all rows. Left out, the next change."
+                ),
+                Optional("owner", Text, "The token that owns it, which admin may name. Left out, its maker or owner."),
+                Optional("push", ObjectOf([.. _push, _secret]).Closed(), "Left out, workers take the events."),
+            ])
+            .Closed()
+    );
 
     private static readonly Field[] _head =
     [
         Required("name", Text),
         Required("revision", Long, "The revision of its definition."),
         Required(
-            "definition", Named("SubscriptionDefinition", ObjectOf([.. _options, Optional("push", ObjectOf(_push))]))),
+            "definition",
+            Named("SubscriptionDefinition", ObjectOf([.. _options, Optional("push", ObjectOf(_push))]))
+        ),
     ];
 
-    private static readonly Schema _defined = Named("DefinedSubscription", ObjectOf(
-        [.. _head,
-            Optional("secret", Text, "The secret that signs, when this request made it. It is not shown again.")]));
+    private static readonly Schema _defined = Named(
+        "DefinedSubscription",
+        ObjectOf([
+            .. _head,
+            Optional("secret", Text, "The secret that signs, when this request made it. It is not shown again."),
+        ])
+    );
 
-    private static readonly Schema _status = Named("Subscription", ObjectOf(
-    [
-        .. _head,
-        Optional("owner", Text, "The token that owns it."),
-        Required("state", WordsOf<SubscriptionState>()),
-        Optional("reason", Text, "Why it is not active."),
-        Required("next", Long, "The oldest revision with unfinished events, or else the first that was not read."),
-        Required("lag", ObjectOf(Required("revisions", Long), Required("seconds", Number))),
-        Required("open", Int, "The unfinished events that the leader has read so far."),
-        Required("claimed", Int, "Those that a worker or a request has."),
-        Required("retrying", Int, "Those that have failed before."),
-        Required("dead", Int, "Its dead letters."),
-        Required("deadBytes", Long, "The length of their events."),
-        Optional(
-            "held",
-            ObjectOf(Required("from", Long), Required("seconds", Number), Required("limitSeconds", Number)),
-            "The oldest revision that it keeps readable, its age, and the age at which that ends."),
-        Optional(
-            "missed", ObjectOf(Required("from", Long), Required("to", Long)), "Of a lost one: the dropped revisions."),
-        Optional("failingSeconds", Number, "For how long every attempt has failed."),
-        Optional("lastFailure", Text),
-        Required(
-            "attempts",
-            ObjectOf(Required("delivered", Long), Required("failed", Long), Required("dead", Long)),
-            "Counted since this leader loaded this definition."),
-    ]));
+    private static readonly Schema _status = Named(
+        "Subscription",
+        ObjectOf([
+            .. _head,
+            Optional("owner", Text, "The token that owns it."),
+            Required("state", WordsOf<SubscriptionState>()),
+            Optional("reason", Text, "Why it is not active."),
+            Required("next", Long, "The oldest revision with unfinished events, or else the first that was not read."),
+            Required("lag", ObjectOf(Required("revisions", Long), Required("seconds", Number))),
+            Required("open", Int, "The unfinished events that the leader has read so far."),
+            Required("claimed", Int, "Those that a worker or a request has."),
+            Required("retrying", Int, "Those that have failed before."),
+            Required("dead", Int, "Its dead letters."),
+            Required("deadBytes", Long, "The length of their events."),
+            Optional(
+                "held",
+                ObjectOf(Required("from", Long), Required("seconds", Number), Required("limitSeconds", Number)),
+                "The oldest revision that it keeps readable, its age, and the age at which that ends."
+            ),
+            Optional(
+                "missed",
+                ObjectOf(Required("from", Long), Required("to", Long)),
+                "Of a lost one: the dropped revisions."
+            ),
+            Optional("failingSeconds", Number, "For how long every attempt has failed."),
+            Optional("lastFailure", Text),
+            Required(
+                "attempts",
+                ObjectOf(Required("delivered", Long), Required("failed", Long), Required("dead", Long)),
+                "Counted since this leader loaded this definition."
+            ),
+        ])
+    );
 
-    private static readonly Schema _event = Named("SubscriptionEvent", ObjectOf(
-        Required("id", Text, "The same at every attempt."),
-        Required("revision", Long),
-        Required("at", Timestamp),
-        Required("attempt", Int, "From 1."),
-        Required("op", Words("insert", "update", "delete", EventFacts.Snapshot)),
-        Required("table", Text),
-        Required("key", Text),
-        CommonSpec.Key64,
-        Required("before", AnyObject.OrNull(), "The row before, as the change feed shows it."),
-        Required("after", AnyObject.OrNull(), "The row afterwards."),
-        Optional("lease", Long, "The lease that the row is on."),
-        CommonSpec.AsText("lease"),
-        Optional("site", Text, "Of a shared table: the site that wrote the change.")));
+    private static readonly Schema _event = Named(
+        "SubscriptionEvent",
+        ObjectOf(
+            Required("id", Text, "The same at every attempt."),
+            Required("revision", Long),
+            Required("at", Timestamp),
+            Required("attempt", Int, "From 1."),
+            Required("op", Words("insert", "update", "delete", EventFacts.Snapshot)),
+            Required("table", Text),
+            Required("key", Text),
+            CommonSpec.Key64,
+            Required("before", AnyObject.OrNull(), "The row before, as the change feed shows it."),
+            Required("after", AnyObject.OrNull(), "The row afterwards."),
+            Optional("lease", Long, "The lease that the row is on."),
+            CommonSpec.AsText("lease"),
+            Optional("site", Text, "Of a shared table: the site that wrote the change.")
+        )
+    );
 
     private static readonly Response _statusResponse = new(200, "How it stands.", Body.Json(_status));
 
-    public static EndpointSpec List() => new("listSubscriptions", "The subscriptions that the token may see.")
-    {
-        HeadId = "headListSubscriptions",
-        Parameters = RequestHeaders.OfLeader,
-        Responses =
-            [new(200, "They, by name.",
-                Body.Json(ObjectOf(Required("revision", Long), Required("items", ArrayOf(_status)))))],
-    };
+    public static EndpointSpec List() =>
+        new("listSubscriptions", "The subscriptions that the token may see.")
+        {
+            HeadId = "headListSubscriptions",
+            Parameters = RequestHeaders.OfLeader,
+            Responses =
+            [
+                new(
+                    200,
+                    "They, by name.",
+                    Body.Json(ObjectOf(Required("revision", Long), Required("items", ArrayOf(_status))))
+                ),
+            ],
+        };
 
     public static EndpointSpec Get() =>
         OfLeader("getSubscription", "A subscription's definition and progress.", _statusResponse);
 
-    public static EndpointSpec Put() => new("putSubscription", "Makes a subscription, or changes its definition.")
-    {
-        Description = $"A change keeps the progress. {Rights}",
-        Parameters = _ofWrite,
-        Body = Body.Json(_newSubscription),
-        Responses =
-        [
-            new(201, "It is new.", Body.Json(_defined), Replayed),
-            new(200, "It was there.", Body.Json(_defined), Replayed),
-        ],
-        Problems = [TableAbsent, Conflict, Compacted, NotSupported, DiskFull],
-    };
+    public static EndpointSpec Put() =>
+        new("putSubscription", "Makes a subscription, or changes its definition.")
+        {
+            Description = $"A change keeps the progress. {Rights}",
+            Parameters = _ofWrite,
+            Body = Body.Json(_newSubscription),
+            Responses =
+            [
+                new(201, "It is new.", Body.Json(_defined), Replayed),
+                new(200, "It was there.", Body.Json(_defined), Replayed),
+            ],
+            Problems = [TableAbsent, Conflict, Compacted, NotSupported, DiskFull],
+        };
 
-    public static EndpointSpec Delete() => new("deleteSubscription", "Removes a subscription and its dead letters.")
-    {
-        Description = Rights,
-        Parameters = _ofWrite,
-        Responses = [new(200, "It is removed.", Body.Json(CommonSpec.DeletedRow), Replayed)],
-        Problems = [Absent, DiskFull],
-    };
+    public static EndpointSpec Delete() =>
+        new("deleteSubscription", "Removes a subscription and its dead letters.")
+        {
+            Description = Rights,
+            Parameters = _ofWrite,
+            Responses = [new(200, "It is removed.", Body.Json(CommonSpec.DeletedRow), Replayed)],
+            Problems = [Absent, DiskFull],
+        };
 
-    public static EndpointSpec Take() => new("takeEvents", "Claims events for a worker: at most one of each key.")
-    {
-        Description = $"With the parameter wait it waits so long for the first event. {Rights}",
-        Parameters =
-        [
-            .. _ofLeader,
-            InQuery("worker", Text, "The worker's name, for traces and the logs of proxies."),
-            InQuery("most", Int.Between(1, WorkerRequests.MaxEvents).Default(SubscriptionCalls.DefaultCount),
-                "The most events."),
-        ],
-        Responses =
-        [
-            new(200, "The events, or none.", Body.Json(ObjectOf(
-                Optional("claim", Long, "Absent without events."),
-                Optional("until", Period, "How long the claim lasts."),
-                Required("events", ArrayOf(_event)),
-                Optional("state", Words("paused"), "Tells why there are no events.")))),
-        ],
-        Problems = [Absent, Conflict, Compacted, CommitTimeout],
-    };
+    public static EndpointSpec Take() =>
+        new("takeEvents", "Claims events for a worker: at most one of each key.")
+        {
+            Description = $"With the parameter wait it waits so long for the first event. {Rights}",
+            Parameters =
+            [
+                .. _ofLeader,
+                InQuery("worker", Text, "The worker's name, for traces and the logs of proxies."),
+                InQuery(
+                    "most",
+                    Int.Between(1, WorkerRequests.MaxEvents).Default(SubscriptionCalls.DefaultCount),
+                    "The most events."
+                ),
+            ],
+            Responses =
+            [
+                new(
+                    200,
+                    "The events, or none.",
+                    Body.Json(
+                        ObjectOf(
+                            Optional("claim", Long, "Absent without events."),
+                            Optional("until", Period, "How long the claim lasts."),
+                            Required("events", ArrayOf(_event)),
+                            Optional("state", Words("paused"), "Tells why there are no events.")
+                        )
+                    )
+                ),
+            ],
+            Problems = [Absent, Conflict, Compacted, CommitTimeout],
+        };
 
-    public static EndpointSpec Settle() => OfLeader(
-        "settleEvents",
-        "Finishes events of a claim, or gives them back. Those that are not named stay claimed.",
-        new(200, "It is saved, now or before.",
-            Body.Json(ObjectOf(_claim, Required("open", Int, "The events still claimed."))))) with
-    {
-        Body = Body.Json(ObjectOf(
-            _claim,
-            Optional("done", ArrayOf(Text).AtMost(WorkerRequests.MaxEvents), "The ids of finished events."),
-            Optional("release", ArrayOf(Text).AtMost(WorkerRequests.MaxEvents), "Not begun: no attempt counts."),
-            Optional("again", ArrayOf(ObjectOf(
-                Required("id", Text),
-                Optional("after", Period, "The pause before the next attempt. Left out, that of retries."),
-                Optional("why", Text, "For the status and the dead letter.")).Closed()).AtMost(
-                    WorkerRequests.MaxEvents)))
-            .Closed()),
-        Problems = [Absent, Conflict, CommitTimeout],
-    };
+    public static EndpointSpec Settle() =>
+        OfLeader(
+            "settleEvents",
+            "Finishes events of a claim, or gives them back. Those that are not named stay claimed.",
+            new(
+                200,
+                "It is saved, now or before.",
+                Body.Json(ObjectOf(_claim, Required("open", Int, "The events still claimed.")))
+            )
+        ) with
+        {
+            Body = Body.Json(
+                ObjectOf(
+                        _claim,
+                        Optional("done", ArrayOf(Text).AtMost(WorkerRequests.MaxEvents), "The ids of finished events."),
+                        Optional(
+                            "release",
+                            ArrayOf(Text).AtMost(WorkerRequests.MaxEvents),
+                            "Not begun: no attempt counts."
+                        ),
+                        Optional(
+                            "again",
+                            ArrayOf(
+                                    ObjectOf(
+                                            Required("id", Text),
+                                            Optional(
+                                                "after",
+                                                Period,
+                                                "The pause before the next attempt. Left out, that of retries."
+                                            ),
+                                            Optional("why", Text, "For the status and the dead letter.")
+                                        )
+                                        .Closed()
+                                )
+                                .AtMost(WorkerRequests.MaxEvents)
+                        )
+                    )
+                    .Closed()
+            ),
+            Problems = [Absent, Conflict, CommitTimeout],
+        };
 
-    public static EndpointSpec Extend() => OfLeader(
-        "extendClaim",
-        "Gives a claim its full time again.",
-        new(200, "It lasts.", Body.Json(ObjectOf(_claim, Required("until", Period), Required("open", Int))))) with
-    {
-        Body = Body.Json(ObjectOf(_claim).Closed()),
-        Problems = [Absent, Conflict, CommitTimeout],
-    };
+    public static EndpointSpec Extend() =>
+        OfLeader(
+            "extendClaim",
+            "Gives a claim its full time again.",
+            new(200, "It lasts.", Body.Json(ObjectOf(_claim, Required("until", Period), Required("open", Int))))
+        ) with
+        {
+            Body = Body.Json(ObjectOf(_claim).Closed()),
+            Problems = [Absent, Conflict, CommitTimeout],
+        };
 
-    public static EndpointSpec Pause() => OfLeader("pauseSubscription", "Stops handing out events.", _statusResponse) with
-    {
-        Problems = [Absent, CommitTimeout],
-    };
+    public static EndpointSpec Pause() =>
+        OfLeader("pauseSubscription", "Stops handing out events.", _statusResponse) with
+        {
+            Problems = [Absent, CommitTimeout],
+        };
 
     public static EndpointSpec Resume() =>
         OfLeader("resumeSubscription", "Ends a pause, and retries at once.", _statusResponse) with
@@ -213,59 +296,93 @@ internal static class SubscriptionSpec
         {
             Description = Rights,
             Parameters = _ofWrite,
-            Body = Body.Json(ObjectOf(
-            Optional("from", OneOf(Amount, Words("now")), "The first revision, 0 for all rows, or the next change."),
-            Optional("dead", Bool, "Instead of from: the dead letters.")).Closed()),
+            Body = Body.Json(
+                ObjectOf(
+                        Optional(
+                            "from",
+                            OneOf(Amount, Words("now")),
+                            "The first revision, 0 for all rows, or the next change."
+                        ),
+                        Optional("dead", Bool, "Instead of from: the dead letters.")
+                    )
+                    .Closed()
+            ),
             Responses =
-            [new(200, "Its definition; for dead letters, how it stands.", Body.Json(AnyOf(_defined, _status)),
-                Replayed)],
+            [
+                new(
+                    200,
+                    "Its definition; for dead letters, how it stands.",
+                    Body.Json(AnyOf(_defined, _status)),
+                    Replayed
+                ),
+            ],
             Problems = [Absent, Compacted, DiskFull],
         };
 
-    public static EndpointSpec Secret() => new("renewSubscriptionSecret", "Gives a push a new secret.")
-    {
-        Description = "The old one signs too for 24 hours.",
-        Parameters = _ofWrite,
-        Body = Body.Json(ObjectOf(_secret).Closed()) with { IsOptional = true },
-        Responses = [new(200, "The new one signs.", Body.Json(_defined), Replayed)],
-        Problems = [Absent, Conflict, DiskFull],
-    };
+    public static EndpointSpec Secret() =>
+        new("renewSubscriptionSecret", "Gives a push a new secret.")
+        {
+            Description = "The old one signs too for 24 hours.",
+            Parameters = _ofWrite,
+            Body = Body.Json(ObjectOf(_secret).Closed()) with { IsOptional = true },
+            Responses = [new(200, "The new one signs.", Body.Json(_defined), Replayed)],
+            Problems = [Absent, Conflict, DiskFull],
+        };
 
-    public static EndpointSpec ListLetters() => new("listDeadLetters", "The events whose last attempt has failed.")
-    {
-        HeadId = "headListDeadLetters",
-        Description = Rights,
-        Parameters =
-        [
-            .. _ofLeader,
-            InQuery("limit", Int.Between(1, SubscriptionRequests.MaxLetters).Default(SubscriptionCalls.DefaultCount),
-                "The most letters."),
-            InQuery("after", Text, "What the page before has as next."),
-        ],
-        Responses =
-        [
-            new(200, "A page, in the order of the changes.", Body.Json(ObjectOf(
-                Required("items", ArrayOf(ObjectOf(
-                    Required("id", Text),
-                    Required("at", Timestamp, "When it was given up."),
-                    Required("attempts", Int),
-                    Required("why", Text),
-                    Required("event", _event)))),
-                Optional("next", Text, "Absent on the last page.")))),
-        ],
-        Problems = [Absent],
-    };
+    public static EndpointSpec ListLetters() =>
+        new("listDeadLetters", "The events whose last attempt has failed.")
+        {
+            HeadId = "headListDeadLetters",
+            Description = Rights,
+            Parameters =
+            [
+                .. _ofLeader,
+                InQuery(
+                    "limit",
+                    Int.Between(1, SubscriptionRequests.MaxLetters).Default(SubscriptionCalls.DefaultCount),
+                    "The most letters."
+                ),
+                InQuery("after", Text, "What the page before has as next."),
+            ],
+            Responses =
+            [
+                new(
+                    200,
+                    "A page, in the order of the changes.",
+                    Body.Json(
+                        ObjectOf(
+                            Required(
+                                "items",
+                                ArrayOf(
+                                    ObjectOf(
+                                        Required("id", Text),
+                                        Required("at", Timestamp, "When it was given up."),
+                                        Required("attempts", Int),
+                                        Required("why", Text),
+                                        Required("event", _event)
+                                    )
+                                )
+                            ),
+                            Optional("next", Text, "Absent on the last page.")
+                        )
+                    )
+                ),
+            ],
+            Problems = [Absent],
+        };
 
-    public static EndpointSpec Discard() => OfLeader("discardDeadLetters", "Removes all dead letters.", _statusResponse) with
-    {
-        Problems = [Absent, CommitTimeout],
-    };
+    public static EndpointSpec Discard() =>
+        OfLeader("discardDeadLetters", "Removes all dead letters.", _statusResponse) with
+        {
+            Problems = [Absent, CommitTimeout],
+        };
 
-    private static EndpointSpec OfLeader(string id, string summary, Response response) => new(id, summary)
-    {
-        Description = Rights,
-        Parameters = _ofLeader,
-        Responses = [response],
-        Problems = [Absent],
-    };
+    private static EndpointSpec OfLeader(string id, string summary, Response response) =>
+        new(id, summary)
+        {
+            Description = Rights,
+            Parameters = _ofLeader,
+            Responses = [response],
+            Problems = [Absent],
+        };
 }

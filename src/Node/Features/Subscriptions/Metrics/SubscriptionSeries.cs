@@ -14,50 +14,58 @@ internal static class SubscriptionSeries
         "1 for the state of a subscription: active, paused or lost; leader only.",
         Subscriptions,
         "subscription",
-        "state");
+        "state"
+    );
 
     public static readonly SeriesDefinition Lag = _all.Gauge(
         "raftcluster_subscription_lag_seconds",
         "The age of the oldest event that a subscription has not finished; leader only.",
         Subscriptions,
-        "subscription");
+        "subscription"
+    );
 
     public static readonly SeriesDefinition Backlog = _all.Gauge(
         "raftcluster_subscription_lag_revisions",
         "How many revisions a subscription is behind; leader only.",
         Subscriptions,
-        "subscription");
+        "subscription"
+    );
 
     public static readonly SeriesDefinition Failing = _all.Gauge(
         "raftcluster_subscription_failing_seconds",
         "For how long every attempt of a subscription has failed; leader only.",
         Subscriptions,
-        "subscription");
+        "subscription"
+    );
 
     public static readonly SeriesDefinition DeadLetters = _all.Gauge(
         "raftcluster_subscription_dead_letters",
         "Events of a subscription whose last attempt failed; leader only.",
         Subscriptions,
-        "subscription");
+        "subscription"
+    );
 
     public static readonly SeriesDefinition Held = _all.Gauge(
         "raftcluster_subscription_held_history_seconds",
         "The age of the history that is held for a subscription; leader only.",
         Subscriptions,
-        "subscription");
+        "subscription"
+    );
 
     public static readonly SeriesDefinition HoldUse = _all.Gauge(
         "raftcluster_subscription_hold_ratio",
         "The age of the history that is held for a subscription, as a part of its hold; leader only.",
         Subscriptions,
-        "subscription");
+        "subscription"
+    );
 
     public static readonly SeriesDefinition Attempts = _all.Counter(
         "raftcluster_subscription_attempts_total",
         "Attempts to deliver an event of a subscription, by outcome: delivered or failed; leader only.",
         2 * Subscriptions,
         "subscription",
-        "outcome");
+        "outcome"
+    );
 
     /// <summary>All of them, in the order of this file.</summary>
     public static IReadOnlyList<SeriesDefinition> All => _all;

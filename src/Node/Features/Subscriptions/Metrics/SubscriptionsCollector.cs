@@ -24,7 +24,11 @@ internal sealed class SubscriptionsCollector(Func<IEnumerable<SubscriptionStatus
             writer.Set(SubscriptionSeries.Failing, status.FailingSeconds ?? 0, name);
             writer.Set(SubscriptionSeries.DeadLetters, status.Dead, name);
             writer.Set(SubscriptionSeries.Held, status.Held?.Seconds ?? 0, name);
-            writer.Set(SubscriptionSeries.HoldUse, status.Held is { } held ? held.Seconds / held.LimitSeconds : 0, name);
+            writer.Set(
+                SubscriptionSeries.HoldUse,
+                status.Held is { } held ? held.Seconds / held.LimitSeconds : 0,
+                name
+            );
             writer.CountWhileKnown(SubscriptionSeries.Attempts, status.Attempts.Delivered, name, "delivered");
             writer.CountWhileKnown(SubscriptionSeries.Attempts, status.Attempts.Failed, name, "failed");
         }

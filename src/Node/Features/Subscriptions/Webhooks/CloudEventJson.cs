@@ -11,8 +11,9 @@ internal sealed class CloudEventJson(string cluster)
     /// <summary>Routers copy the subject into a header, so a longer key is left out of it.</summary>
     private const int MaxKeyBytes = 1024;
 
-    private readonly byte[] _source =
-        Encoding.UTF8.GetBytes($",\"source\":\"/raftcluster/{Uri.EscapeDataString(cluster)}\"");
+    private readonly byte[] _source = Encoding.UTF8.GetBytes(
+        $",\"source\":\"/raftcluster/{Uri.EscapeDataString(cluster)}\""
+    );
 
     /// <summary>Writes an event.</summary>
     /// <param name="output">The output.</param>

@@ -61,12 +61,13 @@ internal sealed class PushBodies(EventFormat format, string cluster, bool inBatc
         return new PushBody(IdOf(events), ContentType, body.WrittenMemory);
     }
 
-    private string ContentType => format switch
-    {
-        EventFormat.CloudEvents when inBatches => "application/cloudevents-batch+json",
-        EventFormat.CloudEvents => "application/cloudevents+json",
-        _ => "application/json",
-    };
+    private string ContentType =>
+        format switch
+        {
+            EventFormat.CloudEvents when inBatches => "application/cloudevents-batch+json",
+            EventFormat.CloudEvents => "application/cloudevents+json",
+            _ => "application/json",
+        };
 
     /// <summary>Receivers drop a request whose id they know, so batches with other events need other ids.</summary>
     private static string IdOf(IReadOnlyList<DeliveredEvent> events)

@@ -41,7 +41,8 @@ internal sealed class ReceiverConnections(string name, int maximum, NodeBudgets 
     private readonly Signal _returned = new();
     private int _count;
 
-    private bool HasSpareSockets => !Sockets.HasWaiters
+    private bool HasSpareSockets =>
+        !Sockets.HasWaiters
         && Sockets.Available > Math.Min(SubscriptionManager.MaxSubscriptions, (Sockets.Used + Sockets.Available) / 2);
 
     private MemoryBudget Sockets => budgets.WebhookSockets;
@@ -70,7 +71,8 @@ internal sealed class ReceiverConnections(string name, int maximum, NodeBudgets 
                 }
             }
 
-            await returned.WaitAsync(_pollInterval, cancellation)
+            await returned
+                .WaitAsync(_pollInterval, cancellation)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             cancellation.ThrowIfCancellationRequested();
         }

@@ -12,7 +12,11 @@ namespace RaftCluster.Node.Features.Subscriptions.Webhooks;
 /// <param name="time">The clock.</param>
 /// <param name="resolve">Finds the addresses of a name; null for the system's resolver.</param>
 internal sealed class WebhookPusher(
-    NodeOptions options, NodeBudgets budgets, TimeProvider time, NameResolver? resolve = null) : IPusher
+    NodeOptions options,
+    NodeBudgets budgets,
+    TimeProvider time,
+    NameResolver? resolve = null
+) : IPusher
 {
     /// <summary>After this long without events, a push closes its sockets.</summary>
     private static readonly TimeSpan _idleTimeout = TimeSpan.FromSeconds(10);
@@ -26,7 +30,11 @@ internal sealed class WebhookPusher(
         var target = deliveries.Definition.Push!;
         var bodies = new PushBodies(deliveries.Definition.Format, options.Cluster, inBatches: target.Max > 1);
         var connections = new ReceiverConnections(
-            deliveries.Name, target.Concurrency, budgets, () => new WebhookSender(options.WebhookAllow, time, resolve));
+            deliveries.Name,
+            target.Concurrency,
+            budgets,
+            () => new WebhookSender(options.WebhookAllow, time, resolve)
+        );
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(stopped);
         List<Task> requests = [];
         try
@@ -79,7 +87,10 @@ internal sealed class WebhookPusher(
 
     /// <summary>Claims events for a connection. If there are none, it returns the connection to the pool.</summary>
     private static Delivery? TryNext(
-        IDeliveries deliveries, ReceiverConnections connections, ReceiverConnection connection)
+        IDeliveries deliveries,
+        ReceiverConnections connections,
+        ReceiverConnection connection
+    )
     {
         Delivery? delivery = null;
         try
@@ -97,7 +108,10 @@ internal sealed class WebhookPusher(
     }
 
     private static async ValueTask WaitForEventsAsync(
-        IDeliveries deliveries, ReceiverConnections connections, CancellationToken cancellation)
+        IDeliveries deliveries,
+        ReceiverConnections connections,
+        CancellationToken cancellation
+    )
     {
         while (true)
         {

@@ -29,33 +29,41 @@ internal sealed class WebhookSender : IDisposable
     public WebhookSender(WebhookAllowList allowed, TimeProvider time, NameResolver? resolve = null)
     {
         _guard = new AddressGuard(allowed, resolve ?? Dns.GetHostAddressesAsync);
-_time = time;
-        _http = new HttpMessageInvoker(new SocketsHttpHandler
-        {
-            UseProxy = false,
-            UseCookies = false,
-            AllowAutoRedirect = false,
-            ActivityHeadersPropagator = null,
-            ConnectCallback = ConnectAsync,
-            ConnectTimeout = TimeSpan.FromSeconds(30),
-            // Renew connections, so that names are resolved and certificates are checked again.
-            PooledConnectionLifetime = TimeSpan.FromMinutes(2),
-            MaxConnectionsPerServer = 1,
-            MaxResponseDrainSize = 64 << 10,
-            // The next request waits for the socket while the rest of a response is read.
-            ResponseDrainTimeout = TimeSpan.FromMilliseconds(100),
-        });
+        _time = time;
+        _http = new HttpMessageInvoker(
+            new SocketsHttpHandler
+            {
+                UseProxy = false,
+                UseCookies = false,
+                AllowAutoRedirect = false,
+                ActivityHeadersPropagator = null,
+                ConnectCallback = ConnectAsync,
+                ConnectTimeout = TimeSpan.FromSeconds(30),
+                // Renew connections, so that names are resolved and certificates are checked again.
+                PooledConnectionLifetime = TimeSpan.FromMinutes(2),
+                MaxConnectionsPerServer = 1,
+                MaxResponseDrainSize = 64 << 10,
+                // The next request waits for the socket while the rest of a response is read.
+                ResponseDrainTimeout = TimeSpan.FromMilliseconds(100),
+            }
+        );
     }
 
     /// <summary>Makes one attempt.</summary>
     /// <exception cref="OperationCanceledException">The caller cancelled it.</exception>
     public async Task<DeliveryOutcome> SendAsync(
-        PushTarget target, PushSecrets secrets, PushBody body, CancellationToken cancellation)
+        PushTarget target,
+        PushSecrets secrets,
+        PushBody body,
+        CancellationToken cancellation
+    )
     {
         using var request = Compose(target.Url, secrets, body);
         using var limit = new CancellationTokenSource(target.Timeout, _time);
         await using var link = cancellation.UnsafeRegister(
-            static state => ((CancellationTokenSource)state!).Cancel(), limit);
+            static state => ((CancellationTokenSource)state!).Cancel(),
+            limit
+        );
         try
         {
             using var response = await _http.SendAsync(request, limit.Token);
@@ -88,17 +96,18 @@ _time = time;
     /// <summary>
     /// Describes a failure without the exception's message, which may quote what the other side sent.
     /// </summary>
-    private static string Explain(HttpRequestException failed) => failed.HttpRequestError switch
-    {
-        HttpRequestError.NameResolutionError => "the receiver's name can't be resolved",
-        HttpRequestError.SecureConnectionError =>
-            "TLS failed: the receiver does not speak it, or its certificate is not trusted or not for this name",
-        HttpRequestError.ConnectionError when failed.InnerException is SocketException socket =>
-            $"the node can't connect to the receiver: {socket.Message}",
-        HttpRequestError.InvalidResponse or HttpRequestError.ConfigurationLimitExceeded =>
-            "the receiver's answer is no valid HTTP",
-        _ => "the connection ended before the receiver answered",
-    };
+    private static string Explain(HttpRequestException failed) =>
+        failed.HttpRequestError switch
+        {
+            HttpRequestError.NameResolutionError => "the receiver's name can't be resolved",
+            HttpRequestError.SecureConnectionError =>
+                "TLS failed: the receiver does not speak it, or its certificate is not trusted or not for this name",
+            HttpRequestError.ConnectionError when failed.InnerException is SocketException socket =>
+                $"the node can't connect to the receiver: {socket.Message}",
+            HttpRequestError.InvalidResponse or HttpRequestError.ConfigurationLimitExceeded =>
+                "the receiver's answer is no valid HTTP",
+            _ => "the connection ended before the receiver answered",
+        };
 
     private HttpRequestMessage Compose(Uri url, PushSecrets secrets, PushBody body)
     {
@@ -124,7 +133,9 @@ _time = time;
         request.Headers.TryAddWithoutValidation("webhook-id", body.Id);
         request.Headers.TryAddWithoutValidation("webhook-timestamp", timestamp);
         request.Headers.TryAddWithoutValidation(
-            "webhook-signature", WebhookSignature.Sign(keys, body.Id, timestamp, body.Bytes.Span));
+            "webhook-signature",
+            WebhookSignature.Sign(keys, body.Id, timestamp, body.Bytes.Span)
+        );
         return request;
     }
 

@@ -12,18 +12,25 @@ namespace RaftCluster.Node.Replication.Leaderless;
 internal sealed record DiskReply(ulong Id, int Weight, bool IsLow, string Zone)
 {
     /// <summary>Reads a response.</summary>
-    public static DiskReply Of(CopyAnswer response) => new(
-        BitConverter.ToUInt64(response.Record.Span),
-        BitConverter.ToInt32(response.Record.Span[8..]),
-        response.Record.Span[12] == 1,
-        Encoding.UTF8.GetString(response.Record.Span[13..]));
+    public static DiskReply Of(CopyAnswer response) =>
+        new(
+            BitConverter.ToUInt64(response.Record.Span),
+            BitConverter.ToInt32(response.Record.Span[8..]),
+            response.Record.Span[12] == 1,
+            Encoding.UTF8.GetString(response.Record.Span[13..])
+        );
 
     /// <summary>Writes the response.</summary>
-    public CopyAnswer ToResponse() => CopyAnswer.WithRecord((byte[])
-    [
-        .. BitConverter.GetBytes(Id), .. BitConverter.GetBytes(Weight), IsLow ? (byte)1 : (byte)0,
-        .. Encoding.UTF8.GetBytes(Zone),
-    ]);
+    public CopyAnswer ToResponse() =>
+        CopyAnswer.WithRecord(
+            (byte[])
+                [
+                    .. BitConverter.GetBytes(Id),
+                    .. BitConverter.GetBytes(Weight),
+                    IsLow ? (byte)1 : (byte)0,
+                    .. Encoding.UTF8.GetBytes(Zone),
+                ]
+        );
 }
 
 /// <summary>A member that can't accept rows now, and why.</summary>
@@ -71,7 +78,10 @@ internal sealed class DiskMonitor(CopyParts services, ReplicaServer server)
                     _members[node] = member = new Member { RespondedAt = services.Time.GetTimestamp() };
                 }
 
-                if (member.Poll.IsCompleted && (isUrgent || member.PolledAt == 0 || Age(member.PolledAt) >= _pollInterval))
+                if (
+                    member.Poll.IsCompleted
+                    && (isUrgent || member.PolledAt == 0 || Age(member.PolledAt) >= _pollInterval)
+                )
                 {
                     member.PolledAt = services.Time.GetTimestamp();
                     member.Poll = BackgroundTasks.QueueJobAsync("disk survey", () => PollAsync(node, member));
@@ -87,7 +97,9 @@ internal sealed class DiskMonitor(CopyParts services, ReplicaServer server)
     {
         lock (_gate)
         {
-            return _members.GetValueOrDefault(node) is { } member && Age(member.RespondedAt) < _staleAfter ? member.Reply : null;
+            return _members.GetValueOrDefault(node) is { } member && Age(member.RespondedAt) < _staleAfter
+                ? member.Reply
+                : null;
         }
     }
 
@@ -117,7 +129,9 @@ internal sealed class DiskMonitor(CopyParts services, ReplicaServer server)
                 }
                 else if (member.Reply is { IsLow: true })
                 {
-                    found.Add(new Obstacle(node, $"the disk of {node} is low, so it accepts no rows: give it more space"));
+                    found.Add(
+                        new Obstacle(node, $"the disk of {node} is low, so it accepts no rows: give it more space")
+                    );
                 }
             }
         }
@@ -144,7 +158,8 @@ internal sealed class DiskMonitor(CopyParts services, ReplicaServer server)
             {
                 // A member that was leaving and has another disk was removed and added again.
                 var before = settings.Of(node);
-                before = before.IsLeaving && before.Disk != reported.Id && before.Disk != 0 ? new MemberPlace() : before;
+                before =
+                    before.IsLeaving && before.Disk != reported.Id && before.Disk != 0 ? new MemberPlace() : before;
                 settings = settings.With(
                     node,
                     before with
@@ -153,7 +168,8 @@ internal sealed class DiskMonitor(CopyParts services, ReplicaServer server)
                         Zone = before.Zone ?? reported.Zone,
                         Weight = before.Weight ?? reported.Weight,
                         IsFull = recordsFull && Allowances.IsFull(new Disk(node, reported.Id)),
-                    });
+                    }
+                );
             }
         }
 
@@ -162,31 +178,38 @@ internal sealed class DiskMonitor(CopyParts services, ReplicaServer server)
 
     /// <summary>The members as input for a plan. Those that respond and have free space accept partitions.</summary>
     public List<Candidate> Candidates(PlacementSettings settings) =>
-    [
-        .. services.Gossip.Members.Select(settings.CandidateOf)
-            .Select(member => member with { AcceptsPartitions = AcceptsPartitions(member.Disk) }),
-    ];
+        [
+            .. services
+                .Gossip.Members.Select(settings.CandidateOf)
+                .Select(member => member with { AcceptsPartitions = AcceptsPartitions(member.Disk) }),
+        ];
 
-    private bool AcceptsPartitions(Disk disk) => Of(disk.Node) is { IsLow: false } && IsResponding(disk) && !Allowances.IsFull(disk);
+    private bool AcceptsPartitions(Disk disk) =>
+        Of(disk.Node) is { IsLow: false } && IsResponding(disk) && !Allowances.IsFull(disk);
 
     /// <summary>
     /// Whether absent members must stay in the settings: after a recovery they rejoin, and must keep their zones and
     /// weights.
     /// </summary>
-    private bool AwaitsMembers(PlacementSettings settings) => settings.ResumedIn < services.Options.Epoch
-        && services.Tables.Placed.Any(
-            table => services.Layouts.Of(table.Created) is { } layout && settings.AwaitsResume(layout, services.Options.Epoch));
+    private bool AwaitsMembers(PlacementSettings settings) =>
+        settings.ResumedIn < services.Options.Epoch
+        && services.Tables.Placed.Any(table =>
+            services.Layouts.Of(table.Created) is { } layout && settings.AwaitsResume(layout, services.Options.Epoch)
+        );
 
     private TimeSpan Age(long timestamp) => services.Time.GetElapsedTime(timestamp);
 
     private async Task PollAsync(string node, Member member)
     {
         // One request per table brings back its newest layout: after a recovery, a disk may be ahead of the log.
-        var requests = services.Tables.Placed.Select(table => StorageKeys.Partition(table.Created, 0)).DefaultIfEmpty()
+        var requests = services
+            .Tables.Placed.Select(table => StorageKeys.Partition(table.Created, 0))
+            .DefaultIfEmpty()
             .Select(partition => CopyRequest.ForTable(ReplicaRequestKind.Disk, partition));
         try
         {
-            var responses = await server.RequestAsync(node, requests, CancellationToken.None, PeerChannel.CopyReads)
+            var responses = await server
+                .RequestAsync(node, requests, CancellationToken.None, PeerChannel.CopyReads)
                 .ConfigureAwait(false);
             lock (_gate)
             {

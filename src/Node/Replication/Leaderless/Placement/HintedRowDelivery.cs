@@ -27,10 +27,15 @@ internal sealed class HintedRowDelivery(CopyParts services)
     public int RemainingPartitions => _partitions;
 
     /// <summary>
-    /// Serves <see cref="ReplicaRequestKind.Strays"/>: the last sweep generation in which a replica had rows of a partition.
+    /// Serves <see cref="ReplicaRequestKind.Strays"/>: the last sweep generation in which a replica had rows of a
+    /// partition.
     /// </summary>
     public static CopyAnswer Respond(LocalReplica replica, long partition) =>
-        CopyAnswer.WithRecord(BitConverter.GetBytes(HasRows(replica, partition) ? long.MaxValue : replica.LastRemovalGeneration(partition)));
+        CopyAnswer.WithRecord(
+            BitConverter.GetBytes(
+                HasRows(replica, partition) ? long.MaxValue : replica.LastRemovalGeneration(partition)
+            )
+        );
 
     /// <summary>
     /// Reads that response: <see cref="long.MaxValue"/> if the replica has rows now, and -1 if it never had any.
@@ -41,14 +46,18 @@ internal sealed class HintedRowDelivery(CopyParts services)
     public async Task RunAsync(CancellationToken stop)
     {
         var replica = services.Local.Open();
-var remaining = 0;
+        var remaining = 0;
         var disks = new Dictionary<string, Task<CopyAnswer?>>(StringComparer.Ordinal);
         foreach (var partition in services.Tables.Placed.SelectMany(Partitions.Of))
         {
             var writes = replica.WritesIn(partition);
-var replicaSet = services.ReplicasOf(partition);
-            if (replicaSet.LocalIndex >= 0 || replicaSet.Nodes.IsEmpty || _empty.GetValueOrDefault(partition, -1) == writes
-                || services.Abandoned.Blocks(StorageKeys.TableOf(partition)))
+            var replicaSet = services.ReplicasOf(partition);
+            if (
+                replicaSet.LocalIndex >= 0
+                || replicaSet.Nodes.IsEmpty
+                || _empty.GetValueOrDefault(partition, -1) == writes
+                || services.Abandoned.Blocks(StorageKeys.TableOf(partition))
+            )
             {
                 continue;
             }
@@ -61,9 +70,14 @@ var replicaSet = services.ReplicasOf(partition);
             }
 
             var attempt = new Attempt(
-                replicaSet.Step, await ProbeOwnersAsync(replicaSet, disks, stop).ConfigureAwait(false), writes, 0);
+                replicaSet.Step,
+                await ProbeOwnersAsync(replicaSet, disks, stop).ConfigureAwait(false),
+                writes,
+                0
+            );
             var reachedAll = attempt.Reached == HolderSet.MaskOfFirst(replicaSet.Nodes.Length);
-            var isDone = IsDue(partition, attempt)
+            var isDone =
+                IsDue(partition, attempt)
                 && await DeliverAsync(replica, partition, replicaSet, attempt.Reached, stop).ConfigureAwait(false);
             if (isDone && !reachedAll)
             {
@@ -86,25 +100,36 @@ var replicaSet = services.ReplicasOf(partition);
 
     private bool IsGone(long partition) => services.Tables.IsGone(StorageKeys.TableOf(partition));
 
-    private bool IsDue(long partition, Attempt now) => now.Reached != 0
-        && (!_partial.TryGetValue(partition, out var last)
+    private bool IsDue(long partition, Attempt now) =>
+        now.Reached != 0
+        && (
+            !_partial.TryGetValue(partition, out var last)
             || (last.Step, last.Reached) != (now.Step, now.Reached)
-            || (last.Writes != now.Writes && services.Time.GetElapsedTime(last.At) >= _retryDelay));
+            || (last.Writes != now.Writes && services.Time.GetElapsedTime(last.At) >= _retryDelay)
+        );
 
     /// <summary>The mask of the owners that respond. A pass probes each node once.</summary>
     private async Task<ulong> ProbeOwnersAsync(
-        HolderSet replicaSet, Dictionary<string, Task<CopyAnswer?>> disks, CancellationToken stop)
+        HolderSet replicaSet,
+        Dictionary<string, Task<CopyAnswer?>> disks,
+        CancellationToken stop
+    )
     {
         foreach (var node in replicaSet.Nodes.Where(node => node != services.Options.Node && !disks.ContainsKey(node)))
         {
-            disks[node] = services.Peers.RequestAsync(node, CopyRequest.ForTable(ReplicaRequestKind.Disk, 0), PeerChannel.CopyReads);
+            disks[node] = services.Peers.RequestAsync(
+                node,
+                CopyRequest.ForTable(ReplicaRequestKind.Disk, 0),
+                PeerChannel.CopyReads
+            );
         }
 
         var reached = 0ul;
         foreach (var (at, node) in replicaSet.Nodes.Index().Where(one => one.Item != services.Options.Node))
         {
             var response = await disks[node].WaitAsync(stop).ConfigureAwait(false);
-            reached |= response is { IsDone: true } reply && DiskReply.Of(reply).Id == replicaSet.Disks[at] ? 1ul << at : 0;
+            reached |=
+                response is { IsDone: true } reply && DiskReply.Of(reply).Id == replicaSet.Disks[at] ? 1ul << at : 0;
         }
 
         return reached;
@@ -112,16 +137,27 @@ var replicaSet = services.ReplicasOf(partition);
 
     /// <returns>Whether the reached owners have all rows.</returns>
     private async Task<bool> DeliverAsync(
-        LocalReplica replica, long partition, HolderSet replicaSet, ulong reached, CancellationToken stop)
+        LocalReplica replica,
+        long partition,
+        HolderSet replicaSet,
+        ulong reached,
+        CancellationToken stop
+    )
     {
         Invariant.Holds(replicaSet.LocalIndex < 0, "a holder never hands its own partition over as strays");
         var targets = Enumerable.Range(0, replicaSet.Nodes.Length).Where(at => (reached & (1ul << at)) != 0);
         var removes = reached == HolderSet.MaskOfFirst(replicaSet.Nodes.Length);
-        for (var remaining = PlaceRange.Of(partition); !remaining.IsEmpty && services.ReplicasOf(partition).Step == replicaSet.Step;)
+        for (
+            var remaining = PlaceRange.Of(partition);
+            !remaining.IsEmpty && services.ReplicasOf(partition).Step == replicaSet.Step;
+
+        )
         {
             var generation = services.Gossip.State.Generation;
-var page = CopyPage.Read(replica, remaining);
-            var delivered = await Task.WhenAll(targets.Select(at => SendRowsAsync(replicaSet, at, page.Rows, generation, stop)))
+            var page = CopyPage.Read(replica, remaining);
+            var delivered = await Task.WhenAll(
+                    targets.Select(at => SendRowsAsync(replicaSet, at, page.Rows, generation, stop))
+                )
                 .ConfigureAwait(false);
             if (delivered.Contains(false))
             {
@@ -141,7 +177,12 @@ var page = CopyPage.Read(replica, remaining);
     }
 
     private async Task<bool> SendRowsAsync(
-        HolderSet replicaSet, int at, IReadOnlyList<KeptRow> rows, long generation, CancellationToken stop)
+        HolderSet replicaSet,
+        int at,
+        IReadOnlyList<KeptRow> rows,
+        long generation,
+        CancellationToken stop
+    )
     {
 #if CHAOS
         if (StateMachine.Mutant.Is(StateMachine.PlacementMutants.DropUndelivered))
@@ -151,12 +192,17 @@ var page = CopyPage.Read(replica, remaining);
 #endif
         var losses = services.Gossip.State.Losses;
         var reads = rows.Select(row => CopyRequest.Read(row.StorageKey, row.Record));
-        var remote = await services.Peers.RequestAllAsync(replicaSet.Nodes[at], reads, stop, keepsRecords: false)
+        var remote = await services
+            .Peers.RequestAllAsync(replicaSet.Nodes[at], reads, stop, keepsRecords: false)
             .ConfigureAwait(false);
 
         // These responses may be the first to report that this disk was abandoned.
-        if (remote is null || !Array.TrueForAll(remote, response => replicaSet.IsFromExpectedDisk(at, response))
-            || services.Abandoned.BlocksAny || !losses.Equals(services.Gossip.State.Losses))
+        if (
+            remote is null
+            || !Array.TrueForAll(remote, response => replicaSet.IsFromExpectedDisk(at, response))
+            || services.Abandoned.BlocksAny
+            || !losses.Equals(services.Gossip.State.Losses)
+        )
         {
             return false;
         }
@@ -177,11 +223,19 @@ var page = CopyPage.Read(replica, remaining);
         var generation = services.Gossip.State.Generation;
         await services.Layouts.PersistAsync(StorageKeys.TableOf(partition)).ConfigureAwait(false);
         await replica.RecordRemovalAsync(partition, generation).ConfigureAwait(false);
-        await replica.ApplyAsync(
-            [.. rows.Select(row => new CopyWrite(row.StorageKey, stored => stored.Span.SequenceEqual(row.Record)
-            && services.ReplicasOf(partition).Step == step && services.Gossip.State.Generation == generation
-                ? default
-                : stored))]).ConfigureAwait(false);
+        await replica
+            .ApplyAsync([
+                .. rows.Select(row => new CopyWrite(
+                    row.StorageKey,
+                    stored =>
+                        stored.Span.SequenceEqual(row.Record)
+                        && services.ReplicasOf(partition).Step == step
+                        && services.Gossip.State.Generation == generation
+                            ? default
+                            : stored
+                )),
+            ])
+            .ConfigureAwait(false);
     }
 
     private readonly record struct Attempt(long Step, ulong Reached, long Writes, long At);

@@ -20,8 +20,11 @@ internal sealed class KeyGaps(Func<long, long> writesIn)
     private long _bytes;
 
     /// <summary>The gaps for a read of some ranges. It must be called before the read takes its snapshot.</summary>
-    public IKeyGaps For((byte[] From, byte[] To)[] ranges) => new Reading(
-        this, ranges.Select(range => StorageKeys.PartitionOf(range.From)).ToDictionary(partition => partition, writesIn));
+    public IKeyGaps For((byte[] From, byte[] To)[] ranges) =>
+        new Reading(
+            this,
+            ranges.Select(range => StorageKeys.PartitionOf(range.From)).ToDictionary(partition => partition, writesIn)
+        );
 
     /// <summary>Empties the cache.</summary>
     public void Clear()

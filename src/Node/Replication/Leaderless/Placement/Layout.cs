@@ -67,7 +67,12 @@ internal sealed record Layout(long Step, ImmutableArray<Disk> Owners, ImmutableA
         ImmutableArray<Disk> all = [.. All];
         var next = Next.Aggregate(0ul, (set, disk) => set | (1ul << all.IndexOf(disk)));
         return new HolderSet(
-            Step, [.. all.Select(disk => disk.Node)], all.IndexOf(localDisk), HolderSet.MaskOfFirst(Owners.Length), next)
+            Step,
+            [.. all.Select(disk => disk.Node)],
+            all.IndexOf(localDisk),
+            HolderSet.MaskOfFirst(Owners.Length),
+            next
+        )
         {
             Disks = [.. all.Select(disk => disk.Id)],
         };

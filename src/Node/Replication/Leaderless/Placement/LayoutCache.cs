@@ -39,7 +39,9 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
 
     /// <summary>The replica set of a placed partition; empty when its table is dropped.</summary>
     public HolderSet ReplicasOf(long partition) =>
-        Find(StorageKeys.TableOf(partition)) is { } known && StorageKeys.NumberOf(partition) is var at && at < known.Sets.Length
+        Find(StorageKeys.TableOf(partition)) is { } known
+        && StorageKeys.NumberOf(partition) is var at
+        && at < known.Sets.Length
             ? known.Sets[at] ??= known.Layout.Partitions[at].ToReplicaSet(LocalDisk)
             : _emptySet;
 
@@ -60,8 +62,12 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
             }
 
             var known = _known.GetValueOrDefault(table);
-            if (!encoded.IsEmpty && !encoded.SequenceEqual(known?.Encoded)
-                && TableLayout.Read(encoded) is var received && received.Version > (known?.Layout.Version ?? 0))
+            if (
+                !encoded.IsEmpty
+                && !encoded.SequenceEqual(known?.Encoded)
+                && TableLayout.Read(encoded) is var received
+                && received.Version > (known?.Layout.Version ?? 0)
+            )
             {
                 local.Attempts.ResetHorizon();
                 _known[table] = new CachedLayout(received, encoded.ToArray());
@@ -80,7 +86,9 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
 #endif
         if (Find(table) is { IsPersisted: false } known)
         {
-            await local.Open().StoreLayoutAsync(table, () => _known.GetValueOrDefault(table, known).Encoded)
+            await local
+                .Open()
+                .StoreLayoutAsync(table, () => _known.GetValueOrDefault(table, known).Encoded)
                 .ConfigureAwait(false);
             known.IsPersisted = true;
         }
@@ -112,7 +120,11 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
         for (var (at, count) = (0, requests.Count); at < count; at++)
         {
             var partition = StorageKeys.PartitionOf(requests[at].StorageKey);
-            if (StorageKeys.IsPlaced(partition) && StorageKeys.TableOf(partition) is var table && (tables ??= []).Add(table))
+            if (
+                StorageKeys.IsPlaced(partition)
+                && StorageKeys.TableOf(partition) is var table
+                && (tables ??= []).Add(table)
+            )
             {
                 var known = (ulong)(Of(table)?.Version ?? 0);
                 requests.Add(CopyRequest.ForTable(ReplicaRequestKind.Layout, partition) with { Known = known });

@@ -14,7 +14,8 @@ internal sealed class LeavingGate(CopyParts services, ReplicaServer server, Disk
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(50);
 
     /// <inheritdoc cref="IReplicaHandler.IsLeaving"/>
-    public bool IsLeaving(string node) => services.Tables.Placed.Count > 0 && services.Layouts.Settings.Of(node).IsLeaving;
+    public bool IsLeaving(string node) =>
+        services.Tables.Placed.Count > 0 && services.Layouts.Settings.Of(node).IsLeaving;
 
     /// <inheritdoc cref="IReplicaHandler.PrepareLeavingAsync"/>
     public async ValueTask<RemovalWait?> PrepareAsync(string node, bool isAlive, CancellationToken cancellation)
@@ -28,14 +29,17 @@ internal sealed class LeavingGate(CopyParts services, ReplicaServer server, Disk
         var others = services.Gossip.Members.Where(other => other != node).Select(settings.CandidateOf).ToList();
         if (!isAlive)
         {
-            return services.Tables.Placed.Select(table => RejectIfRowsWouldBeLost(table, node, others)).FirstOrDefault(
-                why => why is not null);
+            return services
+                .Tables.Placed.Select(table => RejectIfRowsWouldBeLost(table, node, others))
+                .FirstOrDefault(why => why is not null);
         }
 
         if (!others.Exists(member => member.Weight > 0))
         {
             return new RemovalWait(
-                $"no other member has a weight, so none can take the partitions of {node}", IsFinal: true);
+                $"no other member has a weight, so none can take the partitions of {node}",
+                IsFinal: true
+            );
         }
 
         var why = $"{node} does not respond";
@@ -43,8 +47,17 @@ internal sealed class LeavingGate(CopyParts services, ReplicaServer server, Disk
         {
             // A member that has just died must not be marked as leaving, because then only an operator could abandon
             // it.
-            if (await server.RequestAsync(node, [CopyRequest.ForTable(ReplicaRequestKind.Disk, 0)], cancellation, PeerChannel.CopyReads)
-                .ConfigureAwait(false) is null)
+            if (
+                await server
+                    .RequestAsync(
+                        node,
+                        [CopyRequest.ForTable(ReplicaRequestKind.Disk, 0)],
+                        cancellation,
+                        PeerChannel.CopyReads
+                    )
+                    .ConfigureAwait(false)
+                is null
+            )
             {
                 return new RemovalWait(why, IsFinal: false);
             }
@@ -70,7 +83,9 @@ internal sealed class LeavingGate(CopyParts services, ReplicaServer server, Disk
         }
 
         return new RemovalWait(
-            string.Join("; ", [why, .. disks.Obstacles().Select(obstacle => obstacle.Why)]), IsFinal: false);
+            string.Join("; ", [why, .. disks.Obstacles().Select(obstacle => obstacle.Why)]),
+            IsFinal: false
+        );
     }
 
     /// <summary>
@@ -84,15 +99,22 @@ internal sealed class LeavingGate(CopyParts services, ReplicaServer server, Disk
     /// <summary>A dead member hands nothing off, so half of each partition's owners must remain.</summary>
     private RemovalWait? RejectIfRowsWouldBeLost(Table table, string node, List<Candidate> others)
     {
-        var lost = services.Layouts.Of(table.Created)?.Partitions.Count(
-            layout => new[] { layout.Owners, layout.Next }.Any(
-            set => set.Any(disk => disk.Node == node) && 2 * PartitionMover.Present(set, others).Count < set.Length));
-        return lost is null or 0 ? null : new RemovalWait(
-            $"{node} does not respond, and without it {lost} partitions of {table.Name} would keep less than half of "
-            + $"their "
-            + $"owners: start it, or abandon what only the absent disks have by 'raftctl table compare {table.Name} "
-            + "--accept-loss'",
-            IsFinal: true);
+        var lost = services
+            .Layouts.Of(table.Created)
+            ?.Partitions.Count(layout =>
+                new[] { layout.Owners, layout.Next }.Any(set =>
+                    set.Any(disk => disk.Node == node) && 2 * PartitionMover.Present(set, others).Count < set.Length
+                )
+            );
+        return lost is null or 0
+            ? null
+            : new RemovalWait(
+                $"{node} does not respond, and without it {lost} partitions of {table.Name} would keep less than half of "
+                    + $"their "
+                    + $"owners: start it, or abandon what only the absent disks have by 'raftctl table compare {table.Name} "
+                    + "--accept-loss'",
+                IsFinal: true
+            );
     }
 
     private async Task<string?> DescribeRemainingRowsAsync(string node, CancellationToken stop)
@@ -109,16 +131,25 @@ internal sealed class LeavingGate(CopyParts services, ReplicaServer server, Disk
             if (layout?.Partitions.Count(one => one.All.Any(disk => disk.Node == node)) is > 0 and var owned)
             {
                 return $"{node} has weight 0 now, and still holds {owned} partitions of {table.Name}: "
-                    + (settings.IsPaused || settings.AwaitsResume(layout!, services.Options.Epoch)
-                        ? "moves are paused, so run 'raftctl placement resume'"
-                        : $"they move while all their owners respond, so retry; see 'raftctl table placement "
-                            + $"{table.Name}'");
+                    + (
+                        settings.IsPaused || settings.AwaitsResume(layout!, services.Options.Epoch)
+                            ? "moves are paused, so run 'raftctl placement resume'"
+                            : $"they move while all their owners respond, so retry; see 'raftctl table placement "
+                                + $"{table.Name}'"
+                    );
             }
 
-            var requests = Partitions.Of(table).Select(partition => CopyRequest.ForTable(ReplicaRequestKind.Strays, partition))
+            var requests = Partitions
+                .Of(table)
+                .Select(partition => CopyRequest.ForTable(ReplicaRequestKind.Strays, partition))
                 .Prepend(services.Layouts.FenceRequest(table.Created));
-            var responses = await server.RequestAsync(node, requests, stop, PeerChannel.CopyReads).ConfigureAwait(false);
-            if (responses is null || responses.Skip(1).Any(response => HintedRowDelivery.GenerationOf(response) == long.MaxValue))
+            var responses = await server
+                .RequestAsync(node, requests, stop, PeerChannel.CopyReads)
+                .ConfigureAwait(false);
+            if (
+                responses is null
+                || responses.Skip(1).Any(response => HintedRowDelivery.GenerationOf(response) == long.MaxValue)
+            )
             {
                 return $"{node} has yet to bring its rows of {table.Name} to all of their owners, so retry; "
                     + $"see 'raftctl table copies {table.Name}'";

@@ -23,12 +23,13 @@ internal sealed class MoveLimits(TimeProvider time)
     private readonly Dictionary<Disk, Limit> _limits = [];
 
     /// <summary>How many moves of a table may be pending for a disk now.</summary>
-    public int Of(Disk disk) => Find(disk) switch
-    {
-        null => Maximum,
-        { } limit when IsBackingOff(limit) => 0,
-        { } limit => limit.Moves,
-    };
+    public int Of(Disk disk) =>
+        Find(disk) switch
+        {
+            null => Maximum,
+            { } limit when IsBackingOff(limit) => 0,
+            { } limit => limit.Moves,
+        };
 
     /// <summary>Whether not even one more partition fitted on a disk recently.</summary>
     public bool IsFull(Disk disk) => Find(disk) is { } limit && limit.Backoff >= _firstBackoff && IsBackingOff(limit);
@@ -48,7 +49,9 @@ internal sealed class MoveLimits(TimeProvider time)
             var backoff = _pause;
             if (before is { Moves: 1 })
             {
-                backoff = TimeSpan.FromTicks(Math.Clamp(2 * before.Backoff.Ticks, _firstBackoff.Ticks, _maxBackoff.Ticks));
+                backoff = TimeSpan.FromTicks(
+                    Math.Clamp(2 * before.Backoff.Ticks, _firstBackoff.Ticks, _maxBackoff.Ticks)
+                );
             }
 
             _limits[disk] = new Limit(Math.Max(1, moves / 4), time.GetTimestamp(), backoff);
@@ -71,7 +74,10 @@ internal sealed class MoveLimits(TimeProvider time)
     {
         lock (_gate)
         {
-            if (_limits.TryGetValue(disk, out var limit) && time.GetElapsedTime(limit.Since) > limit.Backoff + _firstBackoff)
+            if (
+                _limits.TryGetValue(disk, out var limit)
+                && time.GetElapsedTime(limit.Since) > limit.Backoff + _firstBackoff
+            )
             {
                 _limits.Remove(disk);
                 return null;

@@ -32,39 +32,53 @@ internal sealed class PartitionJobs(CopyParts services) : IAsyncDisposable
     public static Compared? ResultOf(CopyAnswer response)
     {
         var bytes = response.Record.Span;
-        return bytes.IsEmpty ? null : new Compared(
-            BitConverter.ToInt64(bytes), BitConverter.ToInt64(bytes[8..]), BitConverter.ToInt64(bytes[16..]),
-            IsFinished: true, Completeness.Complete)
-        { IsOneWay = bytes[24] == 1 };
+        return bytes.IsEmpty
+            ? null
+            : new Compared(
+                BitConverter.ToInt64(bytes),
+                BitConverter.ToInt64(bytes[8..]),
+                BitConverter.ToInt64(bytes[16..]),
+                IsFinished: true,
+                Completeness.Complete
+            )
+            {
+                IsOneWay = bytes[24] == 1,
+            };
     }
 
     /// <summary>Starts a job unless it is running, and returns its result if it has one.</summary>
     public CopyAnswer Respond(in CopyRequest request)
     {
         var kind = request.Kind;
-var partition = StorageKeys.PartitionOf(request.StorageKey);
+        var partition = StorageKeys.PartitionOf(request.StorageKey);
         var ticket = (long)request.Known;
-var sources = BitConverter.ToUInt64(request.Record.Span);
+        var sources = BitConverter.ToUInt64(request.Record.Span);
         lock (_gate)
         {
             var job = _jobs.GetValueOrDefault((kind, partition));
             if (job?.Ticket == ticket && job is { Work.IsCompleted: true, Result: { } done })
             {
-                return CopyAnswer.WithRecord((byte[])
-                [
-                    .. BitConverter.GetBytes(done.Rows), .. BitConverter.GetBytes(done.Fetched),
-                    .. BitConverter.GetBytes(done.Sent), done.IsOneWay ? (byte)1 : (byte)0,
-                ]);
+                return CopyAnswer.WithRecord(
+                    (byte[])
+                        [
+                            .. BitConverter.GetBytes(done.Rows),
+                            .. BitConverter.GetBytes(done.Fetched),
+                            .. BitConverter.GetBytes(done.Sent),
+                            done.IsOneWay ? (byte)1 : (byte)0,
+                        ]
+                );
             }
 
-            var isDue = job?.Ticket != ticket
+            var isDue =
+                job?.Ticket != ticket
                 || (job.Work.IsCompleted && services.Time.GetElapsedTime(job.StartedAt) > _retryDelay);
             if (isDue && !_stopping.IsCancellationRequested)
             {
                 var next = _jobs[(kind, partition)] = new Job(ticket, services.Time.GetTimestamp());
                 next.Work = BackgroundTasks.QueueJobAsync(
                     "partition transfer",
-                    async () => next.Result = await RunAsync(kind, partition, ticket, sources).ConfigureAwait(false));
+                    async () => next.Result = await RunAsync(kind, partition, ticket, sources).ConfigureAwait(false)
+                );
                 _running.RemoveAll(task => task.IsCompleted);
                 _running.Add(next.Work);
             }
@@ -119,9 +133,10 @@ var sources = BitConverter.ToUInt64(request.Record.Span);
     {
         await services.Layouts.PersistAsync(StorageKeys.TableOf(partition)).ConfigureAwait(false);
         var replicaSet = services.ReplicasOf(partition);
-        var result = replicaSet.Step == step && replicaSet.LocalIndex >= 0
-            ? await CompareAsync(partition, replicaSet, sources, services.MoveRateLimit).ConfigureAwait(false)
-            : null;
+        var result =
+            replicaSet.Step == step && replicaSet.LocalIndex >= 0
+                ? await CompareAsync(partition, replicaSet, sources, services.MoveRateLimit).ConfigureAwait(false)
+                : null;
         services.Metrics.Moved.Add(result is null ? 0 : 1);
         return result;
     }
@@ -138,14 +153,22 @@ var sources = BitConverter.ToUInt64(request.Record.Span);
         // Rows fetched from one owner may have arrived after the comparison with another scanned past them, so repeat
         // it.
         return await CompareAsync(partition, replicaSet, sources, rateLimit: null).ConfigureAwait(false) is { } second
-            ? first.Value.With(second) with { Rows = second.Rows }
+            ? first.Value.With(second) with
+            {
+                Rows = second.Rows,
+            }
             : null;
     }
 
-    private async Task<Compared?> CompareAsync(long partition, HolderSet replicaSet, ulong sources, TokenBucket? rateLimit)
+    private async Task<Compared?> CompareAsync(
+        long partition,
+        HolderSet replicaSet,
+        ulong sources,
+        TokenBucket? rateLimit
+    )
     {
         var total = new Compared(0, 0, 0, IsFinished: true, Completeness.Complete);
-var stop = _stopping.Token;
+        var stop = _stopping.Token;
         foreach (var (at, node) in replicaSet.Nodes.Index())
         {
             if ((sources & (1ul << at)) == 0 || at == replicaSet.LocalIndex)
@@ -154,13 +177,19 @@ var stop = _stopping.Token;
             }
 
             var fence = services.Layouts.FenceRequest(StorageKeys.TableOf(partition));
-            if (await services.Peers.RequestAllAsync(node, [fence], stop).ConfigureAwait(false) is not [var fenced]
-                || !replicaSet.IsFromExpectedDisk(at, fenced))
+            if (
+                await services.Peers.RequestAllAsync(node, [fence], stop).ConfigureAwait(false) is not [var fenced]
+                || !replicaSet.IsFromExpectedDisk(at, fenced)
+            )
             {
                 return null;
             }
 
-            var comparison = new ReplicaComparison(services, node, rateLimit) { Disk = fenced.Disk, Step = replicaSet.Step };
+            var comparison = new ReplicaComparison(services, node, rateLimit)
+            {
+                Disk = fenced.Disk,
+                Step = replicaSet.Step,
+            };
             var result = await comparison.RunAsync(partition, stop).ConfigureAwait(false);
             if (!result.IsFinished)
             {

@@ -24,7 +24,11 @@ internal static class PartitionList
 
         var first = Partitions.In(StorageKeys.Partition(StorageKeys.TableOf(range.From), 0), range.From);
         return new CopyRequest(
-            ReplicaRequestKind.List, first, 0, (byte[])[range.Descending ? (byte)1 : (byte)0, .. set, .. range.To]);
+            ReplicaRequestKind.List,
+            first,
+            0,
+            (byte[])[range.Descending ? (byte)1 : (byte)0, .. set, .. range.To]
+        );
     }
 
     /// <summary>
@@ -33,14 +37,21 @@ internal static class PartitionList
     public static CopyAnswer Respond(LocalReplica replica, in CopyRequest request)
     {
         var table = StorageKeys.TableOf(request.StorageKey);
-var payload = request.Record.ToArray();
-        var range = new PlaceRange(Partitions.In(table, request.StorageKey), payload[(1 + SetLength)..], payload[0] == 1);
-        var ranges = Enumerable.Range(0, range.IsEmpty ? 0 : StorageKeys.MaxPartitions)
+        var payload = request.Record.ToArray();
+        var range = new PlaceRange(
+            Partitions.In(table, request.StorageKey),
+            payload[(1 + SetLength)..],
+            payload[0] == 1
+        );
+        var ranges = Enumerable
+            .Range(0, range.IsEmpty ? 0 : StorageKeys.MaxPartitions)
             .Where(number => (payload[1 + (number / 8)] & (1 << (number % 8))) != 0)
             .Select(number => In(StorageKeys.Partition(table, number), range))
             .Select(part => (part.From, part.To));
         var page = new CopyPage(
-            range, replica.ReadByKey([.. ranges], CopyPage.MaxRows, CopyPage.MaxBytes, range.Descending));
+            range,
+            replica.ReadByKey([.. ranges], CopyPage.MaxRows, CopyPage.MaxBytes, range.Descending)
+        );
         var output = new ArrayBufferWriter<byte>();
         output.Write([page.Rows.Count < CopyPage.MaxRows && page.Bytes < CopyPage.MaxBytes ? (byte)1 : (byte)0]);
         foreach (var row in page.Rows)
@@ -55,8 +66,8 @@ var payload = request.Record.ToArray();
     public static CopyPage Read(PlaceRange range, CopyAnswer response)
     {
         var isComplete = response.Record.Span[0] == 1;
-var rows = new List<KeptRow>();
-        for (var rest = response.Record.Span[1..]; ReplicaDump.ReadNext(ref rest) is { } row;)
+        var rows = new List<KeptRow>();
+        for (var rest = response.Record.Span[1..]; ReplicaDump.ReadNext(ref rest) is { } row; )
         {
             rows.Add(row);
         }
@@ -69,20 +80,24 @@ var rows = new List<KeptRow>();
     {
         var table = StorageKeys.TableOf(from);
         var range = PlaceRange.Of(table) with { From = Partitions.In(table, from) };
-        return Enumerable.Range(0, partitions)
-            .SelectMany(
-                number => replica.Conflicts.First(replica, In(StorageKeys.Partition(table, number), range), CopyPage.MaxRows))
+        return Enumerable
+            .Range(0, partitions)
+            .SelectMany(number =>
+                replica.Conflicts.First(replica, In(StorageKeys.Partition(table, number), range), CopyPage.MaxRows)
+            )
             .Select(storageKey => Partitions.In(table, storageKey))
             .Order(StorageKeyComparer.Instance)
             .Take(CopyPage.MaxRows);
     }
 
     /// <summary>Maps a table's range to a partition.</summary>
-    private static PlaceRange In(long partition, PlaceRange range) => range with
-    {
-        From = Partitions.In(partition, range.From),
-        To = StorageKeys.TableOf(range.To) == StorageKeys.TableOf(partition)
-            ? Partitions.In(partition, range.To)
-            : PlaceRange.Of(partition).To,
-    };
+    private static PlaceRange In(long partition, PlaceRange range) =>
+        range with
+        {
+            From = Partitions.In(partition, range.From),
+            To =
+                StorageKeys.TableOf(range.To) == StorageKeys.TableOf(partition)
+                    ? Partitions.In(partition, range.To)
+                    : PlaceRange.Of(partition).To,
+        };
 }

@@ -12,7 +12,12 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// steps: commit a layout with both the current and the next owners, have the new owners fetch the rows, and commit the
 /// next owners alone. All progress is in the Raft log, so a new leader continues from there.
 /// </summary>
-internal sealed partial class PartitionMover(CopyParts services, ReplicaServer server, DiskMonitor disks, ILogger logger)
+internal sealed partial class PartitionMover(
+    CopyParts services,
+    ReplicaServer server,
+    DiskMonitor disks,
+    ILogger logger
+)
 {
     /// <summary>
     /// This many tables advance together: they share a commit's sync, and the wait for a slow member.
@@ -41,10 +46,12 @@ internal sealed partial class PartitionMover(CopyParts services, ReplicaServer s
     private async Task<bool> StepAsync(CancellationToken stop)
     {
         var rows = services.Layouts.Rows;
-var isBusy = false;
+        var isBusy = false;
         if (services.Tables.Placed.Count > 0)
         {
-            await disks.RefreshAsync().WaitAsync(_pause, services.Time, stop)
+            await disks
+                .RefreshAsync()
+                .WaitAsync(_pause, services.Time, stop)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (await rows.ChangeAsync(disks.Update, stop).ConfigureAwait(false) is not (null or Proposal.Done))
             {
@@ -99,18 +106,21 @@ var isBusy = false;
         }
 
         var members = disks.Candidates(settings);
-var step = known.NextVersion(services.Options.Epoch);
+        var step = known.NextVersion(services.Options.Epoch);
         var layouts = known.Partitions.ToArray();
         var ended = await FinishMovesAsync(table, layouts, members, step, stop).ConfigureAwait(false);
-        if (Array.Exists(layouts, layout => layout.IsMoving)
-            && services.Time.GetElapsedTime(_committedAt.GetValueOrDefault(table.Created)) < _betweenCommits)
+        if (
+            Array.Exists(layouts, layout => layout.IsMoving)
+            && services.Time.GetElapsedTime(_committedAt.GetValueOrDefault(table.Created)) < _betweenCommits
+        )
         {
             return true;
         }
 
-        var begun = settings.IsPaused || (ended == 0 && IsIdle(table, known, members))
-            ? 0
-            : StartMoves(table, known, layouts, members, step);
+        var begun =
+            settings.IsPaused || (ended == 0 && IsIdle(table, known, members))
+                ? 0
+                : StartMoves(table, known, layouts, members, step);
         if (ended + begun == 0)
         {
             return Array.Exists(layouts, layout => layout.IsMoving);
@@ -118,7 +128,8 @@ var step = known.NextVersion(services.Options.Epoch);
 
         Invariant.Holds(
             layouts.Zip(known.Partitions).All(pair => pair.First.MayReplace(pair.Second, step)),
-            "a partition gets other holders only at the end of a move to them");
+            "a partition gets other holders only at the end of a move to them"
+        );
         var next = known with { Version = step, Partitions = [.. layouts] };
         var isDone = await services.Layouts.Rows.WriteAsync(table, row, next, stop).ConfigureAwait(false);
         if (isDone)
@@ -132,11 +143,17 @@ var step = known.NextVersion(services.Options.Epoch);
 
     private bool IsIdle(Table table, TableLayout known, List<Candidate> members) =>
         _idle.TryGetValue(table.Created, out var last)
-        && (last.Version, last.Definition) == (known.Version, table.Revision) && last.Members.SequenceEqual(members);
+        && (last.Version, last.Definition) == (known.Version, table.Revision)
+        && last.Members.SequenceEqual(members);
 
     /// <summary>Completes the moves whose new owners have all rows, and cancels those that can't finish.</summary>
     private async Task<int> FinishMovesAsync(
-        Table table, Layout[] layouts, List<Candidate> members, long step, CancellationToken stop)
+        Table table,
+        Layout[] layouts,
+        List<Candidate> members,
+        long step,
+        CancellationToken stop
+    )
     {
         var moving = Enumerable.Range(0, layouts.Length).Where(at => layouts[at].IsMoving).ToList();
         var cancelled = moving.FindAll(at => CannotFinish(layouts[at], members));
@@ -146,9 +163,15 @@ var step = known.NextVersion(services.Options.Epoch);
             disks.Allowances.ReportOverflow(disk, moves);
         }
 
-        var fills = moving.Except(cancelled).SelectMany(at => layouts[at].Fetchers.Select(disk => (Disk: disk, At: at)));
-        var unfilled = await Task.WhenAll(fills.GroupBy(fill => fill.Disk, fill => fill.At)
-            .Select(fill => FillAsync(table, fill.Key, [.. fill], layouts, members, stop))).ConfigureAwait(false);
+        var fills = moving
+            .Except(cancelled)
+            .SelectMany(at => layouts[at].Fetchers.Select(disk => (Disk: disk, At: at)));
+        var unfilled = await Task.WhenAll(
+                fills
+                    .GroupBy(fill => fill.Disk, fill => fill.At)
+                    .Select(fill => FillAsync(table, fill.Key, [.. fill], layouts, members, stop))
+            )
+            .ConfigureAwait(false);
         var filled = moving.Except(cancelled).Except(unfilled.SelectMany(numbers => numbers)).ToList();
         cancelled.ForEach(at => layouts[at] = new Layout(step, layouts[at].Owners, []));
         filled.ForEach(at => layouts[at] = new Layout(step, layouts[at].Next, []));
@@ -158,21 +181,44 @@ var step = known.NextVersion(services.Options.Epoch);
     /// <summary>Has a disk fetch some partitions.</summary>
     /// <returns>The numbers of those that it does not have yet.</returns>
     private async Task<List<int>> FillAsync(
-        Table table, Disk disk, List<int> numbers, Layout[] layouts, List<Candidate> members, CancellationToken stop)
+        Table table,
+        Disk disk,
+        List<int> numbers,
+        Layout[] layouts,
+        List<Candidate> members,
+        CancellationToken stop
+    )
     {
         if (!disks.IsResponding(disk))
         {
             return numbers;
         }
 
-        var requests = numbers.Select(at => PartitionJobs.Request(
-            ReplicaRequestKind.Fill, StorageKeys.Partition(table.Created, at), layouts[at].Step,
-            SourcesOf(layouts[at], members)));
-        var responses = await server.RequestAsync(
-            disk.Node, requests.Prepend(services.Layouts.FenceRequest(table.Created)), stop,
-            PeerChannel.CopyReads).ConfigureAwait(false);
-        return [.. numbers.Where((_, at) => responses?[at + 1] is not { } response
-            || response.Disk != disk.Id || PartitionJobs.ResultOf(response) is null)];
+        var requests = numbers.Select(at =>
+            PartitionJobs.Request(
+                ReplicaRequestKind.Fill,
+                StorageKeys.Partition(table.Created, at),
+                layouts[at].Step,
+                SourcesOf(layouts[at], members)
+            )
+        );
+        var responses = await server
+            .RequestAsync(
+                disk.Node,
+                requests.Prepend(services.Layouts.FenceRequest(table.Created)),
+                stop,
+                PeerChannel.CopyReads
+            )
+            .ConfigureAwait(false);
+        return
+        [
+            .. numbers.Where(
+                (_, at) =>
+                    responses?[at + 1] is not { } response
+                    || response.Disk != disk.Id
+                    || PartitionJobs.ResultOf(response) is null
+            ),
+        ];
     }
 
     private bool IsLow(Disk disk) => disks.Of(disk.Node)?.IsLow == true;
@@ -192,7 +238,8 @@ var step = known.NextVersion(services.Options.Epoch);
         var planner = new Planner(members, table.Definition.Leaderless!.N!.Value, table.Name);
         var plan = planner.Plan(layouts.Select(layout => layout.IsMoving ? layout.Next : layout.Owners));
         var waiting = layouts.SelectMany(layout => layout.Fetchers).CountBy(disk => disk).ToDictionary();
-        var misplaced = Enumerable.Range(0, layouts.Length)
+        var misplaced = Enumerable
+            .Range(0, layouts.Length)
             .Where(at => !known.Partitions[at].IsMoving && !plan[at].ToHashSet().SetEquals(layouts[at].Owners))
             .OrderBy(at => Present(layouts[at].Owners, members).Count)
             .ToList();
@@ -200,13 +247,15 @@ var step = known.NextVersion(services.Options.Epoch);
         foreach (var at in misplaced.Where(at => plan[at].Length == planner.Replicas && planner.Replicas > 0))
         {
             var move = new Layout(step, layouts[at].Owners, plan[at]);
-            if (!CannotFinish(move, members)
+            if (
+                !CannotFinish(move, members)
                 && Present(move.Owners, members).Concat(move.Fetchers).All(disks.IsResponding)
-                && move.Fetchers.All(disk => waiting.GetValueOrDefault(disk) < AllowanceOf(disk, move)))
+                && move.Fetchers.All(disk => waiting.GetValueOrDefault(disk) < AllowanceOf(disk, move))
+            )
             {
                 move.Fetchers.ToList().ForEach(disk => waiting[disk] = waiting.GetValueOrDefault(disk) + 1);
                 layouts[at] = move;
-begun = begun + 1;
+                begun = begun + 1;
 #if CHAOS
                 layouts[at] = StateMachine.Mutant.Is(StateMachine.PlacementMutants.SwitchWithoutJoint)
                     ? new(step, plan[at], [])
@@ -239,7 +288,8 @@ begun = begun + 1;
     {
         var sources = Present(layout.Owners, members);
 #if CHAOS
-        sources = StateMachine.Mutant.Is(StateMachine.PlacementMutants.FillFromOne) ? sources[..1]
+        sources =
+            StateMachine.Mutant.Is(StateMachine.PlacementMutants.FillFromOne) ? sources[..1]
             : StateMachine.Mutant.Is(StateMachine.PlacementMutants.SkipSilentSource) ? sources[..layout.MinOverlap]
             : sources;
 #endif

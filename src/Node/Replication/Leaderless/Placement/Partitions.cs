@@ -16,17 +16,21 @@ internal static class Partitions
     public static bool ArePlaced(Table table) => CountOf(table) > 0;
 
     /// <summary>The ids of a table's partitions.</summary>
-    public static IEnumerable<long> Of(Table table) => ArePlaced(table)
-        ? Enumerable.Range(0, CountOf(table)).Select(number => StorageKeys.Partition(table.Created, number))
-        : [table.Created];
+    public static IEnumerable<long> Of(Table table) =>
+        ArePlaced(table)
+            ? Enumerable.Range(0, CountOf(table)).Select(number => StorageKeys.Partition(table.Created, number))
+            : [table.Created];
 
     /// <summary>The id of a key's partition.</summary>
     public static long Of(Table table, ReadOnlySpan<byte> key) =>
-        ArePlaced(table) ? StorageKeys.Partition(table.Created, StorageKeys.NumberOf(key, CountOf(table))) : table.Created;
+        ArePlaced(table)
+            ? StorageKeys.Partition(table.Created, StorageKeys.NumberOf(key, CountOf(table)))
+            : table.Created;
 
     /// <summary>A row's storage key: its partition's id, followed by its key.</summary>
     public static byte[] StorageKeyOf(Table table, ReadOnlySpan<byte> key) => StorageKeys.Of(Of(table, key), key);
 
     /// <summary>The storage key of the same row key in another partition.</summary>
-    public static byte[] In(long partition, byte[] storageKey) => StorageKeys.Of(partition, storageKey.AsSpan(StorageKeys.PrefixLength));
+    public static byte[] In(long partition, byte[] storageKey) =>
+        StorageKeys.Of(partition, storageKey.AsSpan(StorageKeys.PrefixLength));
 }

@@ -13,7 +13,13 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <param name="table">The table.</param>
 /// <param name="range">The remaining range, as storage keys without a partition.</param>
 /// <param name="options">How many owners of each partition must respond.</param>
-internal sealed class PlacedPage(CopyParts services, ReplicaServer server, Table table, PlaceRange range, RowOptions options)
+internal sealed class PlacedPage(
+    CopyParts services,
+    ReplicaServer server,
+    Table table,
+    PlaceRange range,
+    RowOptions options
+)
 {
     /// <summary>After this long, other owners are queried too.</summary>
     private static readonly TimeSpan _lateAfter = TimeSpan.FromMilliseconds(250);
@@ -44,11 +50,16 @@ internal sealed class PlacedPage(CopyParts services, ReplicaServer server, Table
     /// <param name="cancellation">Cancels the wait.</param>
     public async Task ReadAsync(RecordReservation? reservation, CancellationToken cancellation)
     {
-        while (!SendRequests() && _pending.Count > 0 && !cancellation.IsCancellationRequested
-            && !(CheckQuorums(options) is null && _pending.TrueForAll(one => IsDown(one.Node))))
+        while (
+            !SendRequests()
+            && _pending.Count > 0
+            && !cancellation.IsCancellationRequested
+            && !(CheckQuorums(options) is null && _pending.TrueForAll(one => IsDown(one.Node)))
+        )
         {
             Task any = Task.WhenAny(_pending.Select(one => one.Response));
-            await any.WaitAsync(_lateAfter, services.Time, cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await any.WaitAsync(_lateAfter, services.Time, cancellation)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (!any.IsCompleted)
             {
                 Array.ForEach(_partitions, one => one.Expected = 0);
@@ -62,7 +73,7 @@ internal sealed class PlacedPage(CopyParts services, ReplicaServer server, Table
 
             // A reservation covers the pages of two replicas.
             var largest = Pages.Max(page => page.Bytes);
-var all = Pages.Sum(page => page.Bytes);
+            var all = Pages.Sum(page => page.Bytes);
             if (reservation?.TryCover(Math.Max(largest, all / 2)) == false)
             {
                 return;
@@ -77,7 +88,7 @@ var all = Pages.Sum(page => page.Bytes);
     private bool SendRequests()
     {
         var targets = new List<(Progress Partition, int At)>();
-var isReached = true;
+        var isReached = true;
         for (var number = 0; number < _partitions.Length; number++)
         {
             var replicaSet = services.ReplicasOf(StorageKeys.Partition(table.Created, number));
@@ -87,9 +98,13 @@ var isReached = true;
             }
 
             var one = _partitions[number];
-var quorum = options.QuorumOf(replicaSet, isWrite: false);
+            var quorum = options.QuorumOf(replicaSet, isWrite: false);
             isReached &= quorum.IsReachedBy(one.Done);
-            foreach (var at in services.Peers.OrderByPreference(replicaSet, PeerChannel.CopyReads).Prepend(replicaSet.LocalIndex))
+            foreach (
+                var at in services
+                    .Peers.OrderByPreference(replicaSet, PeerChannel.CopyReads)
+                    .Prepend(replicaSet.LocalIndex)
+            )
             {
                 if (at >= 0 && (one.Tried & (1ul << at)) == 0 && !quorum.IsReachedBy(one.Done | one.Expected))
                 {
@@ -103,8 +118,9 @@ var quorum = options.QuorumOf(replicaSet, isWrite: false);
         foreach (var node in targets.GroupBy(one => one.Partition.ReplicaSet.Nodes[one.At]))
         {
             var request = PartitionList.Request(range, node.Select(one => one.Partition.Number));
-            var response = Task.Run(
-                () => server.RequestAsync(node.Key, [request], CancellationToken.None, PeerChannel.CopyReads));
+            var response = Task.Run(() =>
+                server.RequestAsync(node.Key, [request], CancellationToken.None, PeerChannel.CopyReads)
+            );
             _pending.Add(new Asked(node.Key, [.. node], response));
         }
 
@@ -116,7 +132,8 @@ var quorum = options.QuorumOf(replicaSet, isWrite: false);
         foreach (var (partition, at) in asked.Partitions)
         {
             partition.Expected &= ~(1ul << at);
-            partition.Done |= responses is [var response] && partition.ReplicaSet.IsFromExpectedDisk(at, response) ? 1ul << at : 0;
+            partition.Done |=
+                responses is [var response] && partition.ReplicaSet.IsFromExpectedDisk(at, response) ? 1ul << at : 0;
         }
 
         if (responses is [var reply])
@@ -128,7 +145,11 @@ var quorum = options.QuorumOf(replicaSet, isWrite: false);
     private bool IsDown(string node) =>
         node != services.Options.Node && services.Peers.QueueTo(node, PeerChannel.CopyReads).IsDown;
 
-    private sealed record Asked(string Node, List<(Progress Partition, int At)> Partitions, Task<CopyAnswer[]?> Response);
+    private sealed record Asked(
+        string Node,
+        List<(Progress Partition, int At)> Partitions,
+        Task<CopyAnswer[]?> Response
+    );
 
     /// <summary>
     /// The owners of a partition, as masks: those that were queried, are expected to respond soon, and have responded.

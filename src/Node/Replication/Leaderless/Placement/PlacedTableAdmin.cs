@@ -19,13 +19,18 @@ internal sealed class PlacedTableAdmin(CopyParts services, ReplicaServer server)
     {
         var owned = new CopyState(0, 0, 0, IsComplete: true);
         var hinted = owned;
-var remaining = new Queue<PlaceRange>(Partitions.Of(table).Select(PlaceRange.Of));
+        var remaining = new Queue<PlaceRange>(Partitions.Of(table).Select(PlaceRange.Of));
         while (remaining.Count > 0)
         {
-            var ranges = Enumerable.Range(0, Math.Min(PagesAtOnce, remaining.Count)).Select(_ => remaining.Dequeue()).ToList();
+            var ranges = Enumerable
+                .Range(0, Math.Min(PagesAtOnce, remaining.Count))
+                .Select(_ => remaining.Dequeue())
+                .ToList();
             var requests = ranges.Select(range => new CopyRequest(ReplicaRequestKind.State, range.From, 0, default));
-            if (await server.RequestAsync(node, requests, stop, PeerChannel.CopyReads)
-                .ConfigureAwait(false) is not { } responses)
+            if (
+                await server.RequestAsync(node, requests, stop, PeerChannel.CopyReads).ConfigureAwait(false)
+                is not { } responses
+            )
             {
                 return null;
             }
@@ -52,7 +57,10 @@ var remaining = new Queue<PlaceRange>(Partitions.Of(table).Select(PlaceRange.Of)
             }
         }
 
-        return owned with { HintedRows = hinted.Rows + hinted.Deleted };
+        return owned with
+        {
+            HintedRows = hinted.Rows + hinted.Deleted,
+        };
     }
 
     /// <summary>Has the first responding owner of each partition compare it with the other responding owners.</summary>
@@ -60,49 +68,86 @@ var remaining = new Queue<PlaceRange>(Partitions.Of(table).Select(PlaceRange.Of)
     public async Task<(string Node, Compared Result)[]> CompareAsync(Table table, CancellationToken stop)
     {
         var layout = services.Layouts.Of(table.Created);
-var ticket = services.Options.Machine.NextId();
+        var ticket = services.Options.Machine.NextId();
         var layouts = layout?.Partitions ?? [];
         var all = layouts.SelectMany(one => one.Owners).Distinct().ToList();
         var responding = await FindRespondingAsync(table, all, stop).ConfigureAwait(false);
         var work = layouts.Index().ToLookup(one => one.Item.Owners.FirstOrDefault(responding.Contains));
-        var results = await Task.WhenAll(all.Select(async disk =>
-        {
-            var requests = work[disk].Select(one => PartitionJobs.Request(
-                ReplicaRequestKind.Repair,
-                StorageKeys.Partition(table.Created, one.Index),
-                ticket,
-                one.Item.Owners.Index().Where(holder => responding.Contains(holder.Item))
-                    .Aggregate(0ul, (set, holder) => set | (1ul << holder.Index))));
-            return (disk.Node, Result: responding.Contains(disk)
-                ? await PollJobsAsync(table, disk, [.. requests], responding, stop).ConfigureAwait(false)
-                : default);
-        })).ConfigureAwait(false);
-        return [.. results.GroupBy(one => one.Node, one => one.Result).OrderBy(node => node.Key, StringComparer.Ordinal)
-            .Select(node => (node.Key, node.Aggregate((total, one) => total.With(one))))];
+        var results = await Task.WhenAll(
+                all.Select(async disk =>
+                {
+                    var requests = work[disk]
+                        .Select(one =>
+                            PartitionJobs.Request(
+                                ReplicaRequestKind.Repair,
+                                StorageKeys.Partition(table.Created, one.Index),
+                                ticket,
+                                one.Item.Owners.Index()
+                                    .Where(holder => responding.Contains(holder.Item))
+                                    .Aggregate(0ul, (set, holder) => set | (1ul << holder.Index))
+                            )
+                        );
+                    return (
+                        disk.Node,
+                        Result: responding.Contains(disk)
+                            ? await PollJobsAsync(table, disk, [.. requests], responding, stop).ConfigureAwait(false)
+                            : default
+                    );
+                })
+            )
+            .ConfigureAwait(false);
+        return
+        [
+            .. results
+                .GroupBy(one => one.Node, one => one.Result)
+                .OrderBy(node => node.Key, StringComparer.Ordinal)
+                .Select(node => (node.Key, node.Aggregate((total, one) => total.With(one)))),
+        ];
     }
 
     /// <summary>Sends this node's layout to some disks, and returns those that respond.</summary>
     public async Task<HashSet<Disk>> FindRespondingAsync(Table table, IEnumerable<Disk> disks, CancellationToken stop)
     {
         CopyRequest[] fence = [services.Layouts.FenceRequest(table.Created)];
-        var responses = await Task.WhenAll(disks.Select(async disk => (Disk: disk, Told:
-            await server.RequestAsync(disk.Node, fence, stop, PeerChannel.CopyReads).ConfigureAwait(false))))
+        var responses = await Task.WhenAll(
+                disks.Select(async disk =>
+                    (
+                        Disk: disk,
+                        Told: await server
+                            .RequestAsync(disk.Node, fence, stop, PeerChannel.CopyReads)
+                            .ConfigureAwait(false)
+                    )
+                )
+            )
             .ConfigureAwait(false);
         return [.. responses.Where(one => one.Told?[0].Disk == one.Disk.Id).Select(one => one.Disk)];
     }
 
     private async Task<Compared> PollJobsAsync(
-        Table table, Disk disk, List<CopyRequest> remaining, HashSet<Disk> responding, CancellationToken stop)
+        Table table,
+        Disk disk,
+        List<CopyRequest> remaining,
+        HashSet<Disk> responding,
+        CancellationToken stop
+    )
     {
         var total = new Compared(0, 0, 0, IsFinished: true, Completeness.Complete);
         for (var polls = 1; remaining.Count > 0; polls++)
         {
             await Task.Delay(_pause, services.Time, stop).ConfigureAwait(false);
-            var responses = await server.RequestAsync(disk.Node, remaining, stop, PeerChannel.CopyReads).ConfigureAwait(false);
+            var responses = await server
+                .RequestAsync(disk.Node, remaining, stop, PeerChannel.CopyReads)
+                .ConfigureAwait(false);
 
             // Without this check, a job whose other owner has stopped responding would be retried forever.
-            if (responses is null || (polls % 40 == 0
-                && (await FindRespondingAsync(table, responding, stop).ConfigureAwait(false)).Count < responding.Count))
+            if (
+                responses is null
+                || (
+                    polls % 40 == 0
+                    && (await FindRespondingAsync(table, responding, stop).ConfigureAwait(false)).Count
+                        < responding.Count
+                )
+            )
             {
                 return total with { IsFinished = false };
             }

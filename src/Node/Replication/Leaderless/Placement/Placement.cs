@@ -19,16 +19,23 @@ internal sealed class Placement(CopyParts services, DiskMonitor disks, PlacedTab
     private static readonly TimeSpan _timeoutForAll = TimeSpan.FromSeconds(2);
 
     /// <summary>How many members have a weight, as far as they have responded.</summary>
-    public int MembersWithWeight => disks.Candidates(disks.Update(services.Layouts.Settings)).Count(member => member.Weight > 0);
+    public int MembersWithWeight =>
+        disks.Candidates(disks.Update(services.Layouts.Settings)).Count(member => member.Weight > 0);
 
     /// <summary>The settings in the log.</summary>
     public PlacementSettings Settings => services.Layouts.Settings;
 
     /// <summary>Reports a table's placement; null when it is dropped.</summary>
-    public PlacementReport? Report(Table table) => services.Layouts.Of(table.Created) is { } layout
-        ? PlacementReport.Of(
-            table, layout, Settings.WithDisksOf(layout.Partitions), services.Gossip.Members, services.Options.Epoch)
-        : null;
+    public PlacementReport? Report(Table table) =>
+        services.Layouts.Of(table.Created) is { } layout
+            ? PlacementReport.Of(
+                table,
+                layout,
+                Settings.WithDisksOf(layout.Partitions),
+                services.Gossip.Members,
+                services.Options.Epoch
+            )
+            : null;
 
     /// <summary>
     /// Reports a table's placement, with the members that block its moves or a removal. It polls them if anything is
@@ -46,7 +53,8 @@ internal sealed class Placement(CopyParts services, DiskMonitor disks, PlacedTab
         var refreshing = disks.RefreshAsync();
         if (disks.Obstacles() is [])
         {
-            await refreshing.WaitAsync(DiskMonitor.ResponseTimeout + _pause, services.Time, stop)
+            await refreshing
+                .WaitAsync(DiskMonitor.ResponseTimeout + _pause, services.Time, stop)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
@@ -63,22 +71,26 @@ internal sealed class Placement(CopyParts services, DiskMonitor disks, PlacedTab
     /// </summary>
     public (int Held, int Moving, int Degraded) Count()
     {
-        var all = services.Tables.Placed.SelectMany(table => services.Layouts.Of(table.Created)?.Partitions ?? []).ToList();
+        var all = services
+            .Tables.Placed.SelectMany(table => services.Layouts.Of(table.Created)?.Partitions ?? [])
+            .ToList();
         var settings = Settings.WithDisksOf(all);
         var members = all.Count == 0 ? [] : services.Gossip.Members.Select(settings.CandidateOf).ToList();
         return (
             all.Count(layout => layout.Owners.Contains(services.Layouts.LocalDisk)),
             all.Count(layout => layout.IsMoving),
-            all.Count(layout => PartitionMover.Present(layout.Owners, members).Count < layout.Owners.Length));
+            all.Count(layout => PartitionMover.Present(layout.Owners, members).Count < layout.Owners.Length)
+        );
     }
 
     /// <summary>Whether a table's layout still names a disk that this node has lost.</summary>
     public bool NeedsRefill(Table table)
     {
         var layout = services.Layouts.Of(table.Created);
-var localDisk = services.Layouts.LocalDisk;
-        return layout?.Partitions.Any(
-            one => one.Owners.Any(disk => disk.Node == localDisk.Node && disk.Id != localDisk.Id && disk.Id != 0)) == true;
+        var localDisk = services.Layouts.LocalDisk;
+        return layout?.Partitions.Any(one =>
+                one.Owners.Any(disk => disk.Node == localDisk.Node && disk.Id != localDisk.Id && disk.Id != 0)
+            ) == true;
     }
 
     /// <summary>The greatest number of owners that a partition of a table has or is about to have.</summary>
@@ -111,7 +123,12 @@ var localDisk = services.Layouts.LocalDisk;
         }
 
         var quorum = new Quorum(holders, Needed: 1, NeededNext: 0, IsSloppy: true);
-        var round = new ReadRound(quorum, services.Peers, CopyRequest.ForTable(ReplicaRequestKind.Read, partition), default);
+        var round = new ReadRound(
+            quorum,
+            services.Peers,
+            CopyRequest.ForTable(ReplicaRequestKind.Read, partition),
+            default
+        );
         round.Start(localCounts: false);
         using (round.EndWith(cancellation))
         {
@@ -125,7 +142,9 @@ var localDisk = services.Layouts.LocalDisk;
     /// Polls the members for their disks, before <see cref="FirstLayout"/>. It waits only briefly for a silent one.
     /// </summary>
     public async Task PollMembersAsync(TimeSpan timeout, CancellationToken stop) =>
-        await disks.RefreshAsync(isUrgent: true).WaitAsync(timeout < _timeoutForAll ? timeout : _timeoutForAll, services.Time, stop)
+        await disks
+            .RefreshAsync(isUrgent: true)
+            .WaitAsync(timeout < _timeoutForAll ? timeout : _timeoutForAll, services.Time, stop)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
     /// <summary>
@@ -156,22 +175,27 @@ var localDisk = services.Layouts.LocalDisk;
 
         var others = services.Gossip.Members.Count(other => other != node && Settings.CandidateOf(other).Weight > 0);
         return services.Tables.Placed.FirstOrDefault(table => table.Definition.Leaderless!.N > others) is { } table
-                ? $"{table.Name} has n = {table.Definition.Leaderless!.N}, and only {others} other members have a "
-                    + "weight: add a member or lower n first"
-                : null;
+            ? $"{table.Name} has n = {table.Definition.Leaderless!.N}, and only {others} other members have a "
+                + "weight: add a member or lower n first"
+            : null;
     }
 
     /// <summary>Gives a member a zone or a weight.</summary>
     /// <inheritdoc cref="PlacementRows.ChangeAsync"/>
     public Task<Proposal?> SetAsync(string node, string? zone, int? weight, CancellationToken stop) =>
         services.Layouts.Rows.ChangeAsync(
-            settings => settings.With(node, settings.Of(node) with
-            {
-                Zone = zone ?? settings.Of(node).Zone,
-                Weight = weight ?? settings.Of(node).Weight,
-                IsLeaving = weight is null && settings.Of(node).IsLeaving,
-            }),
-            stop);
+            settings =>
+                settings.With(
+                    node,
+                    settings.Of(node) with
+                    {
+                        Zone = zone ?? settings.Of(node).Zone,
+                        Weight = weight ?? settings.Of(node).Weight,
+                        IsLeaving = weight is null && settings.Of(node).IsLeaving,
+                    }
+                ),
+            stop
+        );
 
     /// <summary>
     /// Pauses or resumes the start of new moves. Resuming also ends the wait after a recovery, and retries full disks.
@@ -186,8 +210,13 @@ var localDisk = services.Layouts.LocalDisk;
 
         return services.Layouts.Rows.ChangeAsync(
             settings =>
-                settings with { IsPaused = isPaused, ResumedIn = isPaused ? settings.ResumedIn : services.Options.Epoch },
-            stop);
+                settings with
+                {
+                    IsPaused = isPaused,
+                    ResumedIn = isPaused ? settings.ResumedIn : services.Options.Epoch,
+                },
+            stop
+        );
     }
 
     /// <summary>
@@ -220,12 +249,27 @@ var localDisk = services.Layouts.LocalDisk;
 
         TableLayout AbandonLostDisks(TableLayout known, long step)
         {
-            var nodes = known.Partitions.Where(IsLost).SelectMany(layout => layout.All).Except(responding)
-                .Select(disk => disk.Node).Distinct();
-            losses = [.. nodes.Select(node => AcceptedLoss.Of(
-                services.Options.Machine, table.Created, node,
-                responding.FirstOrDefault(disk => disk.Node == node).Id, step))];
-            var partitions = known.Partitions.Select((layout, at) => IsLost(layout) ? LayoutOfSurvivors(layout, at, step) : layout);
+            var nodes = known
+                .Partitions.Where(IsLost)
+                .SelectMany(layout => layout.All)
+                .Except(responding)
+                .Select(disk => disk.Node)
+                .Distinct();
+            losses =
+            [
+                .. nodes.Select(node =>
+                    AcceptedLoss.Of(
+                        services.Options.Machine,
+                        table.Created,
+                        node,
+                        responding.FirstOrDefault(disk => disk.Node == node).Id,
+                        step
+                    )
+                ),
+            ];
+            var partitions = known.Partitions.Select(
+                (layout, at) => IsLost(layout) ? LayoutOfSurvivors(layout, at, step) : layout
+            );
             return known with { Partitions = [.. partitions] };
         }
 
@@ -234,8 +278,9 @@ var localDisk = services.Layouts.LocalDisk;
         Layout LayoutOfSurvivors(Layout layout, int number, long step)
         {
             ImmutableArray<Disk> survivors = [.. layout.Owners.Where(responding.Contains)];
-            var replacement = living.MaxBy(
-                member => (member.AcceptsPartitions && member.Weight > 0, Planner.Rank(number, member.Disk.Node)));
+            var replacement = living.MaxBy(member =>
+                (member.AcceptsPartitions && member.Weight > 0, Planner.Rank(number, member.Disk.Node))
+            );
             return new Layout(step, survivors.IsEmpty ? [replacement.Disk] : survivors, []);
         }
     }
@@ -246,10 +291,14 @@ var localDisk = services.Layouts.LocalDisk;
     /// </param>
     public string? RejectBackup(IReadOnlyList<KeptRow> rows)
     {
-        var awaited = services.Tables.Placed.Select(table => services.Layouts.Of(table.Created)?.AwaitedBackup ?? 0)
+        var awaited = services
+            .Tables.Placed.Select(table => services.Layouts.Of(table.Created)?.AwaitedBackup ?? 0)
             .FirstOrDefault(ticks => ticks != 0);
-        return awaited != 0 && rows.Any(
-            row => StorageKeys.TableOf(row.StorageKey) == 0 && !row.Record.SequenceEqual(BitConverter.GetBytes(awaited)))
+        return
+            awaited != 0
+            && rows.Any(row =>
+                StorageKeys.TableOf(row.StorageKey) == 0 && !row.Record.SequenceEqual(BitConverter.GetBytes(awaited))
+            )
             ? "this is not the last file that the restore was given: that one was made at "
                 + $"{new DateTime(awaited, DateTimeKind.Utc):s}Z"
             : null;
@@ -262,22 +311,33 @@ var localDisk = services.Layouts.LocalDisk;
     /// <returns>How many rows were stored by a majority of their owners; null if any was not.</returns>
     public async Task<int?> LoadAsync(IReadOnlyList<KeptRow> rows, CancellationToken stop)
     {
-        var tables = services.Tables.Placed.Where(table => services.Layouts.Of(table.Created) is { IsLoading: true })
+        var tables = services
+            .Tables.Placed.Where(table => services.Layouts.Of(table.Created) is { IsLoading: true })
             .ToDictionary(table => table.Created);
         var byIsEndMarker = rows.Where(row => tables.ContainsKey(StorageKeys.TableOf(row.StorageKey)))
             .ToLookup(row => row.StorageKey.Length == StorageKeys.PrefixLength);
-        var results = await Task.WhenAll(byIsEndMarker[false].Select(async row =>
-        {
-            var table = tables[StorageKeys.TableOf(row.StorageKey)];
-            var storageKey = Partitions.StorageKeyOf(table, row.StorageKey.AsSpan(StorageKeys.PrefixLength));
-            var write = CopyRequest.Write(storageKey, row.Record, services.Gossip.State.Generation);
-            var replica = await services.Local.OpenAsync(table.Created).ConfigureAwait(false);
-            return await quorums.WriteAsync(replica, write, default, read: null, stop).ConfigureAwait(false);
-        })).ConfigureAwait(false);
+        var results = await Task.WhenAll(
+                byIsEndMarker[false]
+                    .Select(async row =>
+                    {
+                        var table = tables[StorageKeys.TableOf(row.StorageKey)];
+                        var storageKey = Partitions.StorageKeyOf(
+                            table,
+                            row.StorageKey.AsSpan(StorageKeys.PrefixLength)
+                        );
+                        var write = CopyRequest.Write(storageKey, row.Record, services.Gossip.State.Generation);
+                        var replica = await services.Local.OpenAsync(table.Created).ConfigureAwait(false);
+                        return await quorums
+                            .WriteAsync(replica, write, default, read: null, stop)
+                            .ConfigureAwait(false);
+                    })
+            )
+            .ConfigureAwait(false);
         var isDone = Array.TrueForAll(results, one => one.IsReached);
         foreach (var table in byIsEndMarker[true].Select(row => tables[StorageKeys.TableOf(row.StorageKey)]))
         {
-            isDone = isDone
+            isDone =
+                isDone
                 && await ChangeAsync(table, (known, _) => known with { AwaitedBackup = 0 }, stop).ConfigureAwait(false);
         }
 
@@ -285,7 +345,10 @@ var localDisk = services.Layouts.LocalDisk;
     }
 
     private async Task<bool> ChangeAsync(
-        Table table, Func<TableLayout, long, TableLayout> change, CancellationToken stop)
+        Table table,
+        Func<TableLayout, long, TableLayout> change,
+        CancellationToken stop
+    )
     {
         var rows = services.Layouts.Rows;
         while (rows.IsLeader && rows.ReadLayouts().Find(row => row.Table == table.Created) is { } row)
@@ -294,8 +357,10 @@ var localDisk = services.Layouts.LocalDisk;
             table = services.Tables.Placed.FirstOrDefault(one => one.Created == table.Created) ?? table;
             var known = services.Layouts.Of(table.Created)!;
             var step = known.NextVersion(services.Options.Epoch);
-            if (await rows.WriteAsync(table, row, change(known, step) with { Version = step }, stop)
-                .ConfigureAwait(false))
+            if (
+                await rows.WriteAsync(table, row, change(known, step) with { Version = step }, stop)
+                    .ConfigureAwait(false)
+            )
             {
                 return true;
             }

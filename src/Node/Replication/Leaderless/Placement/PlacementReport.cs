@@ -19,8 +19,13 @@ internal sealed record MemberShare(Candidate Member, int Partitions, int Incomin
 /// <param name="IsPaused">Whether new moves are paused.</param>
 /// <param name="Warnings">What an operator should know, with the cause.</param>
 internal sealed record PlacementReport(
-    Table Table, TableLayout Layout, IReadOnlyList<MemberShare> Members, int Waiting, bool IsPaused,
-    IReadOnlyList<string> Warnings)
+    Table Table,
+    TableLayout Layout,
+    IReadOnlyList<MemberShare> Members,
+    int Waiting,
+    bool IsPaused,
+    IReadOnlyList<string> Warnings
+)
 {
     /// <summary>How many partitions are moving.</summary>
     public int Moving => Layout.Partitions.Count(layout => layout.IsMoving);
@@ -47,23 +52,35 @@ internal sealed record PlacementReport(
 
     /// <summary>Builds a report from the log's state alone.</summary>
     public static PlacementReport Of(
-        Table table, TableLayout layout, PlacementSettings settings, ImmutableArray<string> nodes, int epoch)
+        Table table,
+        TableLayout layout,
+        PlacementSettings settings,
+        ImmutableArray<string> nodes,
+        int epoch
+    )
     {
         var n = table.Definition.Leaderless!.N!.Value;
-        var members = nodes.Select(node => settings.CandidateOf(node) with { AcceptsPartitions = !settings.Of(node).IsFull })
+        var members = nodes
+            .Select(node => settings.CandidateOf(node) with { AcceptsPartitions = !settings.Of(node).IsFull })
             .ToList();
         var planner = new Planner(members, n, table.Name);
-var all = layout.Partitions;
+        var all = layout.Partitions;
         var plan = planner.Plan(all.Select(one => one.IsMoving ? one.Next : one.Owners));
-        var waiting = all.Where((one, at) => !one.IsMoving
-            && (!plan[at].ToHashSet().SetEquals(one.Owners) || one.Owners.Any(disk => disk.Id == 0))).Count();
-        var shares = members.OrderBy(member => member.Disk.Node, StringComparer.Ordinal).Select(
-            member => new MemberShare(
-            member,
-            all.Count(one => one.Owners.Contains(member.Disk)),
-            all.Count(one => one.Fetchers.Contains(member.Disk))));
+        var waiting = all.Where(
+                (one, at) =>
+                    !one.IsMoving
+                    && (!plan[at].ToHashSet().SetEquals(one.Owners) || one.Owners.Any(disk => disk.Id == 0))
+            )
+            .Count();
+        var shares = members
+            .OrderBy(member => member.Disk.Node, StringComparer.Ordinal)
+            .Select(member => new MemberShare(
+                member,
+                all.Count(one => one.Owners.Contains(member.Disk)),
+                all.Count(one => one.Fetchers.Contains(member.Disk))
+            ));
         var awaitsResume = settings.AwaitsResume(layout, epoch);
-var warnings = new List<string>();
+        var warnings = new List<string>();
         if (layout.IsLoading)
         {
             warnings.Add("the restore left its rows out, so it rejects requests: run 'raftctl backup load FILE'");
@@ -71,20 +88,25 @@ var warnings = new List<string>();
 
         if (awaitsResume)
         {
-            warnings.Add("moves wait since the recovery: let the other nodes join with their folder 'leaderless', "
-                + "and then run 'raftctl placement resume'");
+            warnings.Add(
+                "moves wait since the recovery: let the other nodes join with their folder 'leaderless', "
+                    + "and then run 'raftctl placement resume'"
+            );
         }
 
         if (all.Count(one => PartitionMover.Present(one.Owners, members).Count < one.MinOverlap) is > 0 and var lost)
         {
             warnings.Add(
                 $"{lost} partitions have lost most of their owners: bring those disks back, or continue with what "
-                + $"is left by 'raftctl table compare {table.Name} --accept-loss'");
+                    + $"is left by 'raftctl table compare {table.Name} --accept-loss'"
+            );
         }
 
         if (planner.Replicas < n)
         {
-            warnings.Add($"n is {n}, and only {planner.Replicas} members have a weight, so a row has that many replicas");
+            warnings.Add(
+                $"n is {n}, and only {planner.Replicas} members have a weight, so a row has that many replicas"
+            );
         }
 
         if (waiting > 0 && members.Find(member => member is { Disk.Id: 0, Weight: > 0 }).Disk.Node is { } unmet)
@@ -92,9 +114,14 @@ var warnings = new List<string>();
             warnings.Add($"{unmet} has not responded to the leader yet, so its share waits");
         }
 
-        warnings.AddRange(nodes.Where(node => settings.Of(node).IsFull).Select(
-            node => $"the disk of {node} is too small for its share, so it gets no more partitions: lower its weight, "
-                + "or give it more space and run 'raftctl placement resume'"));
+        warnings.AddRange(
+            nodes
+                .Where(node => settings.Of(node).IsFull)
+                .Select(node =>
+                    $"the disk of {node} is too small for its share, so it gets no more partitions: lower its weight, "
+                    + "or give it more space and run 'raftctl placement resume'"
+                )
+        );
         warnings.AddRange(WarnOfZones(planner, plan, members));
         return new PlacementReport(table, layout, [.. shares], waiting, settings.IsPaused || awaitsResume, warnings)
         {
@@ -103,7 +130,10 @@ var warnings = new List<string>();
     }
 
     private static IEnumerable<string> WarnOfZones(
-        Planner planner, ImmutableArray<Disk>[] plan, List<Candidate> members)
+        Planner planner,
+        ImmutableArray<Disk>[] plan,
+        List<Candidate> members
+    )
     {
         var zones = members.Where(member => member.Weight > 0).DistinctBy(member => member.Zone).Count();
         if (planner.MaxInZone > 1 && 2 * planner.MaxInZone >= planner.Replicas)
@@ -114,8 +144,9 @@ var warnings = new List<string>();
         }
 
         var weights = members.Sum(member => member.Weight);
-        foreach (var member in members.Where(
-            member => member.Weight > 0 && zones < members.Count(one => one.Weight > 0)))
+        foreach (
+            var member in members.Where(member => member.Weight > 0 && zones < members.Count(one => one.Weight > 0))
+        )
         {
             var owned = plan.Count(owners => owners.Contains(member.Disk));
             var fair = (double)plan.Length * planner.Replicas * member.Weight / weights;

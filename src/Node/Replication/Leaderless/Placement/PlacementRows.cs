@@ -80,15 +80,21 @@ internal sealed class PlacementRows(IStateMachine store, IPlacementLog? log)
     {
         using var rows = store.Read();
         var now = rows.Position.Revision;
-var found = new List<LayoutRow>();
+        var found = new List<LayoutRow>();
         foreach (var row in rows.Range(SystemTables.Placement, KeyRange.All, now))
         {
             if (!row.Key.Span.SequenceEqual(_settingsKey))
             {
                 // A row that is older than the table of its name belonged to a dropped table.
                 var created = rows.Get(SystemTables.Tables, row.Key.Span, now)?.Created ?? 0;
-                found.Add(new LayoutRow(
-                    row.Key.ToArray(), row.Revision, created <= row.Revision ? created : 0, row.Value.ToArray()));
+                found.Add(
+                    new LayoutRow(
+                        row.Key.ToArray(),
+                        row.Revision,
+                        created <= row.Revision ? created : 0,
+                        row.Value.ToArray()
+                    )
+                );
             }
         }
 
@@ -98,10 +104,16 @@ var found = new List<LayoutRow>();
     /// <summary>Replaces a table's layout.</summary>
     /// <returns>Whether that is committed.</returns>
     public async Task<bool> WriteAsync(Table table, LayoutRow before, TableLayout layout, CancellationToken stop) =>
-        IsDone(await ProposeAsync(
-            before.Key, before.Revision, Put(table.Name, layout), stop,
-            new TableRequirement(table.Name, table.Revision))
-            .ConfigureAwait(false));
+        IsDone(
+            await ProposeAsync(
+                    before.Key,
+                    before.Revision,
+                    Put(table.Name, layout),
+                    stop,
+                    new TableRequirement(table.Name, table.Revision)
+                )
+                .ConfigureAwait(false)
+        );
 
     /// <summary>Removes the layout of a table that is dropped.</summary>
     public Task RemoveAsync(LayoutRow row, CancellationToken stop) =>
@@ -134,14 +146,26 @@ var found = new List<LayoutRow>();
         proposal is Proposal.Done { Outcome: Outcome.Transacted { Succeeded: true } };
 
     private async Task<Proposal> ProposeAsync(
-        byte[] key, long revision, Operation change, CancellationToken stop, params TableRequirement[] required)
+        byte[] key,
+        long revision,
+        Operation change,
+        CancellationToken stop,
+        params TableRequirement[] required
+    )
     {
         var when = revision == 0 ? Precondition.Absent : Precondition.RevisionIn(revision);
         var transaction = new Transaction(
-            [.. required], [Condition.From(SystemTables.Placement, key, when)!], [change], []);
+            [.. required],
+            [Condition.From(SystemTables.Placement, key, when)!],
+            [change],
+            []
+        );
         return log is null
             ? new Proposal.NotLeader()
-            : await log.ProposeAsync(EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfPlacement, transaction), stop)
+            : await log.ProposeAsync(
+                    EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfPlacement, transaction),
+                    stop
+                )
                 .ConfigureAwait(false);
     }
 }

@@ -34,7 +34,10 @@ internal sealed record MemberPlace(ulong Disk = 0, string? Zone = null, int? Wei
 /// <param name="IsPaused">Whether an operator has paused the moves.</param>
 /// <param name="ResumedIn">The epoch in which an operator last resumed them.</param>
 internal sealed record PlacementSettings(
-    ImmutableSortedDictionary<string, MemberPlace> Members, bool IsPaused = false, int ResumedIn = 0)
+    ImmutableSortedDictionary<string, MemberPlace> Members,
+    bool IsPaused = false,
+    int ResumedIn = 0
+)
 {
     /// <summary>The settings of a cluster that has stored none.</summary>
     public static PlacementSettings None { get; } =
@@ -48,15 +51,20 @@ internal sealed record PlacementSettings(
 
     /// <summary>Returns a copy with new settings for a member.</summary>
     public PlacementSettings With(string node, MemberPlace placement) =>
-        this with { Members = Members.SetItem(node, placement) };
+        this with
+        {
+            Members = Members.SetItem(node, placement),
+        };
 
     /// <summary>
     /// Returns a copy with the disks that a new layout names, but the leader has not recorded here yet.
     /// </summary>
-    public PlacementSettings WithDisksOf(IEnumerable<Layout> layouts) => layouts
-        .SelectMany(layout => layout.Owners).Distinct()
-        .Where(disk => Of(disk.Node).Disk == 0)
-        .Aggregate(this, (settings, disk) => settings.With(disk.Node, Of(disk.Node) with { Disk = disk.Id }));
+    public PlacementSettings WithDisksOf(IEnumerable<Layout> layouts) =>
+        layouts
+            .SelectMany(layout => layout.Owners)
+            .Distinct()
+            .Where(disk => Of(disk.Node).Disk == 0)
+            .Aggregate(this, (settings, disk) => settings.With(disk.Node, Of(disk.Node) with { Disk = disk.Id }));
 
     /// <summary>
     /// Whether a layout is from before a recovery, so that its moves wait until an operator resumes them, once the
@@ -69,50 +77,56 @@ internal sealed record PlacementSettings(
         new(new Disk(node, Of(node).Disk), Of(node).Zone ?? node, Of(node).Weight ?? MemberPlace.DefaultWeight);
 
     /// <summary>Writes them as JSON.</summary>
-    public byte[] Encode() => JsonText.Write(json =>
-    {
-        json.WriteStartObject();
-        json.WriteBoolean("paused", IsPaused);
-        json.WriteNumber("resumedIn", ResumedIn);
-        json.WriteStartObject("members");
-        foreach (var (node, placement) in Members)
+    public byte[] Encode() =>
+        JsonText.Write(json =>
         {
-            json.WriteStartObject(node);
-            json.WriteString("disk", placement.Disk.ToString("x16", CultureInfo.InvariantCulture));
-            json.WriteString("zone", placement.Zone);
-            json.WriteNumber("weight", placement.Weight ?? -1);
-            json.WriteBoolean("leaving", placement.IsLeaving);
-            if (placement.IsFull)
+            json.WriteStartObject();
+            json.WriteBoolean("paused", IsPaused);
+            json.WriteNumber("resumedIn", ResumedIn);
+            json.WriteStartObject("members");
+            foreach (var (node, placement) in Members)
             {
-                json.WriteBoolean("full", true);
+                json.WriteStartObject(node);
+                json.WriteString("disk", placement.Disk.ToString("x16", CultureInfo.InvariantCulture));
+                json.WriteString("zone", placement.Zone);
+                json.WriteNumber("weight", placement.Weight ?? -1);
+                json.WriteBoolean("leaving", placement.IsLeaving);
+                if (placement.IsFull)
+                {
+                    json.WriteBoolean("full", true);
+                }
+
+                json.WriteEndObject();
             }
 
             json.WriteEndObject();
-        }
-
-        json.WriteEndObject();
-        json.WriteEndObject();
-    });
+            json.WriteEndObject();
+        });
 
     /// <summary>Reads what <see cref="Encode"/> wrote.</summary>
     public static PlacementSettings Read(ReadOnlyMemory<byte> value, long revision)
     {
         using var json = JsonDocument.Parse(value);
         var root = json.RootElement;
-        var members = None.Members.AddRange(root.GetProperty("members").EnumerateObject()
-            .Select(member => KeyValuePair.Create(member.Name, ReadMember(member.Value))));
+        var members = None.Members.AddRange(
+            root.GetProperty("members")
+                .EnumerateObject()
+                .Select(member => KeyValuePair.Create(member.Name, ReadMember(member.Value)))
+        );
         return new(members, root.GetProperty("paused").GetBoolean(), root.GetProperty("resumedIn").GetInt32())
         {
             Revision = revision,
         };
     }
 
-    private static MemberPlace ReadMember(JsonElement json) => new(
-        ulong.Parse(json.GetProperty("disk").GetString()!, NumberStyles.HexNumber, CultureInfo.InvariantCulture),
-        json.GetProperty("zone").GetString(),
-        json.GetProperty("weight").GetInt32() is >= 0 and var weight ? weight : null,
-        json.GetProperty("leaving").GetBoolean())
-    {
-        IsFull = json.TryGetProperty("full", out var full) && full.GetBoolean(),
-    };
+    private static MemberPlace ReadMember(JsonElement json) =>
+        new(
+            ulong.Parse(json.GetProperty("disk").GetString()!, NumberStyles.HexNumber, CultureInfo.InvariantCulture),
+            json.GetProperty("zone").GetString(),
+            json.GetProperty("weight").GetInt32() is >= 0 and var weight ? weight : null,
+            json.GetProperty("leaving").GetBoolean()
+        )
+        {
+            IsFull = json.TryGetProperty("full", out var full) && full.GetBoolean(),
+        };
 }

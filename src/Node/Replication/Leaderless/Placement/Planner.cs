@@ -62,7 +62,9 @@ internal sealed class Planner
 
     /// <summary>Computes the plan.</summary>
     /// <param name="current">The current owners of each partition.</param>
-    /// <returns>The owners of each partition; fewer than <see cref="Replicas"/> where no accepting member fits.</returns>
+    /// <returns>
+    /// The owners of each partition; fewer than <see cref="Replicas"/> where no accepting member fits.
+    /// </returns>
     public ImmutableArray<Disk>[] Plan(IEnumerable<ImmutableArray<Disk>> current)
     {
         KeepCurrentOwners(current);
@@ -78,7 +80,9 @@ internal sealed class Planner
 
     private void KeepCurrentOwners(IEnumerable<ImmutableArray<Disk>> current)
     {
-        var indexes = _members.Index().ToDictionary(one => one.Item.Disk.Node, one => one.Index, StringComparer.Ordinal);
+        var indexes = _members
+            .Index()
+            .ToDictionary(one => one.Item.Disk.Node, one => one.Index, StringComparer.Ordinal);
         foreach (var (partition, disks) in current.Index())
         {
             _owners.Add([]);
@@ -106,20 +110,26 @@ internal sealed class Planner
         }
     }
 
-    private int MinLoaded(int partition) => Enumerable.Range(0, _members.Length)
-        .Where(member => _members[member].AcceptsPartitions && Fits(member, partition))
-        .OrderBy(member => (Load(member, 1), RankOf(member, partition)))
-        .FirstOrDefault(-1);
+    private int MinLoaded(int partition) =>
+        Enumerable
+            .Range(0, _members.Length)
+            .Where(member => _members[member].AcceptsPartitions && Fits(member, partition))
+            .OrderBy(member => (Load(member, 1), RankOf(member, partition)))
+            .FirstOrDefault(-1);
 
     private bool MoveOne()
     {
         var members = Enumerable.Range(0, _members.Length).ToList();
-        var receivers = members.Where(member => _members[member].AcceptsPartitions).OrderBy(member => Load(member, 1)).ToList();
+        var receivers = members
+            .Where(member => _members[member].AcceptsPartitions)
+            .OrderBy(member => Load(member, 1))
+            .ToList();
         foreach (var giver in members.OrderByDescending(member => Load(member)))
         {
             foreach (var receiver in receivers.Where(receiver => IsBetter(receiver, giver)))
             {
-                var partition = _partitionsOfMember[giver].Where(one => Fits(receiver, one, without: giver))
+                var partition = _partitionsOfMember[giver]
+                    .Where(one => Fits(receiver, one, without: giver))
                     .OrderBy(one => RankOf(receiver, one))
                     .FirstOrDefault(-1);
                 if (partition >= 0)
@@ -139,8 +149,14 @@ internal sealed class Planner
     /// Whether moving a replica improves the balance. In a table with fewer replicas than members, rank breaks ties, so
     /// that a new member gets its share of such tables.
     /// </summary>
-    private bool IsBetter(int receiver, int giver) => Load(receiver, 1) < Load(giver)
-        || (IsSparse && _partitionsOfMember[receiver].Count == 0 && Load(receiver, 1) <= Load(giver) && RankOf(receiver, 0) < RankOf(giver, 0));
+    private bool IsBetter(int receiver, int giver) =>
+        Load(receiver, 1) < Load(giver)
+        || (
+            IsSparse
+            && _partitionsOfMember[receiver].Count == 0
+            && Load(receiver, 1) <= Load(giver)
+            && RankOf(receiver, 0) < RankOf(giver, 0)
+        );
 
     private ulong RankOf(int member, int partition) =>
         Rank(unchecked(_seed + (IsSparse ? 0 : partition)), _members[member].Disk.Node);
@@ -149,7 +165,8 @@ internal sealed class Planner
     {
         Invariant.Holds(
             _owners[partition].Count < Replicas && !_owners[partition].Contains(member),
-            "a partition has at most n holders, and each is another member");
+            "a partition has at most n holders, and each is another member"
+        );
         _owners[partition].Add(member);
         _partitionsOfMember[member].Add(partition);
     }
@@ -174,5 +191,6 @@ internal sealed class Planner
         return zones.CountBy(zone => zone).Count(zone => zone.Value == MaxInZone) < _fullZones;
     }
 
-    private double Load(int member, int more = 0) => (double)(_partitionsOfMember[member].Count + more) / _members[member].Weight;
+    private double Load(int member, int more = 0) =>
+        (double)(_partitionsOfMember[member].Count + more) / _members[member].Weight;
 }

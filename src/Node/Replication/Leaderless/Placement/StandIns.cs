@@ -18,8 +18,8 @@ internal sealed class StandIns(CopyParts services)
     public IEnumerable<string> Of(long partition, HolderSet replicaSet)
     {
         var settings = services.Layouts.Settings;
-        return services.Gossip.Members
-            .Where(node => !replicaSet.Nodes.Contains(node) && settings.CandidateOf(node).Weight > 0)
+        return services
+            .Gossip.Members.Where(node => !replicaSet.Nodes.Contains(node) && settings.CandidateOf(node).Weight > 0)
             .OrderBy(node => Planner.Rank(partition, node));
     }
 
@@ -34,18 +34,27 @@ internal sealed class StandIns(CopyParts services)
     /// The records of those that have one. A stand-in without the row is no evidence that the row is absent.
     /// </returns>
     public async Task<List<ReadOnlyMemory<byte>>> FindAsync(
-        byte[] storageKey, HolderSet replicaSet, bool canContinue, CancellationToken cancellation)
+        byte[] storageKey,
+        HolderSet replicaSet,
+        bool canContinue,
+        CancellationToken cancellation
+    )
     {
-        var pending = Of(StorageKeys.PartitionOf(storageKey), replicaSet).Where(node => node != services.Options.Node && !IsDown(node))
+        var pending = Of(StorageKeys.PartitionOf(storageKey), replicaSet)
+            .Where(node => node != services.Options.Node && !IsDown(node))
             .Take(replicaSet.Replicas)
-            .Select(node => services.Peers.RequestAsync(node, CopyRequest.Read(storageKey, default), PeerChannel.CopyReads))
+            .Select(node =>
+                services.Peers.RequestAsync(node, CopyRequest.Read(storageKey, default), PeerChannel.CopyReads)
+            )
             .ToList();
         Task all = Task.WhenAll(pending);
         while (true)
         {
-            await all.WaitAsync(_lateAfter, services.Time, cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await all.WaitAsync(_lateAfter, services.Time, cancellation)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             var isFinished = all.IsCompleted || cancellation.IsCancellationRequested;
-            var found = pending.Where(response => response is { IsCompletedSuccessfully: true, Result.IsDone: true })
+            var found = pending
+                .Where(response => response is { IsCompletedSuccessfully: true, Result.IsDone: true })
                 .Select(response => response.Result!.Value.Record)
                 .Append(services.Local.Open().Find(storageKey))
                 .Where(record => !record.IsEmpty)
@@ -65,18 +74,25 @@ internal sealed class StandIns(CopyParts services)
     /// <param name="cancellation">Cancels the wait, but not the writes.</param>
     /// <returns>How many have it on their disks.</returns>
     public async Task<int> WriteAsync(
-        CopyRequest write, HolderSet replicaSet, int targetCount, int requiredCount, CancellationToken cancellation)
+        CopyRequest write,
+        HolderSet replicaSet,
+        int targetCount,
+        int requiredCount,
+        CancellationToken cancellation
+    )
     {
-        var others = Of(StorageKeys.PartitionOf(write.StorageKey), replicaSet).Where(node => !IsDown(node)).Take(
-            2 * replicaSet.Replicas);
+        var others = Of(StorageKeys.PartitionOf(write.StorageKey), replicaSet)
+            .Where(node => !IsDown(node))
+            .Take(2 * replicaSet.Replicas);
         var candidates = new Queue<string>(replicaSet.LocalIndex < 0 ? others.Union([services.Options.Node]) : others);
         var pending = new List<Task<bool>>();
-var acknowledged = 0;
+        var acknowledged = 0;
         SendToNext(Math.Max(targetCount, requiredCount));
         while (acknowledged < requiredCount && pending.Count > 0 && !cancellation.IsCancellationRequested)
         {
             Task any = Task.WhenAny(pending);
-            await any.WaitAsync(_lateAfter, services.Time, cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await any.WaitAsync(_lateAfter, services.Time, cancellation)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             var ended = pending.FindAll(task => task.IsCompleted);
             var stored = (await Task.WhenAll(ended).ConfigureAwait(false)).Count(isStored => isStored);
             pending.RemoveAll(ended.Contains);
@@ -95,21 +111,26 @@ var acknowledged = 0;
         }
     }
 
-    private bool IsDown(string node) => node != services.Options.Node
-        && (services.Peers.QueueTo(node, PeerChannel.CopyWrites).IsDown || services.Peers.QueueTo(node, PeerChannel.CopyReads).IsDown);
+    private bool IsDown(string node) =>
+        node != services.Options.Node
+        && (
+            services.Peers.QueueTo(node, PeerChannel.CopyWrites).IsDown
+            || services.Peers.QueueTo(node, PeerChannel.CopyReads).IsDown
+        );
 
     private async Task<bool> WriteAsync(string node, CopyRequest write)
     {
         if (node != services.Options.Node)
         {
-            return await services.Peers.RequestAsync(node, write, PeerChannel.CopyWrites)
-                .ConfigureAwait(false) is { IsDone: true };
+            return await services.Peers.RequestAsync(node, write, PeerChannel.CopyWrites).ConfigureAwait(false)
+                is { IsDone: true };
         }
 
         var merge = services.PrepareMerge(write);
-var stored = new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously);
-        services.Local.Open().Write(
-            merge.Write, isWritten => stored.SetResult(isWritten && merge.Response.IsDone), write.Length);
+        var stored = new TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously);
+        services
+            .Local.Open()
+            .Write(merge.Write, isWritten => stored.SetResult(isWritten && merge.Response.IsDone), write.Length);
         return await stored.Task.ConfigureAwait(false);
     }
 }

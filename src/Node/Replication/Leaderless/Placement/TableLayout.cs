@@ -100,10 +100,12 @@ internal sealed record TableLayout(long Version, ImmutableArray<Layout> Partitio
     private static TableLayout Read(BinaryReader reader)
     {
         var version = reader.ReadInt64();
-var awaited = reader.Read7BitEncodedInt64();
+        var awaited = reader.Read7BitEncodedInt64();
         var disks = Many(reader.Read7BitEncodedInt(), () => new Disk(reader.ReadString(), reader.ReadUInt64()));
         var partitions = Many(
-            reader.Read7BitEncodedInt(), () => new Layout(version - reader.Read7BitEncodedInt64(), Set(), Set()));
+            reader.Read7BitEncodedInt(),
+            () => new Layout(version - reader.Read7BitEncodedInt64(), Set(), Set())
+        );
         return new TableLayout(version, partitions) { AwaitedBackup = awaited };
 
         ImmutableArray<Disk> Set() =>

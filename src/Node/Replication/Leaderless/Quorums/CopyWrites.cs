@@ -19,5 +19,12 @@ internal readonly record struct CopyWrite(byte[] StorageKey, RecordChange Change
 /// Called on the writer's thread with whether they are on disk, which is false if the node is stopping.
 /// </param>
 /// <param name="Results">Receives the new records; null if they are not needed.</param>
-/// <param name="ExclusiveAction">An action on the replica itself, which runs between two batches of rows; null for none.</param>
-internal readonly record struct CopyWrites(IReadOnlyList<CopyWrite> Writes, Action<bool> OnCompleted, ReadOnlyMemory<byte>[]? Results = null, Action? ExclusiveAction = null);
+/// <param name="ExclusiveAction">
+/// An action on the replica itself, which runs between two batches of rows; null for none.
+/// </param>
+internal readonly record struct CopyWrites(
+    IReadOnlyList<CopyWrite> Writes,
+    Action<bool> OnCompleted,
+    ReadOnlyMemory<byte>[]? Results = null,
+    Action? ExclusiveAction = null
+);

@@ -19,19 +19,27 @@ internal static class ExpiryMove
     {
         if (row.Merged is { } merged)
         {
-            return ReplicaRecord.Encode(RowVersions.Of(MergedRowExpiry.MapHeads(MergedRowExpiry.At(merged, now), Move)));
+            return ReplicaRecord.Encode(
+                RowVersions.Of(MergedRowExpiry.MapHeads(MergedRowExpiry.At(merged, now), Move))
+            );
         }
 
-        var moved = row.Versions.Select(version => Tombstones.IsLive(version, now)
-            ? version with { Content = Move(version.Stamp, CopyValue.Read(version.Content)).Encode() }
-            : version);
+        var moved = row.Versions.Select(version =>
+            Tombstones.IsLive(version, now)
+                ? version with
+                {
+                    Content = Move(version.Stamp, CopyValue.Read(version.Content)).Encode(),
+                }
+                : version
+        );
         return rule == ConflictRule.Newest
             ? ReplicaRecord.Encode(moved.First())
             : ReplicaRecord.Encode(RowVersions.Of(row.Seen, moved));
 
         CopyValue Move(Stamp stamp, CopyValue content) =>
-            content.WithExpiry(
-                ttlMs == 0 ? null : now + (1000 * ttlMs), stamp.Time) with
-            { ExpiryChangedAt = clock.Next(Math.Max(content.ExpiryChangedAt, stamp.Time)) };
+            content.WithExpiry(ttlMs == 0 ? null : now + (1000 * ttlMs), stamp.Time) with
+            {
+                ExpiryChangedAt = clock.Next(Math.Max(content.ExpiryChangedAt, stamp.Time)),
+            };
     }
 }

@@ -37,15 +37,20 @@ internal sealed partial class LeaderlessRows
         {
             // One of the open versions may come from an earlier attempt of this write, and then "nothing was done"
             // would be wrong.
-            return live > 1 && (write.Request.IsDelete || write.Table.Conflicts == ConflictRule.Prompt)
+            return
+                live > 1
+                && (write.Request.IsDelete || write.Table.Conflicts == ConflictRule.Prompt)
                 && !write.MayRepeatEarlierAttempt(exists: true, hasChanged: false)
                 ? new RowOutcome.ConflictOpen(live)
                 : null;
         }
 
         // A context from the far future would replace writes that have not happened yet.
-        if (Tombstones.Latest(seen) is var latest && latest > Tombstones.Latest(row.Seen)
-            && services.Clock.IsFarAhead(latest))
+        if (
+            Tombstones.Latest(seen) is var latest
+            && latest > Tombstones.Latest(row.Seen)
+            && services.Clock.IsFarAhead(latest)
+        )
         {
             return new RowOutcome.WrongContext();
         }
@@ -57,7 +62,9 @@ internal sealed partial class LeaderlessRows
     /// Whether the client's context covers writes of a merged row that were not read now, and that are too recent to be
     /// forgotten tombstones.
     /// </summary>
-    private bool IsBehindContext(RowVersions row, ReadContext? read) => read is not null && !row.Seen.Covers(read.Seen)
+    private bool IsBehindContext(RowVersions row, ReadContext? read) =>
+        read is not null
+        && !row.Seen.Covers(read.Seen)
         && Tombstones.Latest(read.Seen) > services.Gossip.State.TimestampFloor;
 
     /// <summary>

@@ -14,30 +14,45 @@ internal sealed partial class LeaderlessRows
     /// <param name="retry">What the client reports about earlier attempts; null if it reports nothing.</param>
     /// <param name="cancellation">Cancels the wait.</param>
     public async ValueTask<RowOutcome> MoveExpiryAsync(
-        Table table, byte[] key, long ttlMs, RowOptions options, Repetition? retry,
-        CancellationToken cancellation)
+        Table table,
+        byte[] key,
+        long ttlMs,
+        RowOptions options,
+        Repetition? retry,
+        CancellationToken cancellation
+    )
     {
         var arrivedAt = services.Time.GetTimestamp();
         var storageKey = Partitions.StorageKeyOf(table, key);
-var replica = await services.OpenAsync(table, cancellation).ConfigureAwait(false);
-        if ((services.Check(table, options)
-            ?? (services.Options.IsDiskLow() ? new RowOutcome.DiskLow() : null)) is { } invalid)
+        var replica = await services.OpenAsync(table, cancellation).ConfigureAwait(false);
+        if (
+            (services.Check(table, options) ?? (services.Options.IsDiskLow() ? new RowOutcome.DiskLow() : null)) is
+            { } invalid
+        )
         {
             return services.Metrics.Count(invalid);
         }
 
         options = options.WithDefaultsOf(table);
-        retry = await _retries.RunAsync(table.Name, storageKey, retry, options, arrivedAt, cancellation)
+        retry = await _retries
+            .RunAsync(table.Name, storageKey, retry, options, arrivedAt, cancellation)
             .ConfigureAwait(false);
-        using var reservation = new RecordReservation(services.Memory, table.Definition.Conflicts, replica.LengthOf(storageKey));
-        if (await ReadQuorumAsync(replica, storageKey, options, isWrite: true, reservation, cancellation).ConfigureAwait(false)
-            is not { } records)
+        using var reservation = new RecordReservation(
+            services.Memory,
+            table.Definition.Conflicts,
+            replica.LengthOf(storageKey)
+        );
+        if (
+            await ReadQuorumAsync(replica, storageKey, options, isWrite: true, reservation, cancellation)
+                .ConfigureAwait(false)
+            is not { } records
+        )
         {
             return services.Metrics.Count(new RowOutcome.Busy());
         }
 
         var row = services.Metrics.Read(records.Merged);
-var now = services.Clock.Now;
+        var now = services.Clock.Now;
         var rejection = services.RejectIfDropped(table) ?? RejectSuperseded(records, options);
         rejection ??= TooFewToWrite(records, options);
         if (rejection is not null)
@@ -49,19 +64,31 @@ var now = services.Clock.Now;
         {
             var missing = row is null ? (RowOutcome)new RowOutcome.Unreadable() : new RowOutcome.Absent();
             return services.Metrics.Count(
-                await ReadRepairAsync(replica, storageKey, records, cancellation).ConfigureAwait(false) ?? missing);
+                await ReadRepairAsync(replica, storageKey, records, cancellation).ConfigureAwait(false) ?? missing
+            );
         }
 
-        if (retry?.MayBeOvertaken(row, records.Merged.Span, services.Clock, services.Gossip.State.TimestampFloor) == true)
+        if (
+            retry?.MayBeOvertaken(row, records.Merged.Span, services.Clock, services.Gossip.State.TimestampFloor)
+            == true
+        )
         {
             return services.Metrics.Count(RejectRetry(table.Definition, retry, row));
         }
 
         var record = ExpiryMove.BuildRecord(table.Definition.Conflicts, row, ttlMs, services.Clock, now);
-        var (unconfirmed, replicas, isEnough) = await WriteQuorumAsync(table, storageKey, record, records, options, cancellation)
+        var (unconfirmed, replicas, isEnough) = await WriteQuorumAsync(
+                table,
+                storageKey,
+                record,
+                records,
+                options,
+                cancellation
+            )
             .ConfigureAwait(false);
         var moved = ShownRow.Live(ReplicaRecord.Read(record), now)[0];
         return services.Metrics.Count(
-            unconfirmed ?? new RowOutcome.Written(moved, replicas, isEnough, Context: null) { IsExpiryChange = true });
+            unconfirmed ?? new RowOutcome.Written(moved, replicas, isEnough, Context: null) { IsExpiryChange = true }
+        );
     }
 }

@@ -22,10 +22,14 @@ internal sealed partial class LeaderlessRows(CopyParts services, Quorums quorums
 
     /// <summary>Reads a row.</summary>
     public async ValueTask<RowOutcome> ReadAsync(
-        Table table, byte[] key, RowOptions options, CancellationToken cancellation)
+        Table table,
+        byte[] key,
+        RowOptions options,
+        CancellationToken cancellation
+    )
     {
         var storageKey = Partitions.StorageKeyOf(table, key);
-var replica = await services.OpenAsync(table, cancellation).ConfigureAwait(false);
+        var replica = await services.OpenAsync(table, cancellation).ConfigureAwait(false);
         var all = services.Gossip.Membership;
         if (services.Check(table, options) is { } invalid)
         {
@@ -35,20 +39,30 @@ var replica = await services.OpenAsync(table, cancellation).ConfigureAwait(false
         // A voter that is losing its vote may be the last to know, and then gets no more writes. So it also reads
         // another replica.
         options = options.WithDefaultsOf(table);
-        options = options.R == 1 && !Partitions.ArePlaced(table) && all.LocalIndex >= 0 && transition.IsPending(all)
-            ? new RowOptions(R: 2, Sloppy: true)
-            : options;
-        using var reservation = new RecordReservation(services.Memory, table.Definition.Conflicts, replica.LengthOf(storageKey));
-        if (await ReadQuorumAsync(replica, storageKey, options, isWrite: false, reservation, cancellation).ConfigureAwait(false)
-            is not { } records)
+        options =
+            options.R == 1 && !Partitions.ArePlaced(table) && all.LocalIndex >= 0 && transition.IsPending(all)
+                ? new RowOptions(R: 2, Sloppy: true)
+                : options;
+        using var reservation = new RecordReservation(
+            services.Memory,
+            table.Definition.Conflicts,
+            replica.LengthOf(storageKey)
+        );
+        if (
+            await ReadQuorumAsync(replica, storageKey, options, isWrite: false, reservation, cancellation)
+                .ConfigureAwait(false)
+            is not { } records
+        )
         {
             return services.Metrics.Count(new RowOutcome.Busy());
         }
 
-        return services.Metrics.Count(services.RejectIfDropped(table)
-            ?? TooFew(records)
-            ?? await ReadRepairAsync(replica, storageKey, records, cancellation).ConfigureAwait(false)
-            ?? ToResult(table, storageKey, records.Merged));
+        return services.Metrics.Count(
+            services.RejectIfDropped(table)
+                ?? TooFew(records)
+                ?? await ReadRepairAsync(replica, storageKey, records, cancellation).ConfigureAwait(false)
+                ?? ToResult(table, storageKey, records.Merged)
+        );
     }
 
     /// <summary>Writes a row.</summary>
@@ -58,15 +72,25 @@ var replica = await services.OpenAsync(table, cancellation).ConfigureAwait(false
     /// <param name="options">The quorum options.</param>
     /// <param name="cancellation">Cancels the wait.</param>
     public async ValueTask<RowOutcome> WriteAsync(
-        Table table, byte[] key, WantedWrite requested, RowOptions options, CancellationToken cancellation)
+        Table table,
+        byte[] key,
+        WantedWrite requested,
+        RowOptions options,
+        CancellationToken cancellation
+    )
     {
         var arrivedAt = requested.ArrivedAt ?? services.Time.GetTimestamp();
         var storageKey = Partitions.StorageKeyOf(table, key);
-var replica = await services.OpenAsync(table, cancellation).ConfigureAwait(false);
+        var replica = await services.OpenAsync(table, cancellation).ConfigureAwait(false);
         var write = PrepareWrite(table.Definition, requested, storageKey);
-        if ((requested.Context is not null && write.Replaced is null
-            ? new RowOutcome.WrongContext()
-            : services.Check(table, options)) is { } invalid)
+        if (
+            (
+                requested.Context is not null && write.Replaced is null
+                    ? new RowOutcome.WrongContext()
+                    : services.Check(table, options)
+            ) is
+            { } invalid
+        )
         {
             return services.Metrics.Count(invalid);
         }
@@ -74,19 +98,29 @@ var replica = await services.OpenAsync(table, cancellation).ConfigureAwait(false
         options = options.WithDefaultsOf(table);
         if (requested.Retry is { Kind: RetryKind.Repeat } retry)
         {
-            var known = await _retries.RunAsync(table.Name, storageKey, retry, options, arrivedAt, cancellation)
+            var known = await _retries
+                .RunAsync(table.Name, storageKey, retry, options, arrivedAt, cancellation)
                 .ConfigureAwait(false);
             write = write with { Request = requested with { Retry = known } };
         }
 
         // If this write stalls from here on, it must lose to the writes that overtake it.
-        write = write with { StartedAt = services.Clock.Now };
+        write = write with
+        {
+            StartedAt = services.Clock.Now,
+        };
         var addedLength = table.Definition.Conflicts == ConflictRule.Merge ? requested.MergedLength : 0;
         using var reservation = new RecordReservation(
-            services.Memory, table.Definition.Conflicts, replica.LengthOf(storageKey) + addedLength);
+            services.Memory,
+            table.Definition.Conflicts,
+            replica.LengthOf(storageKey) + addedLength
+        );
         // Phase 1: read the row from a quorum, to learn the versions that this write must supersede.
-        if (await ReadQuorumAsync(replica, storageKey, options, isWrite: true, reservation, cancellation).ConfigureAwait(false)
-            is not { } records)
+        if (
+            await ReadQuorumAsync(replica, storageKey, options, isWrite: true, reservation, cancellation)
+                .ConfigureAwait(false)
+            is not { } records
+        )
         {
             return services.Metrics.Count(new RowOutcome.Busy());
         }
@@ -95,14 +129,22 @@ var replica = await services.OpenAsync(table, cancellation).ConfigureAwait(false
         var row = readable ?? RowVersions.None;
         if (IsBehindContext(row, write.Read) && records.IsEnough)
         {
-            row = await ReadAllReplicasAsync(replica, storageKey, records, reservation, cancellation).ConfigureAwait(false) ?? row;
+            row =
+                await ReadAllReplicasAsync(replica, storageKey, records, reservation, cancellation)
+                    .ConfigureAwait(false)
+                ?? row;
         }
 
         var live = ShownRow.Live(row, services.Clock.Now).Count;
-        if ((services.RejectIfDropped(table)
-            ?? RejectSuperseded(records, options)
-            ?? (write.MayBeBlind(records.Quorum) ? null : TooFewToWrite(records, options))
-            ?? CheckWrite(write, row, records, live)) is { } rejection)
+        if (
+            (
+                services.RejectIfDropped(table)
+                ?? RejectSuperseded(records, options)
+                ?? (write.MayBeBlind(records.Quorum) ? null : TooFewToWrite(records, options))
+                ?? CheckWrite(write, row, records, live)
+            ) is
+            { } rejection
+        )
         {
             return services.Metrics.Count(rejection);
         }
@@ -120,19 +162,28 @@ var replica = await services.OpenAsync(table, cancellation).ConfigureAwait(false
             IsStandIn = records.Quorum.ReplicaSet is { IsPlaced: true, LocalIndex: < 0 },
         };
         var isAbsent = requested.IsDelete && live == 0 && readable is not null && records.IsEnough;
-        if (isAbsent && requested.Context is null && write.HasMajority && options.W is null
+        if (
+            isAbsent
+            && requested.Context is null
+            && write.HasMajority
+            && options.W is null
             && row.Versions.All(static one => one.IsDelete)
-            && !(table.Definition.Conflicts == ConflictRule.Newest && services.Gossip.State.MayRowsReturn))
+            && !(table.Definition.Conflicts == ConflictRule.Newest && services.Gossip.State.MayRowsReturn)
+        )
         {
             // The row is already deleted, so finish like a read: no later read may find it. A new tombstone is needed
             // instead if a replica that was not read or a lost disk may have the row, or if it has only expired by this
             // clock, which may be fast.
-            return services.Metrics.Count(await ReadRepairAsync(replica, storageKey, records, cancellation).ConfigureAwait(false) ?? new RowOutcome.Absent());
+            return services.Metrics.Count(
+                await ReadRepairAsync(replica, storageKey, records, cancellation).ConfigureAwait(false)
+                    ?? new RowOutcome.Absent()
+            );
         }
 
-        var stamped = table.Definition.Conflicts == ConflictRule.Newest
-            ? write.Replace(row, replica.Origin, services.Gossip.State.TimestampFloor)
-            : await AddVersionAsync(replica, storageKey, records, row, write, options).ConfigureAwait(false);
+        var stamped =
+            table.Definition.Conflicts == ConflictRule.Newest
+                ? write.Replace(row, replica.Origin, services.Gossip.State.TimestampFloor)
+                : await AddVersionAsync(replica, storageKey, records, row, write, options).ConfigureAwait(false);
         if (stamped.Rejection is not null)
         {
             return services.Metrics.Count(stamped.Rejection);
@@ -140,7 +191,14 @@ var replica = await services.OpenAsync(table, cancellation).ConfigureAwait(false
 
         // Phase 2: write the new record to a quorum.
         var (unconfirmed, replicas, isEnough) = await WriteQuorumAsync(
-            table, storageKey, stamped.Record, records, options, cancellation).ConfigureAwait(false);
+                table,
+                storageKey,
+                stamped.Record,
+                records,
+                options,
+                cancellation
+            )
+            .ConfigureAwait(false);
         _retries.WarnIfSuperseded(table.Name, options.Attempt);
         if (unconfirmed is not null || isAbsent)
         {
@@ -148,9 +206,11 @@ var replica = await services.OpenAsync(table, cancellation).ConfigureAwait(false
         }
 
         var context = stamped.SoleVersionContext is { } all ? ContextToken.Write(all, storageKey) : null;
-        return services.Metrics.Count(requested.IsDelete
-            ? new RowOutcome.Removed(stamped.Version!.Stamp.Time, replicas, isEnough, stamped.OtherVersions)
-            : new RowOutcome.Written(ToResult(stamped), replicas, isEnough, context) { Sums = stamped.Sums });
+        return services.Metrics.Count(
+            requested.IsDelete
+                ? new RowOutcome.Removed(stamped.Version!.Stamp.Time, replicas, isEnough, stamped.OtherVersions)
+                : new RowOutcome.Written(ToResult(stamped), replicas, isEnough, context) { Sums = stamped.Sums }
+        );
     }
 
     private static RowOutcome.TooFewCopies? TooFew(QuorumRecords records) =>
@@ -168,7 +228,10 @@ var replica = await services.OpenAsync(table, cancellation).ConfigureAwait(false
     private static ShownRow ToResult(in Stamped stamped) =>
         stamped.OtherVersions == 0
             ? ShownRow.Of(stamped.Version!)
-            : ShownRow.Of(stamped.Version!) with { Conflicts = stamped.OtherVersions };
+            : ShownRow.Of(stamped.Version!) with
+            {
+                Conflicts = stamped.OtherVersions,
+            };
 
     private VersionedWrite PrepareWrite(TableDefinition table, WantedWrite requested, byte[] storageKey)
     {
@@ -182,9 +245,7 @@ var replica = await services.OpenAsync(table, cancellation).ConfigureAwait(false
         return write with
         {
             Read = read,
-            Replaced = table.Conflicts == ConflictRule.Merge
-            ? read?.Seen
-            : ContextToken.Read(context, storageKey)
+            Replaced = table.Conflicts == ConflictRule.Merge ? read?.Seen : ContextToken.Read(context, storageKey),
         };
     }
 
@@ -192,12 +253,18 @@ var replica = await services.OpenAsync(table, cancellation).ConfigureAwait(false
     /// Reads the row from a quorum, once there is memory for its records; null if the wait for memory times out.
     /// </summary>
     private async ValueTask<QuorumRecords?> ReadQuorumAsync(
-        LocalReplica replica, byte[] storageKey, RowOptions options, bool isWrite, RecordReservation reservation,
-        CancellationToken cancellation)
+        LocalReplica replica,
+        byte[] storageKey,
+        RowOptions options,
+        bool isWrite,
+        RecordReservation reservation,
+        CancellationToken cancellation
+    )
     {
         while (await reservation.AcquireAsync(cancellation).ConfigureAwait(false))
         {
-            var records = await quorums.ReadAsync(replica, storageKey, options, isWrite, reservation, cancellation)
+            var records = await quorums
+                .ReadAsync(replica, storageKey, options, isWrite, reservation, cancellation)
                 .ConfigureAwait(false);
             if (!reservation.IsTooSmall && reservation.TryCover(records.Merged.Length))
             {
@@ -210,10 +277,22 @@ var replica = await services.OpenAsync(table, cancellation).ConfigureAwait(false
 
     /// <summary>Reads the row from all reachable replicas; null if the merged record is unreadable.</summary>
     private async ValueTask<RowVersions?> ReadAllReplicasAsync(
-        LocalReplica replica, byte[] storageKey, QuorumRecords records, RecordReservation reservation, CancellationToken cancellation)
+        LocalReplica replica,
+        byte[] storageKey,
+        QuorumRecords records,
+        RecordReservation reservation,
+        CancellationToken cancellation
+    )
     {
-        var all = await quorums.ReadAsync(
-            replica, storageKey, new RowOptions(R: RowOptions.All, Sloppy: true), isWrite: false, reservation, cancellation)
+        var all = await quorums
+            .ReadAsync(
+                replica,
+                storageKey,
+                new RowOptions(R: RowOptions.All, Sloppy: true),
+                isWrite: false,
+                reservation,
+                cancellation
+            )
             .ConfigureAwait(false);
         return ReplicaRecord.TryRead(ReplicaRecord.Merge(records.Merged, all.Merged));
     }
@@ -221,15 +300,25 @@ var replica = await services.OpenAsync(table, cancellation).ConfigureAwait(false
     /// <summary>Writes a row's new record to the replicas.</summary>
     /// <returns>The error if too few stored it; how many stored it; and whether that is the full quorum.</returns>
     private async ValueTask<(RowOutcome? Unconfirmed, CopyCount Copies, bool IsEnough)> WriteQuorumAsync(
-        Table table, byte[] storageKey, ReadOnlyMemory<byte> record, QuorumRecords records, RowOptions options,
-        CancellationToken cancellation)
+        Table table,
+        byte[] storageKey,
+        ReadOnlyMemory<byte> record,
+        QuorumRecords records,
+        RowOptions options,
+        CancellationToken cancellation
+    )
     {
         var replica = services.Local.Open();
-var request = CopyRequest.Write(storageKey, record, records.Generation);
-        var result = await quorums.WriteAsync(replica, request, options, read: null, cancellation).ConfigureAwait(false);
+        var request = CopyRequest.Write(storageKey, record, records.Generation);
+        var result = await quorums
+            .WriteAsync(replica, request, options, read: null, cancellation)
+            .ConfigureAwait(false);
         var quorum = result.Quorum;
-        if (result.Acknowledged == 1 && quorum.ReplicaSet is { LocalIndex: >= 0, IsPlaced: false }
-            && transition.IsPending(services.Gossip.Membership))
+        if (
+            result.Acknowledged == 1
+            && quorum.ReplicaSet is { LocalIndex: >= 0, IsPlaced: false }
+            && transition.IsPending(services.Gossip.Membership)
+        )
         {
             var acknowledged = await WriteToSecondReplicaAsync(replica, request, cancellation).ConfigureAwait(false);
             result = new Spread(quorum, acknowledged, acknowledged >= quorum.Needed);
@@ -241,14 +330,19 @@ var request = CopyRequest.Write(storageKey, record, records.Generation);
             result = new Spread(quorum, 0, IsReached: false);
         }
 
-        var replicas = new CopyCount(Math.Min(result.Acknowledged + result.StandIns, quorum.ReplicaSet.Replicas), quorum.ReplicaSet.Replicas)
+        var replicas = new CopyCount(
+            Math.Min(result.Acknowledged + result.StandIns, quorum.ReplicaSet.Replicas),
+            quorum.ReplicaSet.Replicas
+        )
         {
             StandIns = result.StandIns,
         };
         var isEnough = result.IsReached && records.Responded >= records.Quorum.Needed;
-        return (result.IsMet
-            ? null
-            : new RowOutcome.Unconfirmed(result.Acknowledged, quorum.Needed, replicas.Total), replicas, isEnough);
+        return (
+            result.IsMet ? null : new RowOutcome.Unconfirmed(result.Acknowledged, quorum.Needed, replicas.Total),
+            replicas,
+            isEnough
+        );
     }
 
     /// <summary>
@@ -257,26 +351,43 @@ var request = CopyRequest.Write(storageKey, record, records.Generation);
     /// reason, a learner keeps the rows that it writes.
     /// </summary>
     private async ValueTask<Stamped> AddVersionAsync(
-        LocalReplica replica, byte[] storageKey, QuorumRecords records, RowVersions known, VersionedWrite write,
-        RowOptions options)
+        LocalReplica replica,
+        byte[] storageKey,
+        QuorumRecords records,
+        RowVersions known,
+        VersionedWrite write,
+        RowOptions options
+    )
     {
         var stamped = new Stamped(TooFew(0, options.QuorumOf(records.Quorum.ReplicaSet, isWrite: true)));
         var received = write.Read is null || known.Merged is null ? records.Merged : ReplicaRecord.Encode(known);
-        await replica.WriteAsync([new CopyWrite(storageKey, stored =>
-        {
-            if (RejectSuperseded(records, options) is { } superseded)
-            {
-                stamped = new Stamped(superseded);
-            }
-            else if (!services.Gossip.IsOutdated(records.Generation))
-            {
-                var row = stored.Span.SequenceEqual(records.Merged.Span) ? known
-                    : ReplicaRecord.TryRead(ReplicaRecord.Merge(stored, received)) ?? RowVersions.None;
-                stamped = write.Add(row, OriginOf(replica, storageKey), services.Gossip.State.TimestampFloor);
-            }
+        await replica
+            .WriteAsync([
+                new CopyWrite(
+                    storageKey,
+                    stored =>
+                    {
+                        if (RejectSuperseded(records, options) is { } superseded)
+                        {
+                            stamped = new Stamped(superseded);
+                        }
+                        else if (!services.Gossip.IsOutdated(records.Generation))
+                        {
+                            var row = stored.Span.SequenceEqual(records.Merged.Span)
+                                ? known
+                                : ReplicaRecord.TryRead(ReplicaRecord.Merge(stored, received)) ?? RowVersions.None;
+                            stamped = write.Add(
+                                row,
+                                OriginOf(replica, storageKey),
+                                services.Gossip.State.TimestampFloor
+                            );
+                        }
 
-            return stamped.Rejection is null ? stamped.Record : stored;
-        })]).ConfigureAwait(false);
+                        return stamped.Rejection is null ? stamped.Record : stored;
+                    }
+                ),
+            ])
+            .ConfigureAwait(false);
         return stamped;
     }
 
@@ -292,10 +403,15 @@ var request = CopyRequest.Write(storageKey, record, records.Generation);
     /// Sends a write to a second replica. This node is about to lose its vote, so the write must not stay only on its
     /// disk.
     /// </summary>
-    private async ValueTask<int> WriteToSecondReplicaAsync(LocalReplica replica, CopyRequest request, CancellationToken cancellation)
+    private async ValueTask<int> WriteToSecondReplicaAsync(
+        LocalReplica replica,
+        CopyRequest request,
+        CancellationToken cancellation
+    )
     {
-        var (_, acknowledged, _, _) = await quorums.WriteAsync(
-            replica, request, new RowOptions(W: 2, Sloppy: true), read: null, cancellation).ConfigureAwait(false);
+        var (_, acknowledged, _, _) = await quorums
+            .WriteAsync(replica, request, new RowOptions(W: 2, Sloppy: true), read: null, cancellation)
+            .ConfigureAwait(false);
         if (acknowledged < 2)
         {
             transition.Reset();
@@ -308,7 +424,12 @@ var request = CopyRequest.Write(storageKey, record, records.Generation);
     /// Read repair: writes the merged record to the replicas that lack it. A majority read waits for that, so that no
     /// later read can return an older value.
     /// </summary>
-    private async ValueTask<RowOutcome?> ReadRepairAsync(LocalReplica replica, byte[] storageKey, QuorumRecords records, CancellationToken cancellation)
+    private async ValueTask<RowOutcome?> ReadRepairAsync(
+        LocalReplica replica,
+        byte[] storageKey,
+        QuorumRecords records,
+        CancellationToken cancellation
+    )
     {
         if (records.AreEqual)
         {
@@ -326,12 +447,19 @@ var request = CopyRequest.Write(storageKey, record, records.Generation);
         var mustWait = records.Quorum.Needed >= records.Quorum.ReplicaSet.Majority && !records.HasStandInRecord;
         var write = CopyRequest.Write(storageKey, records.Merged, records.Generation);
         var options = new RowOptions(Sloppy: records.Quorum.IsSloppy);
-        var result = await quorums.WriteAsync(
-            replica, write, options, records, mustWait ? cancellation : new CancellationToken(canceled: true))
+        var result = await quorums
+            .WriteAsync(
+                replica,
+                write,
+                options,
+                records,
+                mustWait ? cancellation : new CancellationToken(canceled: true)
+            )
             .ConfigureAwait(false);
         if (mustWait && !result.IsMet && !cancellation.IsCancellationRequested)
         {
-            result = await quorums.WriteAsync(replica, write.AwaitedByRead(), options, records, cancellation)
+            result = await quorums
+                .WriteAsync(replica, write.AwaitedByRead(), options, records, cancellation)
                 .ConfigureAwait(false);
         }
 
@@ -350,8 +478,9 @@ var request = CopyRequest.Write(storageKey, record, records.Generation);
         var latest = Tombstones.Latest(row.Seen);
         if (table.Definition.Conflicts == ConflictRule.Merge)
         {
-            var context = ReadContext.Of(
-                MergedRowExpiry.At(row.Merged ?? MergedRow.None, now), table.Definition.Forms).Write(storageKey);
+            var context = ReadContext
+                .Of(MergedRowExpiry.At(row.Merged ?? MergedRow.None, now), table.Definition.Forms)
+                .Write(storageKey);
             return live.Count == 0
                 ? new RowOutcome.Absent(context) { Revision = latest }
                 : new RowOutcome.Found(live[0], live, context);
@@ -359,6 +488,10 @@ var request = CopyRequest.Write(storageKey, record, records.Generation);
 
         return live.Count == 0
             ? new RowOutcome.Absent { Revision = latest }
-            : new RowOutcome.Found(live[0], live, table.Definition.Conflicts.KeepsConcurrentVersions() ? ContextToken.Write(row.Seen, storageKey) : "");
+            : new RowOutcome.Found(
+                live[0],
+                live,
+                table.Definition.Conflicts.KeepsConcurrentVersions() ? ContextToken.Write(row.Seen, storageKey) : ""
+            );
     }
 }

@@ -18,7 +18,7 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
     public Stamped Build()
     {
         var requested = write.Request;
-var forms = write.Table.Forms;
+        var forms = write.Table.Forms;
         var row = MergedRowExpiry.At(known.Merged ?? MergedRow.None, write.Clock.Now);
         if (MayRepeatEarlierAttempt(row))
         {
@@ -29,8 +29,16 @@ var forms = write.Table.Forms;
         {
             // In the format without branches, a concurrent update that survives the delete uses this head (its version
             // and expiry).
-            var remaining = row.Remove(stamp, write.Read?.Seen, new CopyValue(0, 1, 0, default).Encode(), requested.MayBranch);
-            return Encode(remaining, new RowVersion(stamp, IsDelete: true, default)) with { OtherVersions = remaining.Exists ? 1 : 0 };
+            var remaining = row.Remove(
+                stamp,
+                write.Read?.Seen,
+                new CopyValue(0, 1, 0, default).Encode(),
+                requested.MayBranch
+            );
+            return Encode(remaining, new RowVersion(stamp, IsDelete: true, default)) with
+            {
+                OtherVersions = remaining.Exists ? 1 : 0,
+            };
         }
 
         if (Check(row) is { } rejection)
@@ -59,7 +67,10 @@ var forms = write.Table.Forms;
         if (before is not null && requested is { Steps: not null, TtlMs: null, MayBranch: true })
         {
             // The patch only inherits the expiry, so a concurrent change of the expiry must still win.
-            head = head with { ExpiryChangedAt = MergedRowExpiry.ExpirySetAt(row) };
+            head = head with
+            {
+                ExpiryChangedAt = MergedRowExpiry.ExpirySetAt(row),
+            };
         }
 
         var written = edit.End(head.Encode(), requested.MayBranch);
@@ -71,7 +82,10 @@ var forms = write.Table.Forms;
         var version = MergedRowExpiry.VersionOf(written);
         return LengthOf(version) > Math.Max(requested.MaxValueLength, before is null ? 0 : LengthOf(before))
             ? new Stamped(new RowOutcome.TooLarge())
-            : Encode(written, version) with { Sums = sums };
+            : Encode(written, version) with
+            {
+                Sums = sums,
+            };
     }
 
     /// <summary>
@@ -109,15 +123,21 @@ var forms = write.Table.Forms;
     /// Whether an earlier attempt of this write may have been applied. A context names only the writes that keep a row
     /// alive, so that of a missing row is empty.
     /// </summary>
-    private bool MayRepeatEarlierAttempt(MergedRow row) => write.MayRepeatEarlierAttempt(
-        row.Exists, hasChanged: row.Exists ? write.Read?.HasSeen(row) == false : write.Read?.Seen.Origins.Length > 0);
+    private bool MayRepeatEarlierAttempt(MergedRow row) =>
+        write.MayRepeatEarlierAttempt(
+            row.Exists,
+            hasChanged: row.Exists ? write.Read?.HasSeen(row) == false : write.Read?.Seen.Origins.Length > 0
+        );
 
     private RowOutcome? Check(MergedRow row)
     {
         var requested = write.Request;
         var hasSums = write.Table.Forms.Values.Any(static form => form.Rule == ColumnRule.Sum);
-        if (requested.Retry is { MayBeRetry: true } && hasSums
-            && (!AssignsSums || requested.Steps?.Any(static step => step.Kind == StepKind.Add) == true))
+        if (
+            requested.Retry is { MayBeRetry: true }
+            && hasSums
+            && (!AssignsSums || requested.Steps?.Any(static step => step.Kind == StepKind.Add) == true)
+        )
         {
             return new RowOutcome.NotRepeated();
         }
@@ -140,7 +160,7 @@ var forms = write.Table.Forms;
     private bool HasMoreItemsThan(long max)
     {
         var requested = write.Request;
-var items = 0L;
+        var items = 0L;
         items += requested.Value is { } value && value.Length > max ? SharedLimits.Count(write.Table, value) : 0;
         foreach (var step in requested.Steps ?? [])
         {
@@ -153,6 +173,6 @@ var items = 0L;
 
     private Stamped Encode(MergedRow row, RowVersion version) =>
         ReplicaRecord.EncodeWithinLimits(RowVersions.Of(row), known, version.IsDelete) is { } record
-        ? new Stamped(null, version, record)
-        : new Stamped(new RowOutcome.TooLarge());
+            ? new Stamped(null, version, record)
+            : new Stamped(new RowOutcome.TooLarge());
 }

@@ -13,11 +13,12 @@ namespace RaftCluster.Node.Replication.Leaderless;
 internal readonly record struct Quorum(HolderSet ReplicaSet, int Needed, int NeededNext, bool IsSloppy)
 {
     /// <summary>Returns a copy that needs no more than a majority of each set.</summary>
-    public Quorum AtMostMajority => this with
-    {
-        Needed = Math.Min(Needed, ReplicaSet.Majority),
-        NeededNext = Math.Min(NeededNext, (BitOperations.PopCount(ReplicaSet.Next) / 2) + 1),
-    };
+    public Quorum AtMostMajority =>
+        this with
+        {
+            Needed = Math.Min(Needed, ReplicaSet.Majority),
+            NeededNext = Math.Min(NeededNext, (BitOperations.PopCount(ReplicaSet.Next) / 2) + 1),
+        };
 
     /// <summary>
     /// How many of the given replicas count. The result stays below <see cref="Needed"/> while the next owners lack
@@ -41,5 +42,6 @@ internal readonly record struct Quorum(HolderSet ReplicaSet, int Needed, int Nee
     /// majority.
     /// </summary>
     public bool Trusts(Completeness completeness) =>
-        completeness == Completeness.Complete || (completeness == Completeness.Newcomer && Needed >= ReplicaSet.Majority);
+        completeness == Completeness.Complete
+        || (completeness == Completeness.Newcomer && Needed >= ReplicaSet.Majority);
 }

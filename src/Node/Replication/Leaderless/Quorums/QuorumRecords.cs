@@ -17,8 +17,8 @@ internal sealed class QuorumRecords
     public QuorumRecords(Quorum quorum, long generation, ReadOnlyMemory<byte>?[] records)
     {
         Quorum = quorum;
-Generation = generation;
-_records = records;
+        Generation = generation;
+        _records = records;
         var responded = 0ul;
         for (var replicaIndex = 0; replicaIndex < records.Length; replicaIndex++)
         {
@@ -27,7 +27,7 @@ _records = records;
         }
 
         Responded = quorum.Count(responded);
-_responded = responded;
+        _responded = responded;
     }
 
     /// <summary>The quorum that was required.</summary>
@@ -49,7 +49,9 @@ _responded = responded;
     public bool IsSuperseded { get; init; }
 
     /// <summary>Whether enough replicas have responded for the request to continue.</summary>
-    public bool IsEnough => Responded >= Quorum.Needed || HasStandInRecord
+    public bool IsEnough =>
+        Responded >= Quorum.Needed
+        || HasStandInRecord
         || (Quorum.IsSloppy && (_responded & Quorum.ReplicaSet.Current) != 0);
 
     /// <summary>Whether all responding replicas have <see cref="Merged"/>.</summary>
@@ -70,12 +72,13 @@ _responded = responded;
     }
 
     /// <summary>Adds the record of a stand-in.</summary>
-    public void AddStandInRecord(ReadOnlyMemory<byte> record) 
-{
-Merged = ReplicaRecord.Merge(Merged, record);
-HasStandInRecord = true;
-}
+    public void AddStandInRecord(ReadOnlyMemory<byte> record)
+    {
+        Merged = ReplicaRecord.Merge(Merged, record);
+        HasStandInRecord = true;
+    }
 
     /// <summary>Whether a replica is known to have <see cref="Merged"/>.</summary>
-    public bool IsUpToDate(int replicaIndex) => _records[replicaIndex] is { } record && record.Span.SequenceEqual(Merged.Span);
+    public bool IsUpToDate(int replicaIndex) =>
+        _records[replicaIndex] is { } record && record.Span.SequenceEqual(Merged.Span);
 }

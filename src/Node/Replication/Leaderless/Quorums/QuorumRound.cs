@@ -11,7 +11,9 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <param name="awaited">
 /// The index of a replica that is waited for even when enough others have responded; -1 for none.
 /// </param>
-internal abstract class QuorumRound(Quorum quorum, int awaited = -1) : TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously), IReplicaWaiter
+internal abstract class QuorumRound(Quorum quorum, int awaited = -1)
+    : TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously),
+        IReplicaWaiter
 {
     // One bit for each replica: a cluster has at most 64 members.
     private ulong _ended;
@@ -42,7 +44,9 @@ internal abstract class QuorumRound(Quorum quorum, int awaited = -1) : TaskCompl
 
     /// <summary>Makes a token end the wait. The requests continue.</summary>
     public CancellationTokenRegistration EndWith(CancellationToken cancellation) =>
-        Task.IsCompleted ? default : cancellation.UnsafeRegister(static round => ((QuorumRound)round!).TrySetResult(), this);
+        Task.IsCompleted
+            ? default
+            : cancellation.UnsafeRegister(static round => ((QuorumRound)round!).TrySetResult(), this);
 
     /// <summary>Counts a replica's response. Each replica must be counted only once.</summary>
     /// <returns>How many have succeeded, including this one; 0 if this one has failed.</returns>
@@ -58,7 +62,7 @@ internal abstract class QuorumRound(Quorum quorum, int awaited = -1) : TaskCompl
     private void CompleteIfFinished()
     {
         var ended = Volatile.Read(ref _ended);
-var succeeded = Succeeded;
+        var succeeded = Succeeded;
         // A sloppy request needs one success before it stops waiting for replicas that seem down, unless the table is
         // placed and so has stand-ins.
         var notAwaited = succeeded != 0 || quorum.ReplicaSet.IsPlaced ? ended | Volatile.Read(ref _down) : ended;

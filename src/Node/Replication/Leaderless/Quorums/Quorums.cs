@@ -33,22 +33,34 @@ internal sealed class Quorums(CopyParts services, HintedHandoff handOff)
     /// <param name="cancellation">Cancels the wait.</param>
     /// <returns>The records of those that responded: fewer than needed if the others are unreachable.</returns>
     public async ValueTask<QuorumRecords> ReadAsync(
-        LocalReplica replica, byte[] storageKey, RowOptions options, bool isWrite, RecordReservation reservation,
-        CancellationToken cancellation)
+        LocalReplica replica,
+        byte[] storageKey,
+        RowOptions options,
+        bool isWrite,
+        RecordReservation reservation,
+        CancellationToken cancellation
+    )
     {
         var partition = StorageKeys.PartitionOf(storageKey);
         while (true)
         {
             var generation = services.Gossip.State.Generation;
-var replicaSet = services.ReplicasOf(partition);
-            var quorum = isWrite ? options.QuorumOf(replicaSet, isWrite).AtMostMajority : options.QuorumOf(replicaSet, isWrite);
+            var replicaSet = services.ReplicasOf(partition);
+            var quorum = isWrite
+                ? options.QuorumOf(replicaSet, isWrite).AtMostMajority
+                : options.QuorumOf(replicaSet, isWrite);
 
             // With less than a majority, the clock orders the write anyway. So a replica that is being refilled still
             // counts for writes.
-            var localCounts = replicaSet.LocalIndex >= 0
-                && (quorum.Trusts(replica.Tables.CompletenessOf(partition)) || (isWrite && quorum.Needed < replicaSet.Majority));
+            var localCounts =
+                replicaSet.LocalIndex >= 0
+                && (
+                    quorum.Trusts(replica.Tables.CompletenessOf(partition))
+                    || (isWrite && quorum.Needed < replicaSet.Majority)
+                );
             var localRecord = replica.Find(storageKey);
-            var isSuperseded = options.Attempt is { } attempt && !services.Local.Attempts.TryRead(attempt, localRecord.Span);
+            var isSuperseded =
+                options.Attempt is { } attempt && !services.Local.Attempts.TryRead(attempt, localRecord.Span);
             ReadOnlyMemory<byte>?[] records;
             if (localCounts && quorum.IsReachedBy(1ul << replicaSet.LocalIndex))
             {
@@ -74,9 +86,14 @@ var replicaSet = services.ReplicasOf(partition);
             // forgotten.
             if (services.ReplicasOf(partition).Step == replicaSet.Step && !services.Gossip.IsOutdated(generation))
             {
-                return quorum.IsSloppy && replicaSet.IsPlaced && collected.Responded < quorum.Needed && !reservation.IsTooSmall
+                return
+                    quorum.IsSloppy
+                    && replicaSet.IsPlaced
+                    && collected.Responded < quorum.Needed
+                    && !reservation.IsTooSmall
                     && !isSuperseded
-                    ? await AddStandInRecordsAsync(replica, storageKey, collected, isWrite, reservation, cancellation).ConfigureAwait(false)
+                    ? await AddStandInRecordsAsync(replica, storageKey, collected, isWrite, reservation, cancellation)
+                        .ConfigureAwait(false)
                     : collected;
             }
         }
@@ -89,7 +106,12 @@ var replicaSet = services.ReplicasOf(partition);
     /// <param name="read">The read that is being repaired; null for a new version.</param>
     /// <param name="cancellation">Cancels the wait, but not the writes.</param>
     public async ValueTask<Spread> WriteAsync(
-        LocalReplica replica, CopyRequest write, RowOptions options, QuorumRecords? read, CancellationToken cancellation)
+        LocalReplica replica,
+        CopyRequest write,
+        RowOptions options,
+        QuorumRecords? read,
+        CancellationToken cancellation
+    )
     {
         var partition = StorageKeys.PartitionOf(write.StorageKey);
         if (replica.IsBacklogged)
@@ -118,7 +140,7 @@ var replicaSet = services.ReplicasOf(partition);
             // Responses count only for the owners under which they were requested. Repeating the write is safe, because
             // merging is idempotent.
             var done = round.Succeeded;
-var unreachable = round.Unreachable & quorum.ReplicaSet.Current;
+            var unreachable = round.Unreachable & quorum.ReplicaSet.Current;
             if (services.ReplicasOf(partition).Step != quorum.ReplicaSet.Step)
             {
                 continue;
@@ -127,22 +149,37 @@ var unreachable = round.Unreachable & quorum.ReplicaSet.Current;
             var acknowledged = Math.Max(quorum.Count(done), quorum.IsSloppy && done != 0 ? 1 : 0);
             var result = new Spread(quorum, acknowledged, quorum.IsReachedBy(done));
 #if CHAOS
-            if (quorum.ReplicaSet.IsPlaced && !result.IsReached
-                && StateMachine.Mutant.Is(StateMachine.PlacementMutants.StandInCountsStrictly))
+            if (
+                quorum.ReplicaSet.IsPlaced
+                && !result.IsReached
+                && StateMachine.Mutant.Is(StateMachine.PlacementMutants.StandInCountsStrictly)
+            )
             {
-                acknowledged += await _standIns.WriteAsync(write, quorum.ReplicaSet, 0, quorum.Needed - acknowledged, cancellation)
+                acknowledged += await _standIns
+                    .WriteAsync(write, quorum.ReplicaSet, 0, quorum.Needed - acknowledged, cancellation)
                     .ConfigureAwait(false);
                 return new Spread(quorum, acknowledged, acknowledged >= quorum.Needed);
             }
 #endif
-            if (!quorum.IsSloppy || !quorum.ReplicaSet.IsPlaced || read is not null || (unreachable == 0 && result.IsReached))
+            if (
+                !quorum.IsSloppy
+                || !quorum.ReplicaSet.IsPlaced
+                || read is not null
+                || (unreachable == 0 && result.IsReached)
+            )
             {
                 return result;
             }
 
-            var standIns = await _standIns.WriteAsync(
-                write, quorum.ReplicaSet, BitOperations.PopCount(unreachable), quorum.Needed - acknowledged,
-                cancellation).ConfigureAwait(false);
+            var standIns = await _standIns
+                .WriteAsync(
+                    write,
+                    quorum.ReplicaSet,
+                    BitOperations.PopCount(unreachable),
+                    quorum.Needed - acknowledged,
+                    cancellation
+                )
+                .ConfigureAwait(false);
             services.Metrics.StandInWrites.Add(standIns);
             return result with { StandIns = standIns };
         }
@@ -150,12 +187,20 @@ var unreachable = round.Unreachable & quorum.ReplicaSet.Current;
 
     /// <summary>Also reads from stand-ins, because too few owners have responded to a sloppy request.</summary>
     private async ValueTask<QuorumRecords> AddStandInRecordsAsync(
-        LocalReplica replica, byte[] storageKey, QuorumRecords collected, bool isWrite, RecordReservation reservation,
-        CancellationToken cancellation)
+        LocalReplica replica,
+        byte[] storageKey,
+        QuorumRecords collected,
+        bool isWrite,
+        RecordReservation reservation,
+        CancellationToken cancellation
+    )
     {
         var canContinue = isWrite || collected.IsEnough;
-        (await _standIns.FindAsync(storageKey, collected.Quorum.ReplicaSet, canContinue, cancellation).ConfigureAwait(false))
-            .ForEach(collected.AddStandInRecord);
+        (
+            await _standIns
+                .FindAsync(storageKey, collected.Quorum.ReplicaSet, canContinue, cancellation)
+                .ConfigureAwait(false)
+        ).ForEach(collected.AddStandInRecord);
         if (canContinue || collected.IsEnough)
         {
             return collected;
@@ -178,11 +223,16 @@ var unreachable = round.Unreachable & quorum.ReplicaSet.Current;
         else if (replicaSet.LocalIndex >= 0)
         {
             var merge = services.PrepareMerge(write);
-            replica.Write(merge.Write, isWritten => round.OnResponse(replicaSet.LocalIndex, isWritten && merge.Response.IsDone), write.Length);
+            replica.Write(
+                merge.Write,
+                isWritten => round.OnResponse(replicaSet.LocalIndex, isWritten && merge.Response.IsDone),
+                write.Length
+            );
         }
 
         // Only as many writes as the quorum needs are sent at once. The others may wait briefly, to share a frame.
-        var urgent = replicaSet.Next != 0 ? replicaSet.Nodes.Length : quorum.Needed - (replicaSet.LocalIndex < 0 ? 0 : 1);
+        var urgent =
+            replicaSet.Next != 0 ? replicaSet.Nodes.Length : quorum.Needed - (replicaSet.LocalIndex < 0 ? 0 : 1);
         foreach (var at in services.Peers.OrderByPreference(replicaSet, PeerChannel.CopyWrites))
         {
             if (read?.IsUpToDate(at) == true)
@@ -191,9 +241,15 @@ var unreachable = round.Unreachable & quorum.ReplicaSet.Current;
             }
             else
             {
-                services.Peers.QueueTo(replicaSet.Nodes[at], PeerChannel.CopyWrites).Ask(write, round, at, isUrgent: urgent-- > 0);
+                services
+                    .Peers.QueueTo(replicaSet.Nodes[at], PeerChannel.CopyWrites)
+                    .Ask(write, round, at, isUrgent: urgent-- > 0);
                 // The read phase may already have waited for this node.
-                round.OnDelay(at, isDown: quorum.IsSloppy && services.Peers.QueueTo(replicaSet.Nodes[at], PeerChannel.CopyReads).IsDown);
+                round.OnDelay(
+                    at,
+                    isDown: quorum.IsSloppy
+                        && services.Peers.QueueTo(replicaSet.Nodes[at], PeerChannel.CopyReads).IsDown
+                );
             }
         }
     }
@@ -202,8 +258,13 @@ var unreachable = round.Unreachable & quorum.ReplicaSet.Current;
     /// Collects the acknowledgements of one write, and leaves a hint for each replica that fails. With w=1 it waits for
     /// the local disk, so that r=1 on this node returns the write.
     /// </summary>
-    private sealed class WriteRound(Quorum quorum, CopyRequest write, CopyParts services, HintedHandoff handOff, bool isMeasured)
-        : QuorumRound(quorum, quorum.Needed == 1 ? quorum.ReplicaSet.LocalIndex : -1)
+    private sealed class WriteRound(
+        Quorum quorum,
+        CopyRequest write,
+        CopyParts services,
+        HintedHandoff handOff,
+        bool isMeasured
+    ) : QuorumRound(quorum, quorum.Needed == 1 ? quorum.ReplicaSet.LocalIndex : -1)
     {
         private readonly long _time = services.Clock.Now;
         private long _firstAt;
@@ -217,7 +278,11 @@ var unreachable = round.Unreachable & quorum.ReplicaSet.Current;
                 return;
             }
 
-            handOff.AddHint(Quorum.ReplicaSet.Nodes[replicaIndex], write, isStoredLocally: Quorum.ReplicaSet.LocalIndex >= 0);
+            handOff.AddHint(
+                Quorum.ReplicaSet.Nodes[replicaIndex],
+                write,
+                isStoredLocally: Quorum.ReplicaSet.LocalIndex >= 0
+            );
             var isCounted = false;
 #if CHAOS
             isCounted = StateMachine.Mutant.Is(StateMachine.Mutant.HintsCountAsDisks);
@@ -253,7 +318,10 @@ var unreachable = round.Unreachable & quorum.ReplicaSet.Current;
         {
             var replicaSet = Quorum.ReplicaSet;
             var needsMajority = !Quorum.IsSloppy && Quorum.Needed >= replicaSet.Majority;
-            if (!needsMajority && Interlocked.Increment(ref _failed) == replicaSet.Nodes.Length - replicaSet.Majority + 1)
+            if (
+                !needsMajority
+                && Interlocked.Increment(ref _failed) == replicaSet.Nodes.Length - replicaSet.Majority + 1
+            )
             {
                 var stamp = Tombstones.Latest(ReplicaRecord.TryRead(write.Record)?.Seen ?? VersionVector.Empty);
                 services.Isolated.Add(StorageKeys.TableOf(write.StorageKey), Math.Min(stamp, _time));

@@ -14,8 +14,12 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// </param>
 /// <param name="reservation">The memory for the records; null when they are small.</param>
 internal sealed class ReadRound(
-    Quorum quorum, ReplicaPeers peers, CopyRequest request, ReadOnlyMemory<byte> localRecord, RecordReservation? reservation = null)
-    : QuorumRound(quorum)
+    Quorum quorum,
+    ReplicaPeers peers,
+    CopyRequest request,
+    ReadOnlyMemory<byte> localRecord,
+    RecordReservation? reservation = null
+) : QuorumRound(quorum)
 {
     private readonly int[] _order = peers.OrderByPreference(quorum.ReplicaSet, PeerChannel.CopyReads);
     private ReadOnlyMemory<byte>?[]? _records = new ReadOnlyMemory<byte>?[quorum.ReplicaSet.Nodes.Length];
@@ -36,7 +40,7 @@ internal sealed class ReadRound(
         {
             var records = _records!;
             _records = null;
-_localRecord = default;
+            _localRecord = default;
             return records;
         }
     }
@@ -56,10 +60,16 @@ _localRecord = default;
     /// <inheritdoc/>
     public override void OnResponse(int replicaIndex, CopyAnswer? response)
     {
-        if (response is { IsDone: true } received && Quorum.Trusts(received.Completeness) && Quorum.ReplicaSet.IsFromExpectedDisk(replicaIndex, received))
+        if (
+            response is { IsDone: true } received
+            && Quorum.Trusts(received.Completeness)
+            && Quorum.ReplicaSet.IsFromExpectedDisk(replicaIndex, received)
+        )
         {
-            if (received.Record.Length > RecordReservation.SmallRecordBytes
-                && (Task.IsCompleted || reservation?.TryCover(received.Record.Length) == false))
+            if (
+                received.Record.Length > RecordReservation.SmallRecordBytes
+                && (Task.IsCompleted || reservation?.TryCover(received.Record.Length) == false)
+            )
             {
                 TrySetResult();
                 return;

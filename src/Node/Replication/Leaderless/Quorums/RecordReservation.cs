@@ -65,9 +65,10 @@ internal sealed class RecordReservation(MemoryBudget pool, ConflictRule rule, lo
         Reservation? memory;
         try
         {
-            memory = required <= SmallRecordBytes
-                ? null
-                : await pool.ReserveAsync(CostOf(required), owner: null, cancellation).ConfigureAwait(false);
+            memory =
+                required <= SmallRecordBytes
+                    ? null
+                    : await pool.ReserveAsync(CostOf(required), owner: null, cancellation).ConfigureAwait(false);
         }
         catch (OperationCanceledException)
         {
@@ -98,7 +99,11 @@ internal sealed class RecordReservation(MemoryBudget pool, ConflictRule rule, lo
             }
 
             _required = Math.Max(_required, recordLength);
-            if (!_isAcquired || pool.HasWaiters || !(_memory ??= pool.Open()).TryResize(CostOf(recordLength), Admission.OrAlone))
+            if (
+                !_isAcquired
+                || pool.HasWaiters
+                || !(_memory ??= pool.Open()).TryResize(CostOf(recordLength), Admission.OrAlone)
+            )
             {
                 return false;
             }

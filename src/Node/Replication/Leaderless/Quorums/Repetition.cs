@@ -38,7 +38,9 @@ internal sealed record Repetition(RetryKind Kind)
     /// <summary>Whether all earlier attempts had the idempotency key of this one.</summary>
     public bool HasSameKey { get; init; }
 
-    /// <summary>The <see cref="ReplicaRecord.StateOf"/> of the row at each replica that an earlier attempt read.</summary>
+    /// <summary>
+    /// The <see cref="ReplicaRecord.StateOf"/> of the row at each replica that an earlier attempt read.
+    /// </summary>
     public IReadOnlyList<long> StatesBefore { get; init; } = [];
 
     /// <summary>Whether those replicas are a majority.</summary>
@@ -109,7 +111,9 @@ internal sealed record Repetition(RetryKind Kind)
         var latest = Tombstones.Latest(row.Seen);
 
         // A single replica may have lacked an earlier write when it was read.
-        return StatesBefore.Count > 0 && latest > StatesBefore.Max() && (AreStatesFromMajority || latest >= FirstAttemptAt(now));
+        return StatesBefore.Count > 0
+            && latest > StatesBefore.Max()
+            && (AreStatesFromMajority || latest >= FirstAttemptAt(now));
     }
 
     /// <summary>Reads a parameter. A malformed number becomes the value that lets the fewest retries through.</summary>

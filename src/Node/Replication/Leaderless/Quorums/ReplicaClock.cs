@@ -33,7 +33,7 @@ internal sealed class ReplicaClock(TimeProvider time, TimeSpan skew)
         while (true)
         {
             var last = Volatile.Read(ref _last);
-var now = Now;
+            var now = Now;
             // If the clock was far ahead and has been corrected, other rows don't inherit the wrong time.
             var next = last - _skew > now ? now : Math.Max(now, last + 1);
             if (Interlocked.CompareExchange(ref _last, next, last) == last)
@@ -52,20 +52,20 @@ var now = Now;
     /// Adjusts a TTL that counts from a stamp, so that the row expires on time even if another clock has pushed its
     /// stamps into the future.
     /// </summary>
-    public long TtlFrom(long stamp, long ttlMs) 
-{
-if (ttlMs == 0)
-{
-return 0;
-}
+    public long TtlFrom(long stamp, long ttlMs)
+    {
+        if (ttlMs == 0)
+        {
+            return 0;
+        }
 
-if (ttlMs - (Math.Max(0, stamp - Now) / 1000) is not 0 and var adjusted)
-{
-return adjusted;
-}
+        if (ttlMs - (Math.Max(0, stamp - Now) / 1000) is not 0 and var adjusted)
+        {
+            return adjusted;
+        }
 
-return 1;
-}
+        return 1;
+    }
 
     /// <summary>
     /// Whether a version has expired even if this clock is wrong, so that a write may discard it without reading it.

@@ -75,15 +75,23 @@ internal sealed class ReplicaQueue
     private long _failedAt;
 
     /// <summary>Creates the queue to a node.</summary>
-    public ReplicaQueue(string node, PeerChannel channel, IReplicaNodes nodes, FolderGuard guard, TableRouter tables,
-        LayoutCache layouts, TimeProvider time, MemoryBudget memory)
+    public ReplicaQueue(
+        string node,
+        PeerChannel channel,
+        IReplicaNodes nodes,
+        FolderGuard guard,
+        TableRouter tables,
+        LayoutCache layouts,
+        TimeProvider time,
+        MemoryBudget memory
+    )
     {
         _node = node;
-_channel = channel;
-_nodes = nodes;
-_guard = guard;
-_tables = tables;
-_time = time;
+        _channel = channel;
+        _nodes = nodes;
+        _guard = guard;
+        _tables = tables;
+        _time = time;
         _layouts = layouts;
         _memory = memory.Open(owner: $"{node}/{channel}");
         // The timers outlive the request that came first, and must not keep its trace.
@@ -108,11 +116,12 @@ _time = time;
     public void Ask(in CopyRequest request, IReplicaWaiter waiter, int replicaIndex, bool isUrgent = true)
     {
         List<Pending>? batch = null;
-        bool hasCapacity, isHealthy;
+        bool hasCapacity,
+            isHealthy;
         lock (_gate)
         {
             hasCapacity = _waiting.Count == 0 || TryReserve(_waitingBytes + request.Length);
-isHealthy = IsHealthy;
+            isHealthy = IsHealthy;
             if (hasCapacity)
             {
                 Enqueue(new Pending(request, waiter, replicaIndex));
@@ -133,7 +142,8 @@ isHealthy = IsHealthy;
         Send(batch);
     }
 
-    private bool TryReserve(long bytes) => bytes <= MaxWaitingBytes && _memory.TryResize(bytes / MemoryStep * MemoryStep);
+    private bool TryReserve(long bytes) =>
+        bytes <= MaxWaitingBytes && _memory.TryResize(bytes / MemoryStep * MemoryStep);
 
     private void AddWaiting(long bytes)
     {
@@ -153,7 +163,7 @@ isHealthy = IsHealthy;
         lock (_gate)
         {
             _isSendTimerSet = false;
-_isDue = _waiting.Count > 0;
+            _isDue = _waiting.Count > 0;
             batch = DequeueFrame();
         }
 
@@ -178,7 +188,11 @@ _isDue = _waiting.Count > 0;
 
         var batch = new List<Pending>(Math.Min(_waiting.Count, MaxRequestsPerFrame));
         var bytes = 0L;
-        while (batch.Count < MaxRequestsPerFrame && _waiting.TryPeek(out var next) && (bytes == 0 || bytes + next.Request.Length <= MaxFrameBytes))
+        while (
+            batch.Count < MaxRequestsPerFrame
+            && _waiting.TryPeek(out var next)
+            && (bytes == 0 || bytes + next.Request.Length <= MaxFrameBytes)
+        )
         {
             bytes += next.Request.Length;
             batch.Add(_waiting.Dequeue());
@@ -237,15 +251,23 @@ _isDue = _waiting.Count > 0;
                 _layouts.AddLayoutRequests(requests);
                 var frame = ReplicaFrames.EncodeRequests(_guard.EncodeFor(_node), requests);
                 // No client waits for a comparison, whose responses may be long.
-                var limit = TimeSpan.FromSeconds((seconds * (_channel == PeerChannel.CopyComparisons ? 3 : 1)) + (frame.Length >> 20));
+                var limit = TimeSpan.FromSeconds(
+                    (seconds * (_channel == PeerChannel.CopyComparisons ? 3 : 1)) + (frame.Length >> 20)
+                );
                 (var gossipState, responses) = await link.CallReplicaAsync(
-                    _channel, frame, body => ReplicaFrames.DecodeResponses(body, requests.Count), limit, CancellationToken.None)
+                        _channel,
+                        frame,
+                        body => ReplicaFrames.DecodeResponses(body, requests.Count),
+                        limit,
+                        CancellationToken.None
+                    )
                     .ConfigureAwait(false);
                 _guard.RememberMark(await _guard.ReceiveAsync(gossipState).ConfigureAwait(false));
                 _layouts.ReceiveLayouts(requests, responses, batch.Count);
             }
         }
-        catch (Exception failure) when (failure is PeerUnavailableException or ObjectDisposedException or InvalidDataException)
+        catch (Exception failure)
+            when (failure is PeerUnavailableException or ObjectDisposedException or InvalidDataException)
         {
             responses = null;
         }
@@ -260,7 +282,7 @@ _isDue = _waiting.Count > 0;
         {
             Invariant.Holds(ReferenceEquals(_inFlight, batch), "one frame is under way to a replica on a channel");
             _inFlight = null;
-_isLate = false;
+            _isLate = false;
             for (var at = 0; responses is not null && at < batch.Count; at++)
             {
                 if (responses[at].IsRejected(ReplicaRejection.TooMuch))
@@ -272,7 +294,11 @@ _isLate = false;
 
             // After a failure, keep one frame's worth for another attempt, because the node may be back. Fail the rest,
             // which would pile up.
-            while (responses is null && _waiting.Count > 1 && (_waiting.Count > MaxRequestsPerFrame || _waitingBytes > MaxFrameBytes))
+            while (
+                responses is null
+                && _waiting.Count > 1
+                && (_waiting.Count > MaxRequestsPerFrame || _waitingBytes > MaxFrameBytes)
+            )
             {
                 batch.Add(_waiting.Dequeue());
                 AddWaiting(-batch[^1].Request.Length);

@@ -25,8 +25,13 @@ internal sealed class RetryAnnouncer(CopyParts services)
     /// <param name="cancellation">Cancels the wait.</param>
     /// <returns>The client's information, with what a majority of the replicas adds to it.</returns>
     public async ValueTask<Repetition?> RunAsync(
-        string table, byte[] storageKey, Repetition? retry, RowOptions options, long arrivedAt,
-        CancellationToken cancellation)
+        string table,
+        byte[] storageKey,
+        Repetition? retry,
+        RowOptions options,
+        long arrivedAt,
+        CancellationToken cancellation
+    )
     {
         if (retry is not { Kind: RetryKind.Repeat })
         {
@@ -53,8 +58,13 @@ internal sealed class RetryAnnouncer(CopyParts services)
     }
 
     private async ValueTask<Repetition> AnnounceAsync(
-        string table, byte[] storageKey, Repetition retry, RowOptions options, long arrivedAt,
-        CancellationToken cancellation)
+        string table,
+        byte[] storageKey,
+        Repetition retry,
+        RowOptions options,
+        long arrivedAt,
+        CancellationToken cancellation
+    )
     {
         // Older nodes neither know this request nor identify their attempts.
         if (services.Layouts.Rows.StateVersion < EntryFormats.OfAnnouncedRepeats)
@@ -96,9 +106,14 @@ internal sealed class RetryAnnouncer(CopyParts services)
         }
 
         var responses = round.TakeRecords();
-        var responded = responses.Index().Aggregate(0ul, (set, one) => one.Item is null ? set : set | (1ul << one.Index));
-        var overlaps = retry.HasSameKey && isMajority
-            && quorum.IsReachedBy(responded) && services.ReplicasOf(partition).Step == replicaSet.Step;
+        var responded = responses
+            .Index()
+            .Aggregate(0ul, (set, one) => one.Item is null ? set : set | (1ul << one.Index));
+        var overlaps =
+            retry.HasSameKey
+            && isMajority
+            && quorum.IsReachedBy(responded)
+            && services.ReplicasOf(partition).Step == replicaSet.Step;
         return overlaps ? ApplyTraces(retry, [.. responses.OfType<ReadOnlyMemory<byte>>()]) : retry;
     }
 
@@ -131,7 +146,8 @@ internal sealed class RetryAnnouncer(CopyParts services)
     /// attempt that no replica remembers may be a forgotten one, and a row that an attempt found missing may have had a
     /// tombstone since.
     /// </summary>
-    private static bool DependsOnAge(Repetition known) => known.Kind == RetryKind.First
+    private static bool DependsOnAge(Repetition known) =>
+        known.Kind == RetryKind.First
         || (known is { AgeMs: not null, Revision: null } && known.StatesBefore.DefaultIfEmpty().Contains(0));
 
     private static Repetition ApplyTraces(Repetition retry, List<ReadOnlyMemory<byte>> responses)
@@ -144,7 +160,8 @@ internal sealed class RetryAnnouncer(CopyParts services)
 
         long[] states =
         [
-            .. responses.Where(response => response.Span[0] == (byte)AttemptTrace.Read)
+            .. responses
+                .Where(response => response.Span[0] == (byte)AttemptTrace.Read)
                 .Select(response => BitConverter.ToInt64(response.Span[1..])),
         ];
         return retry with { StatesBefore = states, AreStatesFromMajority = states.Length == responses.Count };

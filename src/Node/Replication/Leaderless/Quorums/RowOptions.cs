@@ -63,12 +63,13 @@ internal readonly record struct RowOptions(int? W = null, int? R = null, bool? S
     /// Resolves w or r to a count. After n was lowered, a partition has more than n owners until it has moved. A number
     /// that is all or most of n then means all or most of those, or reads and writes might not overlap.
     /// </summary>
-    private int Resolve(int? requested, int replicas) => requested switch
-    {
-        null or Majority => (replicas / 2) + 1,
-        All => replicas,
-        > 1 when replicas > N && requested == N => replicas,
-        { } count when replicas > N && count > N / 2 => Math.Max(count, (replicas / 2) + 1),
-        { } count => Math.Min(count, replicas),
-    };
+    private int Resolve(int? requested, int replicas) =>
+        requested switch
+        {
+            null or Majority => (replicas / 2) + 1,
+            All => replicas,
+            > 1 when replicas > N && requested == N => replicas,
+            { } count when replicas > N && count > N / 2 => Math.Max(count, (replicas / 2) + 1),
+            { } count => Math.Min(count, replicas),
+        };
 }

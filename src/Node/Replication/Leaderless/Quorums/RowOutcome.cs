@@ -14,9 +14,7 @@ internal readonly record struct CopyCount(int Acknowledged, int Total)
 /// </summary>
 internal abstract record RowOutcome
 {
-    private RowOutcome()
-    {
-    }
+    private RowOutcome() { }
 
     /// <summary>The row exists.</summary>
     /// <param name="Row">The row, or the newest of its versions.</param>
@@ -44,7 +42,9 @@ internal abstract record RowOutcome
     /// <param name="Row">The row after the write.</param>
     /// <param name="Replicas">How many replicas have stored it.</param>
     /// <param name="IsEnough">Whether that is the full quorum.</param>
-    /// <param name="Context">The context that replaces it; null when other versions are open, or the table keeps none.</param>
+    /// <param name="Context">
+    /// The context that replaces it; null when other versions are open, or the table keeps none.
+    /// </param>
     public sealed record Written(ShownRow Row, CopyCount Replicas, bool IsEnough, string? Context) : RowOutcome
     {
         /// <inheritdoc cref="Stamped.Sums"/>
@@ -58,7 +58,9 @@ internal abstract record RowOutcome
     /// <param name="Time">The time of the delete, which is the response's revision.</param>
     /// <param name="Replicas">How many replicas have stored it.</param>
     /// <param name="IsEnough">Whether that is the full quorum.</param>
-    /// <param name="RemainingVersions">How many versions remain, because the writer's context does not cover them.</param>
+    /// <param name="RemainingVersions">
+    /// How many versions remain, because the writer's context does not cover them.
+    /// </param>
     public sealed record Removed(long Time, CopyCount Replicas, bool IsEnough, int RemainingVersions = 0) : RowOutcome;
 
     /// <summary>Too few replicas are reachable. Nothing was done.</summary>

@@ -33,16 +33,25 @@ internal sealed class RowPages(CopyParts services, ReplicaServer server)
     /// <param name="cancellation">Cancels the wait.</param>
     /// <returns>The page, or the error.</returns>
     public async ValueTask<(RowPage? Page, RowOutcome? Refusal)> ReadAsync(
-        Table table, KeyRange keys, bool descending, RowOptions options, CancellationToken cancellation)
+        Table table,
+        KeyRange keys,
+        bool descending,
+        RowOptions options,
+        CancellationToken cancellation
+    )
     {
         var range = new PlaceRange(
-            StorageKeys.Of(table.Created, keys.Start.Span), keys.End.IsEmpty ? PlaceRange.Of(table.Created).To : StorageKeys.Of(table.Created, keys.End.Span), descending);
+            StorageKeys.Of(table.Created, keys.Start.Span),
+            keys.End.IsEmpty ? PlaceRange.Of(table.Created).To : StorageKeys.Of(table.Created, keys.End.Span),
+            descending
+        );
         var replica = await services.OpenAsync(table, cancellation).ConfigureAwait(false);
         var length = Partitions.ArePlaced(table) ? CopyPage.MaxBytes : CopyPage.LengthOf(replica, range);
         using var reservation = new RecordReservation(services.Memory, table.Definition.Conflicts, length);
         while (await reservation.AcquireAsync(cancellation).ConfigureAwait(false))
         {
-            var (pages, rejection) = await ReadFromQuorumAsync(table, range, options, reservation, cancellation).ConfigureAwait(false);
+            var (pages, rejection) = await ReadFromQuorumAsync(table, range, options, reservation, cancellation)
+                .ConfigureAwait(false);
             if (!reservation.IsTooSmall)
             {
                 return (pages is null ? null : ToRowPage(keys, range, Merge(pages)), rejection);
@@ -62,7 +71,10 @@ internal sealed class RowPages(CopyParts services, ReplicaServer server)
         foreach (var row in pages.SelectMany(page => page.Rows).Where(row => covered.Contains(row.StorageKey)))
         {
             merged[row.StorageKey] = merged.TryGetValue(row.StorageKey, out var other)
-                ? row with { Record = ReplicaRecord.Merge(other.Record, row.Record).ToArray() }
+                ? row with
+                {
+                    Record = ReplicaRecord.Merge(other.Record, row.Record).ToArray(),
+                }
                 : row;
         }
 
@@ -74,7 +86,12 @@ internal sealed class RowPages(CopyParts services, ReplicaServer server)
     /// A page for each replica that counts, without the records that equal the local ones; or the error.
     /// </returns>
     public async ValueTask<(List<CopyPage>? Pages, RowOutcome? Refusal)> ReadFromQuorumAsync(
-        Table table, PlaceRange range, RowOptions options, RecordReservation? reservation, CancellationToken cancellation)
+        Table table,
+        PlaceRange range,
+        RowOptions options,
+        RecordReservation? reservation,
+        CancellationToken cancellation
+    )
     {
         var replica = await services.OpenAsync(table, cancellation).ConfigureAwait(false);
         if (services.Check(table, options) is { } invalid)
@@ -86,7 +103,8 @@ internal sealed class RowPages(CopyParts services, ReplicaServer server)
         {
             var page = new PlacedPage(services, server, table, range, options.WithDefaultsOf(table));
             await page.ReadAsync(reservation, cancellation).ConfigureAwait(false);
-            return (services.RejectIfDropped(table) ?? page.CheckQuorums(options.WithDefaultsOf(table))) is { } rejection
+            return
+                (services.RejectIfDropped(table) ?? page.CheckQuorums(options.WithDefaultsOf(table))) is { } rejection
                 ? (null, rejection)
                 : (page.Pages, null);
         }
@@ -115,9 +133,18 @@ internal sealed class RowPages(CopyParts services, ReplicaServer server)
     }
 
     private async Task<List<CopyPage>> GatherAsync(
-        Quorum quorum, CopyPage localPage, List<CopyPage> pages, RecordReservation? reservation, CancellationToken cancellation)
+        Quorum quorum,
+        CopyPage localPage,
+        List<CopyPage> pages,
+        RecordReservation? reservation,
+        CancellationToken cancellation
+    )
     {
-        var others = new Queue<string>(services.Peers.OrderByPreference(quorum.ReplicaSet, PeerChannel.CopyReads).Select(at => quorum.ReplicaSet.Nodes[at]));
+        var others = new Queue<string>(
+            services
+                .Peers.OrderByPreference(quorum.ReplicaSet, PeerChannel.CopyReads)
+                .Select(at => quorum.ReplicaSet.Nodes[at])
+        );
         var pending = new List<(string Node, Task<CopyPage?> Page)>();
         while (pages.Count < quorum.Needed && !cancellation.IsCancellationRequested)
         {
@@ -125,13 +152,18 @@ internal sealed class RowPages(CopyParts services, ReplicaServer server)
             {
                 pending.Add((node, FetchAsync(quorum, node, localPage)));
             }
-            else if (pending.TrueForAll(one => quorum.IsMetBy(pages.Count) && services.Peers.QueueTo(one.Node, PeerChannel.CopyReads).IsDown))
+            else if (
+                pending.TrueForAll(one =>
+                    quorum.IsMetBy(pages.Count) && services.Peers.QueueTo(one.Node, PeerChannel.CopyReads).IsDown
+                )
+            )
             {
                 break;
             }
 
             Task any = Task.WhenAny(pending.Select(one => one.Page));
-            await any.WaitAsync(_lateAfter, services.Time, cancellation).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await any.WaitAsync(_lateAfter, services.Time, cancellation)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             foreach (var ended in pending.FindAll(one => one.Page.IsCompleted))
             {
                 pending.Remove(ended);
@@ -156,29 +188,48 @@ internal sealed class RowPages(CopyParts services, ReplicaServer server)
     /// </summary>
     private async Task<CopyPage?> FetchAsync(Quorum quorum, string node, CopyPage localPage)
     {
-        if (await services.Peers.RequestAsync(node, localPage.ToCompareRequest(), PeerChannel.CopyReads).ConfigureAwait(false) is not { IsDone: true } response || !quorum.Trusts(response.Completeness))
+        if (
+            await services
+                .Peers.RequestAsync(node, localPage.ToCompareRequest(), PeerChannel.CopyReads)
+                .ConfigureAwait(false)
+                is not { IsDone: true } response
+            || !quorum.Trusts(response.Completeness)
+        )
         {
             return null;
         }
 
         var (covered, differing, _) = localPage.Diff(response);
-        var records = await services.Peers.RequestAllAsync(node, differing.Select(storageKey => CopyRequest.Read(storageKey, default)), CancellationToken.None, PeerChannel.CopyReads)
+        var records = await services
+            .Peers.RequestAllAsync(
+                node,
+                differing.Select(storageKey => CopyRequest.Read(storageKey, default)),
+                CancellationToken.None,
+                PeerChannel.CopyReads
+            )
             .ConfigureAwait(false);
-        return records is null ? null : covered with { Rows = [.. differing.Select((storageKey, at) => new KeptRow(storageKey, records[at].Record.ToArray()))] };
+        return records is null
+            ? null
+            : covered with
+            {
+                Rows = [.. differing.Select((storageKey, at) => new KeptRow(storageKey, records[at].Record.ToArray()))],
+            };
     }
 
     private RowPage ToRowPage(KeyRange keys, PlaceRange range, CopyPage page)
     {
         var live = new List<(byte[], ShownRow)>(page.Rows.Count);
-var skipped = 0L;
-var now = services.Clock.Now;
+        var skipped = 0L;
+        var now = services.Clock.Now;
         foreach (var (storageKey, record) in page.Rows)
         {
             if (services.Metrics.Read(record) is { } read && ShownRow.Live(read, now) is [var row, ..])
             {
                 // The page outlives its memory reservation, so it must not retain the other versions of a large record.
                 var isLong = record.Length - row.Value.Length > RecordReservation.SmallRecordBytes;
-                live.Add((storageKey[StorageKeys.PrefixLength..], isLong ? row with { Value = row.Value.ToArray() } : row));
+                live.Add(
+                    (storageKey[StorageKeys.PrefixLength..], isLong ? row with { Value = row.Value.ToArray() } : row)
+                );
             }
             else
             {
@@ -187,7 +238,15 @@ var now = services.Clock.Now;
         }
 
         var covered = page.Range;
-        var rest = range.Descending ? keys with { End = covered.From.AsMemory(StorageKeys.PrefixLength) } : keys with { Start = covered.To.AsMemory(StorageKeys.PrefixLength) };
+        var rest = range.Descending
+            ? keys with
+            {
+                End = covered.From.AsMemory(StorageKeys.PrefixLength),
+            }
+            : keys with
+            {
+                Start = covered.To.AsMemory(StorageKeys.PrefixLength),
+            };
         return new RowPage(live, range.After(covered).IsEmpty ? null : rest) { Skipped = skipped };
     }
 }

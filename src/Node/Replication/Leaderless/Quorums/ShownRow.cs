@@ -6,13 +6,22 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <summary>
 /// A row of a table without a leader, or one of its versions, decoded into the form that clients see.
 /// </summary>
-/// <param name="Revision">The time of its last write, in microseconds since 1970: it rises with each write of the row.</param>
+/// <param name="Revision">
+/// The time of its last write, in microseconds since 1970: it rises with each write of the row.
+/// </param>
 /// <param name="Created">The time of the write that created the row.</param>
 /// <param name="Version">How often it was written since, as far as its last writer knew.</param>
 /// <param name="Value">The row as JSON.</param>
 /// <param name="Expires">When it expires, in microseconds since 1970; null for never.</param>
 /// <param name="Origin">The id of the replica that stamped it.</param>
-internal sealed record ShownRow(long Revision, long Created, long Version, ReadOnlyMemory<byte> Value, long? Expires, ulong Origin)
+internal sealed record ShownRow(
+    long Revision,
+    long Created,
+    long Version,
+    ReadOnlyMemory<byte> Value,
+    long? Expires,
+    ulong Origin
+)
 {
     /// <summary>The milliseconds that were left when it was read, rounded up; null if it never expires.</summary>
     public long? TtlMs { get; private init; }
@@ -26,7 +35,13 @@ internal sealed record ShownRow(long Revision, long Created, long Version, ReadO
         var value = CopyValue.Read(version.Content);
         var (time, origin, _) = version.Stamp;
         return new ShownRow(
-            time, value.Created == 0 ? time : value.Created, value.Writes, value.Value, value.ExpiryOf(time), origin);
+            time,
+            value.Created == 0 ? time : value.Created,
+            value.Writes,
+            value.Value,
+            value.ExpiryOf(time),
+            origin
+        );
     }
 
     /// <summary>
@@ -37,7 +52,9 @@ internal sealed record ShownRow(long Revision, long Created, long Version, ReadO
     {
         if (row.Merged is { } merged)
         {
-            return MergedRowExpiry.At(merged, now) is { Exists: true } current ? [Of(MergedRowExpiry.VersionOf(current)).At(now)] : [];
+            return MergedRowExpiry.At(merged, now) is { Exists: true } current
+                ? [Of(MergedRowExpiry.VersionOf(current)).At(now)]
+                : [];
         }
 
         var live = new List<ShownRow>(row.Versions.Length);

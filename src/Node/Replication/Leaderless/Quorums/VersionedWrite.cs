@@ -11,9 +11,15 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <param name="Rejection">Why the write is rejected; null if it is not.</param>
 /// <param name="Version">The version that it adds.</param>
 /// <param name="Record">The row's new record.</param>
-/// <param name="SoleVersionContext">The context that replaces this version, if no other version is open; otherwise null.</param>
+/// <param name="SoleVersionContext">
+/// The context that replaces this version, if no other version is open; otherwise null.
+/// </param>
 internal readonly record struct Stamped(
-    RowOutcome? Rejection, RowVersion? Version = null, ReadOnlyMemory<byte> Record = default, VersionVector? SoleVersionContext = null)
+    RowOutcome? Rejection,
+    RowVersion? Version = null,
+    ReadOnlyMemory<byte> Record = default,
+    VersionVector? SoleVersionContext = null
+)
 {
     /// <summary>How many versions of other writers remain in the row.</summary>
     public int OtherVersions { get; init; }
@@ -32,7 +38,11 @@ internal readonly record struct Stamped(
 /// <param name="Clock">Assigns timestamps.</param>
 /// <param name="MaxItems">The maximum number of elements and members that it may give a merged row.</param>
 internal readonly record struct VersionedWrite(
-    TableDefinition Table, WantedWrite Request, ReplicaClock Clock, int MaxItems)
+    TableDefinition Table,
+    WantedWrite Request,
+    ReplicaClock Clock,
+    int MaxItems
+)
 {
     /// <summary>A write that was delayed for more than this many microseconds is stamped with its start time.</summary>
     private const long MaxDelay = 100_000;
@@ -56,9 +66,13 @@ internal readonly record struct VersionedWrite(
     /// Whether it may go to stand-ins although no reachable replica knows the row. A write that depends on the row may
     /// not: a patch, and a delete that removes only what it has seen.
     /// </summary>
-    public bool MayBeBlind(Quorum quorum) => quorum is { IsSloppy: true, ReplicaSet.IsPlaced: true }
-        && (Request.Value is not null || Request.Defaults is not null
-            || (Request.IsDelete && (Table.Conflicts == ConflictRule.Newest || Request.Context is not null)));
+    public bool MayBeBlind(Quorum quorum) =>
+        quorum is { IsSloppy: true, ReplicaSet.IsPlaced: true }
+        && (
+            Request.Value is not null
+            || Request.Defaults is not null
+            || (Request.IsDelete && (Table.Conflicts == ConflictRule.Newest || Request.Context is not null))
+        );
 
     /// <summary>
     /// Whether the client can't tell if this is a retry, and the row may reflect an earlier attempt. A second attempt
@@ -106,7 +120,9 @@ internal readonly record struct VersionedWrite(
         }
 
         var stamp = Stamp.At(
-            Clock.Next(Math.Max(floor, Tombstones.Latest(row.Seen.With(Replaced ?? VersionVector.Empty)))), origin);
+            Clock.Next(Math.Max(floor, Tombstones.Latest(row.Seen.With(Replaced ?? VersionVector.Empty)))),
+            origin
+        );
         if (Table.Conflicts != ConflictRule.Merge)
         {
             var now = Clock.Now;
@@ -164,14 +180,19 @@ internal readonly record struct VersionedWrite(
     private Stamped AddConcurrent(RowVersions row, RowVersion version)
     {
         var replaced = Replaced ?? (version.IsDelete ? row.Seen : VersionVector.Empty);
-var now = Clock.Now;
+        var now = Clock.Now;
         var kept = new List<RowVersion>();
         foreach (var other in row.Versions.Where(other => !other.IsDelete && !replaced.Has(other.Stamp)))
         {
             if (Request.Value is not { } value || !ShownRow.Of(other).Value.Span.SequenceEqual(value.Span))
             {
-                if (!Clock.IsCertainlyExpired(
-                    ExpiryOf(other), other.Stamp.Origin == version.Stamp.Origin ? other.Stamp.Time : 0, HasMajority))
+                if (
+                    !Clock.IsCertainlyExpired(
+                        ExpiryOf(other),
+                        other.Stamp.Origin == version.Stamp.Origin ? other.Stamp.Time : 0,
+                        HasMajority
+                    )
+                )
                 {
                     kept.Add(other);
                 }
@@ -179,7 +200,9 @@ var now = Clock.Now;
             else if (ExpiryOf(other) > ExpiryOf(version))
             {
                 // The other writer's value must last as long as its TTL promised.
-                var content = CopyValue.Read(version.Content).WithExpiry(ShownRow.Of(other).Expires, version.Stamp.Time);
+                var content = CopyValue
+                    .Read(version.Content)
+                    .WithExpiry(ShownRow.Of(other).Expires, version.Stamp.Time);
                 version = version with { Content = content.Encode() };
             }
         }
@@ -190,7 +213,13 @@ var now = Clock.Now;
             : Encode(row, kept.FindAll(other => Tombstones.IsLive(other, now)), replaced, version, now);
     }
 
-    private static Stamped Encode(RowVersions row, List<RowVersion> kept, VersionVector replaced, RowVersion version, long now)
+    private static Stamped Encode(
+        RowVersions row,
+        List<RowVersion> kept,
+        VersionVector replaced,
+        RowVersion version,
+        long now
+    )
     {
         var written = RowVersions.Of(row.Seen, kept).Write(replaced, version.IsDelete ? null : version);
         if (written.Versions.Length > Math.Max(LeaderlessRows.MaxVersions, row.Versions.Length))

@@ -27,9 +27,10 @@ internal readonly record struct WriteAttempt(ulong WriteId, long AgeMs)
     }
 
     /// <summary>Reads what <see cref="Encode"/> wrote; null for other bytes.</summary>
-    public static WriteAttempt? Read(ReadOnlySpan<byte> bytes) => bytes.Length < Length
-        ? null
-        : new WriteAttempt(BitConverter.ToUInt64(bytes), BitConverter.ToInt64(bytes[sizeof(ulong)..]));
+    public static WriteAttempt? Read(ReadOnlySpan<byte> bytes) =>
+        bytes.Length < Length
+            ? null
+            : new WriteAttempt(BitConverter.ToUInt64(bytes), BitConverter.ToInt64(bytes[sizeof(ulong)..]));
 
     /// <summary>Writes it: <c>write:u64, age:i64</c>.</summary>
     public byte[] Encode()

@@ -12,7 +12,12 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// import them. Thread-safe.
 /// </summary>
 internal sealed class AbandonedRows(
-    LeaderlessOptions options, TableRouter tables, LocalReplicaManager local, Gossip gossip, LayoutCache layouts)
+    LeaderlessOptions options,
+    TableRouter tables,
+    LocalReplicaManager local,
+    Gossip gossip,
+    LayoutCache layouts
+)
 {
     private volatile long[]? _handled;
 
@@ -33,9 +38,16 @@ internal sealed class AbandonedRows(
     /// <summary>
     /// The tables that have abandoned a node's disk, although the gossip state from that node does not show it yet.
     /// </summary>
-    public long[] UnknownTo(string node, CopyFacts received) => gossip.State.Losses.IsEmpty
-        ? []
-        : [.. gossip.State.Losses.Where(loss => loss.Node == node).Except(received.Losses).Select(loss => loss.Table)];
+    public long[] UnknownTo(string node, CopyFacts received) =>
+        gossip.State.Losses.IsEmpty
+            ? []
+            :
+            [
+                .. gossip
+                    .State.Losses.Where(loss => loss.Node == node)
+                    .Except(received.Losses)
+                    .Select(loss => loss.Table),
+            ];
 
     /// <summary>Handles the pending losses. Only one call may run at a time.</summary>
     /// <param name="onEmptied">Called for a table whose rows were removed, before it is served again.</param>
@@ -48,9 +60,11 @@ internal sealed class AbandonedRows(
             {
                 // Try again later if the log has not delivered the table or the layout yet, or there is no space for
                 // the file.
-                if (tables.Leaderless.FirstOrDefault(one => one.Created == loss.Table) is not { } table
+                if (
+                    tables.Leaderless.FirstOrDefault(one => one.Created == loss.Table) is not { } table
                     || (loss.Layout > 0 && !(layouts.Of(loss.Table)?.Version >= loss.Layout))
-                    || options.IsDiskLow())
+                    || options.IsDiskLow()
+                )
                 {
                     continue;
                 }
@@ -60,7 +74,9 @@ internal sealed class AbandonedRows(
             }
 
             long[] handled = [.. Handled.Intersect(gossip.State.Losses.Select(known => known.Id)), loss.Id];
-            await local.Open().StoreMetadataAsync(MetadataKeys.Losses, MemoryMarshal.AsBytes(handled.AsSpan()).ToArray())
+            await local
+                .Open()
+                .StoreMetadataAsync(MetadataKeys.Losses, MemoryMarshal.AsBytes(handled.AsSpan()).ToArray())
                 .ConfigureAwait(false);
             _handled = handled;
         }
@@ -72,27 +88,39 @@ internal sealed class AbandonedRows(
     /// Whether a partition's rows must be set aside. A partition that this disk still owns has kept its majority, and
     /// with it all deletes.
     /// </summary>
-    private bool IsLost(long partition) => !StorageKeys.IsPlaced(partition)
-        || (layouts.ReplicasOf(partition) is var replicaSet
-            && (replicaSet.LocalIndex < 0 || (replicaSet.Current & (1ul << replicaSet.LocalIndex)) == 0));
+    private bool IsLost(long partition) =>
+        !StorageKeys.IsPlaced(partition)
+        || (
+            layouts.ReplicasOf(partition) is var replicaSet
+            && (replicaSet.LocalIndex < 0 || (replicaSet.Current & (1ul << replicaSet.LocalIndex)) == 0)
+        );
 
     private async Task SetAsideAsync(Table table, CancellationToken stop)
     {
         var replica = await local.OpenAsync(table.Created).ConfigureAwait(false);
         await gossip.PersistAsync().ConfigureAwait(false);
-        await (Partitions.ArePlaced(table)
-            ? layouts.PersistAsync(table.Created).AsTask()
-            : replica.ChangeTablesAsync(stored => stored.With(table.Created, Completeness.Incomplete))).ConfigureAwait(false);
+        await (
+            Partitions.ArePlaced(table)
+                ? layouts.PersistAsync(table.Created).AsTask()
+                : replica.ChangeTablesAsync(stored => stored.With(table.Created, Completeness.Incomplete))
+        ).ConfigureAwait(false);
         await replica.DrainAsync().ConfigureAwait(false);
 
-        var lost = Partitions.Of(table)
-            .Where(partition => IsLost(partition) && PlaceRange.Of(partition) is var all
-                && replica.LengthOf(all.From, all.To, 1, 0, descending: false) > 0)
+        var lost = Partitions
+            .Of(table)
+            .Where(partition =>
+                IsLost(partition)
+                && PlaceRange.Of(partition) is var all
+                && replica.LengthOf(all.From, all.To, 1, 0, descending: false) > 0
+            )
             .ToList();
         local.Lost.Save(
-            replica, table.Created, lost.Select(PlaceRange.Of),
+            replica,
+            table.Created,
+            lost.Select(PlaceRange.Of),
             $"{table.Name} has continued without this node's disk (--accept-loss), so rows of that disk may have been "
-            + "deleted or replaced since");
+                + "deleted or replaced since"
+        );
         foreach (var partition in lost)
         {
             // Record the removal first: a stamp promises that the disk has all earlier writes of its origin, which
@@ -101,7 +129,8 @@ internal sealed class AbandonedRows(
             foreach (var page in CopyPage.ReadAll(replica, PlaceRange.Of(partition)))
             {
                 stop.ThrowIfCancellationRequested();
-                await replica.ApplyAsync([.. page.Rows.Select(row => new CopyWrite(row.StorageKey, static _ => default))])
+                await replica
+                    .ApplyAsync([.. page.Rows.Select(row => new CopyWrite(row.StorageKey, static _ => default))])
                     .ConfigureAwait(false);
             }
         }

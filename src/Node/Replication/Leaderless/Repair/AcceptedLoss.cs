@@ -22,8 +22,9 @@ internal readonly record struct AcceptedLoss(long Id, long Table, string Node, u
 
     /// <summary>The union of two lists, ordered by id; the first list itself if the second adds nothing.</summary>
     public static ImmutableArray<AcceptedLoss> Union(
-        ImmutableArray<AcceptedLoss> one, ImmutableArray<AcceptedLoss> other) =>
-        other.IsEmpty || other.All(one.Contains) ? one : [.. one.Union(other).OrderBy(loss => loss.Id)];
+        ImmutableArray<AcceptedLoss> one,
+        ImmutableArray<AcceptedLoss> other
+    ) => other.IsEmpty || other.All(one.Contains) ? one : [.. one.Union(other).OrderBy(loss => loss.Id)];
 
     /// <summary>Writes a list, as docs/internals/formats/copies.md describes.</summary>
     public static void Write(BinaryWriter writer, ImmutableArray<AcceptedLoss> losses)
@@ -49,7 +50,8 @@ internal readonly record struct AcceptedLoss(long Id, long Table, string Node, u
         for (var left = reader.Int64(); left > 0; left--)
         {
             losses.Add(
-                new AcceptedLoss(reader.Int64(), reader.Int64(), reader.Text(), reader.UInt64(), reader.Int64()));
+                new AcceptedLoss(reader.Int64(), reader.Int64(), reader.Text(), reader.UInt64(), reader.Int64())
+            );
         }
 
         return losses.DrainToImmutable();

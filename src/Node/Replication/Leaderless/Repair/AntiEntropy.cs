@@ -26,23 +26,36 @@ internal sealed partial class AntiEntropy(CopyParts services, ILogger logger)
     /// The time since the least recent of the last comparisons with a node finished. If none has, the time since this
     /// was first queried.
     /// </summary>
-    public TimeSpan AgeOf(string node) => services.Time.GetElapsedTime(
-        _finished.Where(finished => finished.Key.Node == node).Min(finished => (long?)finished.Value.EndedAt) ?? _firstQueriedAt.GetOrAdd(node, services.Time.GetTimestamp()));
+    public TimeSpan AgeOf(string node) =>
+        services.Time.GetElapsedTime(
+            _finished.Where(finished => finished.Key.Node == node).Min(finished => (long?)finished.Value.EndedAt)
+                ?? _firstQueriedAt.GetOrAdd(node, services.Time.GetTimestamp())
+        );
 
     /// <summary>
     /// Whether this replica has compared itself with a majority under the current members, and so has every write that
     /// was acknowledged before they changed.
     /// </summary>
-    public bool IsCaughtUp(CopyHolders members) => services.Tables.FullyReplicated.All(table =>
-        services.Local.Open().Tables.CompletenessOf(table.Created) != Completeness.Incomplete
-        && CountCompared(members, table.Created, finished => finished.Result.Completeness != Completeness.Incomplete) >= members.Majority - (members.LocalIndex < 0 ? 0 : 1));
+    public bool IsCaughtUp(CopyHolders members) =>
+        services.Tables.FullyReplicated.All(table =>
+            services.Local.Open().Tables.CompletenessOf(table.Created) != Completeness.Incomplete
+            && CountCompared(
+                members,
+                table.Created,
+                finished => finished.Result.Completeness != Completeness.Incomplete
+            )
+                >= members.Majority - (members.LocalIndex < 0 ? 0 : 1)
+        );
 
     /// <summary>
     /// Whether a majority of the other voters have everything that this replica had at the timestamp
     /// <paramref name="since"/>.
     /// </summary>
-    public bool HasDelivered(CopyHolders members, long since) => services.Tables.FullyReplicated.All(table =>
-        CountCompared(members, table.Created, finished => finished.StartedAt >= since && !finished.Result.IsOneWay) > (members.Nodes.Length - 1) / 2);
+    public bool HasDelivered(CopyHolders members, long since) =>
+        services.Tables.FullyReplicated.All(table =>
+            CountCompared(members, table.Created, finished => finished.StartedAt >= since && !finished.Result.IsOneWay)
+            > (members.Nodes.Length - 1) / 2
+        );
 
     /// <summary>
     /// The placed partitions that both this node and another one own. Moving partitions are left out: their move copies
@@ -51,9 +64,13 @@ internal sealed partial class AntiEntropy(CopyParts services, ILogger logger)
     public IEnumerable<long> PartitionsSharedWith(string node)
     {
         var disk = services.Tables.Placed.Count == 0 ? 0 : services.Layouts.Settings.Of(node).Disk;
-        return services.Tables.Placed.SelectMany(Partitions.Of).Where(partition =>
-            services.ReplicasOf(partition) is { LocalIndex: >= 0, Next: 0 } replicaSet
-            && replicaSet.Nodes.IndexOf(node) is >= 0 and var at && replicaSet.Disks[at] == disk);
+        return services
+            .Tables.Placed.SelectMany(Partitions.Of)
+            .Where(partition =>
+                services.ReplicasOf(partition) is { LocalIndex: >= 0, Next: 0 } replicaSet
+                && replicaSet.Nodes.IndexOf(node) is >= 0 and var at
+                && replicaSet.Disks[at] == disk
+            );
     }
 
     /// <summary>Runs the due comparisons with a node, until one fails.</summary>
@@ -62,11 +79,17 @@ internal sealed partial class AntiEntropy(CopyParts services, ILogger logger)
     /// <param name="stop">Cancels the comparisons.</param>
     public async Task CompareDueAsync(string node, bool includeVoterTables, CancellationToken stop)
     {
-        foreach (var partition in services.Tables.FullyReplicated.Where(_ => includeVoterTables).Select(table => table.Created).Concat(
-            PartitionsSharedWith(node)))
+        foreach (
+            var partition in services
+                .Tables.FullyReplicated.Where(_ => includeVoterTables)
+                .Select(table => table.Created)
+                .Concat(PartitionsSharedWith(node))
+        )
         {
-            if (await IsDueAsync(node, partition, stop).ConfigureAwait(false)
-                && !(await CompareAsync(node, partition, isRateLimited: true, stop).ConfigureAwait(false)).IsFinished)
+            if (
+                await IsDueAsync(node, partition, stop).ConfigureAwait(false)
+                && !(await CompareAsync(node, partition, isRateLimited: true, stop).ConfigureAwait(false)).IsFinished
+            )
             {
                 return;
             }
@@ -77,7 +100,7 @@ internal sealed partial class AntiEntropy(CopyParts services, ILogger logger)
     public async Task<Compared> CompareAsync(string node, long partition, bool isRateLimited, CancellationToken stop)
     {
         var startedAt = services.Time.GetTimestamp();
-var step = services.ReplicasOf(partition).Step;
+        var step = services.ReplicasOf(partition).Step;
         var disk = services.Local.Open().Origin;
         var time = services.Clock.Now;
         var comparison = new ReplicaComparison(services, node, isRateLimited ? services.CompareRateLimit : null)
@@ -106,7 +129,13 @@ var step = services.ReplicasOf(partition).Step;
         var replica = services.Local.Open();
         if (replica.Tables.States.TryGetValue(table, out var before) && ComputeCompleteness(table, before) != before)
         {
-            await replica.ChangeTablesAsync(tables => tables.States.TryGetValue(table, out var now) ? tables.With(table, ComputeCompleteness(table, now)) : tables).ConfigureAwait(false);
+            await replica
+                .ChangeTablesAsync(tables =>
+                    tables.States.TryGetValue(table, out var now)
+                        ? tables.With(table, ComputeCompleteness(table, now))
+                        : tables
+                )
+                .ConfigureAwait(false);
             if (before == Completeness.Incomplete)
             {
                 Log.Filled(logger, table);
@@ -126,9 +155,15 @@ var step = services.ReplicasOf(partition).Step;
     /// <summary>Discards the state of dropped tables and former members.</summary>
     public void Prune()
     {
-        foreach (var pair in _finished.Keys.Where(pair => services.Tables.IsGone(StorageKeys.TableOf(pair.Partition))
-            || (services.ReplicasOf(pair.Partition) is var replicaSet
-                && (!replicaSet.Nodes.Contains(pair.Node) || replicaSet is { IsPlaced: true, LocalIndex: < 0 }))))
+        foreach (
+            var pair in _finished.Keys.Where(pair =>
+                services.Tables.IsGone(StorageKeys.TableOf(pair.Partition))
+                || (
+                    services.ReplicasOf(pair.Partition) is var replicaSet
+                    && (!replicaSet.Nodes.Contains(pair.Node) || replicaSet is { IsPlaced: true, LocalIndex: < 0 })
+                )
+            )
+        )
         {
             _finished.TryRemove(pair, out _);
             _firstQueriedAt.TryRemove(pair.Node, out _);
@@ -147,7 +182,9 @@ var step = services.ReplicasOf(partition).Step;
         return completeness switch
         {
             // Learners receive no writes, so they are at best newcomers.
-            _ when members.LocalIndex < 0 => completeness != Completeness.Incomplete || complete >= members.Majority ? Completeness.Newcomer : completeness,
+            _ when members.LocalIndex < 0 => completeness != Completeness.Incomplete || complete >= members.Majority
+                ? Completeness.Newcomer
+                : completeness,
             Completeness.Newcomer when complete >= members.Majority - 1 => Completeness.Complete,
             // Every write that this replica acknowledged was on a majority, so one of this many others has it.
             Completeness.Incomplete when complete > members.Nodes.Length - members.Majority => Completeness.Complete,
@@ -162,15 +199,22 @@ var step = services.ReplicasOf(partition).Step;
         || last.StartedAt <= _requestedAt.GetValueOrDefault(node)
         || services.Time.GetElapsedTime(last.EndedAt) >= services.Options.CompareEvery
         || (last.Result.IsOneWay && services.Time.GetElapsedTime(last.EndedAt) >= _retryDelay)
-        || (last.Result.Completeness != Completeness.Complete
-            && await services.Peers.RequestAllAsync(node, [CopyRequest.ForTable(ReplicaRequestKind.Ping, partition)], stop)
-                .ConfigureAwait(false) is [var response]
-            && response.Completeness > last.Result.Completeness);
+        || (
+            last.Result.Completeness != Completeness.Complete
+            && await services
+                .Peers.RequestAllAsync(node, [CopyRequest.ForTable(ReplicaRequestKind.Ping, partition)], stop)
+                .ConfigureAwait(false)
+                is [var response]
+            && response.Completeness > last.Result.Completeness
+        );
 
     private int CountCompared(CopyHolders members, long table, Func<Pass, bool> counts) =>
-        members.Others.Count(
-            node => _finished.TryGetValue((node, table), out var finished) && finished.Step == members.Configuration
-                && finished.Disk == services.Local.Open().Origin && counts(finished));
+        members.Others.Count(node =>
+            _finished.TryGetValue((node, table), out var finished)
+            && finished.Step == members.Configuration
+            && finished.Disk == services.Local.Open().Origin
+            && counts(finished)
+        );
 
     /// <summary>
     /// A finished comparison. It counts only as long as this disk has the id that it had at the start.
@@ -179,10 +223,18 @@ var step = services.ReplicasOf(partition).Step;
 
     private static partial class Log
     {
-        [LoggerMessage(1912, LogLevel.Information, "compared {Rows} rows of a table without a leader with {Node}: fetched {Fetched}, sent {Sent}")]
+        [LoggerMessage(
+            1912,
+            LogLevel.Information,
+            "compared {Rows} rows of a table without a leader with {Node}: fetched {Fetched}, sent {Sent}"
+        )]
         public static partial void Repaired(ILogger logger, string node, long rows, long fetched, long sent);
 
-        [LoggerMessage(1913, LogLevel.Information, "the others have filled this node's replica of the leaderless table made at revision {Table}")]
+        [LoggerMessage(
+            1913,
+            LogLevel.Information,
+            "the others have filled this node's replica of the leaderless table made at revision {Table}"
+        )]
         public static partial void Filled(ILogger logger, long table);
     }
 }

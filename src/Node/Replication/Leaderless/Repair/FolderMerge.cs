@@ -42,15 +42,22 @@ internal sealed partial class FolderMerge(CopyParts services, Quorums quorums, I
 
     private async Task<long> MergeAsync(CancellationToken stop)
     {
-        await using var old = LocalReplica.Open(services.Options.Data, static _ => { }, FolderName, services.Options.Machine);
+        await using var old = LocalReplica.Open(
+            services.Options.Data,
+            static _ => { },
+            FolderName,
+            services.Options.Machine
+        );
         var fork = services.Guard.LastSharedRevision(old);
         var records = 0L;
         foreach (var table in services.Tables.Leaderless.Where(table => table.Created <= fork))
         {
             foreach (var page in Partitions.Of(table).SelectMany(one => CopyPage.ReadAll(old, PlaceRange.Of(one))))
             {
-                while (!services.Tables.IsDropped(table.Created)
-                    && !await ReplicateAsync(table, page, stop).ConfigureAwait(false))
+                while (
+                    !services.Tables.IsDropped(table.Created)
+                    && !await ReplicateAsync(table, page, stop).ConfigureAwait(false)
+                )
                 {
                     await Task.Delay(_retryDelay, services.Time, stop).ConfigureAwait(false);
                 }
@@ -66,15 +73,21 @@ internal sealed partial class FolderMerge(CopyParts services, Quorums quorums, I
     private async Task<bool> ReplicateAsync(Table table, CopyPage page, CancellationToken stop)
     {
         var replica = await services.Local.OpenAsync(table.Created).ConfigureAwait(false);
-        var writes = page.Rows.Select(row => CopyRequest.Write(row.StorageKey, row.Record, services.Gossip.State.Generation));
+        var writes = page.Rows.Select(row =>
+            CopyRequest.Write(row.StorageKey, row.Record, services.Gossip.State.Generation)
+        );
         var results = await Task.WhenAll(
-            writes.Select(write => quorums.WriteAsync(replica, write, default, read: null, stop).AsTask()))
+                writes.Select(write => quorums.WriteAsync(replica, write, default, read: null, stop).AsTask())
+            )
             .ConfigureAwait(false);
         return Array.TrueForAll(results, one => one.IsReached);
     }
 
-    [LoggerMessage(1923, LogLevel.Information,
-        "merged {Records} records into the tables without a leader; their folder is now {Aside}")]
+    [LoggerMessage(
+        1923,
+        LogLevel.Information,
+        "merged {Records} records into the tables without a leader; their folder is now {Aside}"
+    )]
     private static partial void LogMerged(ILogger logger, long records, string aside);
 
     [LoggerMessage(1924, LogLevel.Error, "the folder to merge can't be read: {Reason}; it is now {Aside}")]

@@ -34,8 +34,8 @@ internal sealed class HintedHandoff(CopyParts services, Action<string> onOverflo
     }
 
     /// <summary>
-    /// Records that a node missed a write. Unless <paramref name="isStoredLocally"/>, this node also stores the row now, to
-    /// send it later.
+    /// Records that a node missed a write. Unless <paramref name="isStoredLocally"/>, this node also stores the row
+    /// now, to send it later.
     /// </summary>
     public void AddHint(string node, in CopyRequest write, bool isStoredLocally)
     {
@@ -61,8 +61,11 @@ internal sealed class HintedHandoff(CopyParts services, Action<string> onOverflo
             {
                 var hints = new Hints();
                 var running = BackgroundTasks.RunAsync(
-                    "hinted handoff", OnFailure.Restart,
-                    _ => Task.Run(() => RunAsync(node, hints), CancellationToken.None), _stopping.Token);
+                    "hinted handoff",
+                    OnFailure.Restart,
+                    _ => Task.Run(() => RunAsync(node, hints), CancellationToken.None),
+                    _stopping.Token
+                );
                 _nodes[node] = lacking = (hints, running);
             }
 
@@ -93,10 +96,11 @@ internal sealed class HintedHandoff(CopyParts services, Action<string> onOverflo
     {
         try
         {
-            for (var isResponding = false; !IsDone(node, hints);)
+            for (var isResponding = false; !IsDone(node, hints); )
             {
                 // While the node does not respond, a single row probes whether it is back.
-                await Task.Delay(isResponding ? TimeSpan.Zero : _pause, services.Time, _stopping.Token).ConfigureAwait(false);
+                await Task.Delay(isResponding ? TimeSpan.Zero : _pause, services.Time, _stopping.Token)
+                    .ConfigureAwait(false);
                 var storageKeys = hints.Take(isResponding ? RowsPerBatch : 1);
                 var delivered = await DeliverAsync(node, storageKeys).ConfigureAwait(false);
                 isResponding = delivered > 0;
@@ -133,13 +137,15 @@ internal sealed class HintedHandoff(CopyParts services, Action<string> onOverflo
         var replica = services.Local.Open();
         await replica.DrainAsync().ConfigureAwait(false);
         var generation = services.Gossip.State.Generation;
-var writes = new List<CopyRequest>();
-var count = 0;
+        var writes = new List<CopyRequest>();
+        var count = 0;
         for (var bytes = 0; count < storageKeys.Count && bytes < BytesPerBatch; count++)
         {
-            if (services.ReplicasOf(StorageKeys.PartitionOf(storageKeys[count])).Nodes.Contains(node)
+            if (
+                services.ReplicasOf(StorageKeys.PartitionOf(storageKeys[count])).Nodes.Contains(node)
                 && !services.Abandoned.Blocks(StorageKeys.TableOf(storageKeys[count]))
-                && replica.Find(storageKeys[count]) is { IsEmpty: false } record)
+                && replica.Find(storageKeys[count]) is { IsEmpty: false } record
+            )
             {
                 writes.Add(CopyRequest.Write(storageKeys[count], record, generation));
                 bytes += record.Length;

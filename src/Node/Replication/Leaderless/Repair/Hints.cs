@@ -1,9 +1,9 @@
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// The queue of rows that another replica has missed, for <see cref="HintedHandoff"/>. It holds only their keys, so a row
-/// that is written a thousand times is one hint. It is only in memory: a comparison repairs what a crash loses, or what
-/// does not fit. Thread-safe.
+/// The queue of rows that another replica has missed, for <see cref="HintedHandoff"/>. It holds only their keys, so a
+/// row that is written a thousand times is one hint. It is only in memory: a comparison repairs what a crash loses, or
+/// what does not fit. Thread-safe.
 /// </summary>
 /// <param name="maxBytes">The memory limit.</param>
 internal sealed class Hints(long maxBytes = 16 << 20)

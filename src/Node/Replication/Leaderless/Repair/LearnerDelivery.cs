@@ -15,8 +15,11 @@ internal sealed class LearnerDelivery(CopyParts services)
     private readonly ConcurrentDictionary<(string Node, long Table), long> _deliveredInConfiguration = new();
 
     /// <summary>Whether this node is a learner whose rows a majority of the voters may lack.</summary>
-    public bool IsPending(CopyHolders members) => members.LocalIndex < 0 && services.Tables.FullyReplicated.Any(table =>
-        members.Nodes.Count(node => IsDone(members, node, table.Created)) < members.Majority);
+    public bool IsPending(CopyHolders members) =>
+        members.LocalIndex < 0
+        && services.Tables.FullyReplicated.Any(table =>
+            members.Nodes.Count(node => IsDone(members, node, table.Created)) < members.Majority
+        );
 
     /// <summary>Runs the due deliveries to a voter, until one fails.</summary>
     public async Task RunDueAsync(string node, CancellationToken stop)
@@ -24,11 +27,15 @@ internal sealed class LearnerDelivery(CopyParts services)
         var members = services.Gossip.Membership;
         foreach (var table in services.Tables.FullyReplicated.Where(table => !IsDone(members, node, table.Created)))
         {
-            var comparison = new ReplicaComparison(services, node, services.CompareRateLimit) { FetchesUnknownRows = false };
+            var comparison = new ReplicaComparison(services, node, services.CompareRateLimit)
+            {
+                FetchesUnknownRows = false,
+            };
             var result = await comparison.RunAsync(table.Created, stop).ConfigureAwait(false);
             if (result is not { IsFinished: true, IsOneWay: false })
             {
-                await Task.Delay(result.IsOneWay ? _retryDelay : TimeSpan.Zero, services.Time, stop).ConfigureAwait(false);
+                await Task.Delay(result.IsOneWay ? _retryDelay : TimeSpan.Zero, services.Time, stop)
+                    .ConfigureAwait(false);
                 return;
             }
 
@@ -46,5 +53,6 @@ internal sealed class LearnerDelivery(CopyParts services)
     }
 
     private bool IsDone(CopyHolders members, string node, long table) =>
-        _deliveredInConfiguration.TryGetValue((node, table), out var configuration) && configuration == members.Configuration;
+        _deliveredInConfiguration.TryGetValue((node, table), out var configuration)
+        && configuration == members.Configuration;
 }

@@ -6,27 +6,39 @@ namespace RaftCluster.Node.Replication.Leaderless;
 internal static partial class LossWarnings
 {
     /// <summary>A table continues without a majority of its disks.</summary>
-    [LoggerMessage(1927, LogLevel.Warning,
+    [LoggerMessage(
+        1927,
+        LogLevel.Warning,
         "{Table} continues without lost disks: writes that only those had are gone, and rows whose deletes only those "
-        + "had are back. A disk that returns sets its rows aside")]
+            + "had are back. A disk that returns sets its rows aside"
+    )]
     public static partial void Accepted(ILogger logger, string table);
 
     /// <summary>A voter loses its vote while it is unreachable.</summary>
-    [LoggerMessage(1928, LogLevel.Warning,
+    [LoggerMessage(
+        1928,
+        LogLevel.Warning,
         "{Node} loses its vote while it is unreachable. Until it learns of that, it may show old rows of the tables "
-        + "without a leader with r=1, and acknowledge writes with w=1 that a removal loses: stop it")]
+            + "without a leader with r=1, and acknowledge writes with w=1 that a removal loses: stop it"
+    )]
     public static partial void SilentVoter(ILogger logger, string node);
 
     /// <summary>An attempt of a write may be applied after its retry.</summary>
-    [LoggerMessage(1929, LogLevel.Warning,
+    [LoggerMessage(
+        1929,
+        LogLevel.Warning,
         "a client has retried a write to {Table}, and an earlier attempt that was delayed may replace a later write "
-        + "of that row: {Reason}. This is logged once a minute at most")]
+            + "of that row: {Reason}. This is logged once a minute at most"
+    )]
     public static partial void LateAttempt(ILogger logger, string table, string reason);
 
     /// <summary>Only the age that a retry reports prevents it from replacing a later write.</summary>
-    [LoggerMessage(1930, LogLevel.Warning,
+    [LoggerMessage(
+        1930,
+        LogLevel.Warning,
         "a client has retried a write to {Table}, and only its specified age tells when the first attempt began. If the "
-        + "retry was delayed on its way, it may replace a later write of that row. This is logged once a minute at "
-        + "most")]
+            + "retry was delayed on its way, it may replace a later write of that row. This is logged once a minute at "
+            + "most"
+    )]
     public static partial void JudgedByAge(ILogger logger, string table);
 }

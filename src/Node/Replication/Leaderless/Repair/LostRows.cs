@@ -14,10 +14,16 @@ internal sealed partial class LostRows(LeaderlessOptions options, TimeProvider t
     private const string Prefix = LocalReplica.FolderName + ".lost-";
 
     /// <summary>The names of the files.</summary>
-    public string[] Files => Directory.Exists(options.Data)
-        ? [.. new DirectoryInfo(options.Data).GetFiles($"{Prefix}*").Select(file => file.Name)
-            .Order(StringComparer.Ordinal)]
-        : [];
+    public string[] Files =>
+        Directory.Exists(options.Data)
+            ?
+            [
+                .. new DirectoryInfo(options.Data)
+                    .GetFiles($"{Prefix}*")
+                    .Select(file => file.Name)
+                    .Order(StringComparer.Ordinal),
+            ]
+            : [];
 
     /// <summary>Writes the live rows to a new file, and logs that. If there are none, no file is left.</summary>
     /// <param name="replica">The replica.</param>
@@ -104,12 +110,17 @@ internal sealed partial class LostRows(LeaderlessOptions options, TimeProvider t
         if (table < StorageKeys.PlacedTableIdLimit)
         {
             yield return new PlaceRange(
-                StorageKeys.Of(StorageKeys.Partition(table, 0), []), StorageKeys.Of(StorageKeys.Partition(table + 1, 0), []));
+                StorageKeys.Of(StorageKeys.Partition(table, 0), []),
+                StorageKeys.Of(StorageKeys.Partition(table + 1, 0), [])
+            );
         }
     }
 
     private static IEnumerable<(byte[] Key, ShownRow Row)> Read(
-        LocalReplica replica, IEnumerable<PlaceRange> ranges, long now) =>
+        LocalReplica replica,
+        IEnumerable<PlaceRange> ranges,
+        long now
+    ) =>
         from range in ranges
         from page in CopyPage.ReadAll(replica, range)
         from kept in page.Rows
@@ -118,7 +129,10 @@ internal sealed partial class LostRows(LeaderlessOptions options, TimeProvider t
         from row in ShownRow.Live(versions!, now)
         select (kept.StorageKey[StorageKeys.PrefixLength..], row);
 
-    [LoggerMessage(1922, LogLevel.Warning,
-        "{Reason}. This node's {Rows} rows are saved in {Path}, which 'raftctl import' reads")]
+    [LoggerMessage(
+        1922,
+        LogLevel.Warning,
+        "{Reason}. This node's {Rows} rows are saved in {Path}, which 'raftctl import' reads"
+    )]
     private static partial void LogSaved(ILogger logger, string reason, long rows, string path);
 }

@@ -16,8 +16,10 @@ internal sealed class LostTables(CopyParts services, IStateMachine store)
     /// <summary>Whether the folder may have such tables.</summary>
     public bool IsDue => !_isDone && services.Options is { Epoch: > 1, CatchUp: not null } && TablesAheadOfLog.Any();
 
-    private IEnumerable<long> TablesAheadOfLog => services.Local.TablesAtStart
-        .Where(table => table > store.Applied.Revision && services.Local.Open().Tables.Has(table));
+    private IEnumerable<long> TablesAheadOfLog =>
+        services.Local.TablesAtStart.Where(table =>
+            table > store.Applied.Revision && services.Local.Open().Tables.Has(table)
+        );
 
     /// <summary>Saves their rows and drops them, before a new table gets one of their revisions.</summary>
     public async Task RunAsync(CancellationToken stop)

@@ -12,7 +12,12 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// repairs the replicas, accepts the loss of disks, and finds open conflicts.
 /// </summary>
 internal sealed class ReplicaAdmin(
-    CopyParts services, ReplicaServer server, AntiEntropy entropy, LeaderlessRows rows, PlacedTableAdmin placed)
+    CopyParts services,
+    ReplicaServer server,
+    AntiEntropy entropy,
+    LeaderlessRows rows,
+    PlacedTableAdmin placed
+)
 {
     /// <summary>Allows one comparison at a time, because each holds pages whose rows may be large.</summary>
     private readonly Channel<bool> _comparisons = Channel.CreateBounded<bool>(1);
@@ -29,20 +34,34 @@ internal sealed class ReplicaAdmin(
         WithPermitAsync(_counts, () => CountAllAsync(table, stop), stop);
 
     private Task<(string Node, CopyState? State)[]> CountAllAsync(Table table, CancellationToken stop) =>
-        Task.WhenAll(NodesOf(table).Select(node => Task.Run(
-            async () => (node, await (Partitions.ArePlaced(table)
-                ? placed.CountAsync(node, table, stop)
-                : CountAsync(node, table.Created, stop)).ConfigureAwait(false)),
-            stop)));
+        Task.WhenAll(
+            NodesOf(table)
+                .Select(node =>
+                    Task.Run(
+                        async () =>
+                            (
+                                node,
+                                await (
+                                    Partitions.ArePlaced(table)
+                                        ? placed.CountAsync(node, table, stop)
+                                        : CountAsync(node, table.Created, stop)
+                                ).ConfigureAwait(false)
+                            ),
+                        stop
+                    )
+                )
+        );
 
     /// <summary>
     /// Compares this node's replica with every other. Afterwards, each replica that responds has all rows that any of
     /// them had.
     /// </summary>
-    public Task<(string Node, Compared Result)[]> CompareAsync(Table table, CancellationToken stop) => WithPermitAsync(
-        _comparisons,
-        () => Partitions.ArePlaced(table) ? placed.CompareAsync(table, stop) : CompareAllAsync(table, stop),
-        stop);
+    public Task<(string Node, Compared Result)[]> CompareAsync(Table table, CancellationToken stop) =>
+        WithPermitAsync(
+            _comparisons,
+            () => Partitions.ArePlaced(table) ? placed.CompareAsync(table, stop) : CompareAllAsync(table, stop),
+            stop
+        );
 
     private static async Task<T> WithPermitAsync<T>(Channel<bool> permits, Func<Task<T>> act, CancellationToken stop)
     {
@@ -66,8 +85,14 @@ internal sealed class ReplicaAdmin(
             // Rows fetched from a third node may have arrived after this comparison scanned past them, so repeat it.
             if (first.IsFinished && fetched > first.Fetched)
             {
-                var second = await entropy.CompareAsync(node, table.Created, isRateLimited: false, stop).ConfigureAwait(false);
-                results[at].Result = second with { Fetched = first.Fetched + second.Fetched, Sent = first.Sent + second.Sent };
+                var second = await entropy
+                    .CompareAsync(node, table.Created, isRateLimited: false, stop)
+                    .ConfigureAwait(false);
+                results[at].Result = second with
+                {
+                    Fetched = first.Fetched + second.Fetched,
+                    Sent = first.Sent + second.Sent,
+                };
             }
         }
 
@@ -78,12 +103,27 @@ internal sealed class ReplicaAdmin(
     /// Compares this node's replica with every other once. Afterwards it has all rows of those that respond.
     /// </summary>
     private Task<(string Node, Compared Result)[]> FetchAsync(Table table, CancellationToken stop) =>
-        Task.WhenAll(services.Gossip.Membership.Others.Select(async node => (
-        node,
-        // A silent node is detected sooner on this channel.
-        await server.RequestAsync(node, [CopyRequest.ForTable(ReplicaRequestKind.Read, table.Created)], stop, PeerChannel.CopyReads).ConfigureAwait(false) is null
-            ? default
-            : await entropy.CompareAsync(node, table.Created, isRateLimited: false, stop).ConfigureAwait(false))));
+        Task.WhenAll(
+            services.Gossip.Membership.Others.Select(async node =>
+                (
+                    node,
+                    // A silent node is detected sooner on this channel.
+                    await server
+                        .RequestAsync(
+                            node,
+                            [CopyRequest.ForTable(ReplicaRequestKind.Read, table.Created)],
+                            stop,
+                            PeerChannel.CopyReads
+                        )
+                        .ConfigureAwait(false)
+                        is null
+                        ? default
+                        : await entropy
+                            .CompareAsync(node, table.Created, isRateLimited: false, stop)
+                            .ConfigureAwait(false)
+                )
+            )
+        );
 
     /// <summary>
     /// Makes the responding replicas equal, and declares them complete: an operator accepts that the writes on lost
@@ -97,7 +137,9 @@ internal sealed class ReplicaAdmin(
         CopyRequest[] accept = [CopyRequest.ForTable(ReplicaRequestKind.AcceptLoss, table.Created)];
         foreach (var (at, (node, result)) in results.Index())
         {
-            var isDone = result is { IsFinished: true, IsOneWay: false } && await server.RequestAsync(node, accept, stop).ConfigureAwait(false) is not null;
+            var isDone =
+                result is { IsFinished: true, IsOneWay: false }
+                && await server.RequestAsync(node, accept, stop).ConfigureAwait(false) is not null;
             results[at].Result = result with { IsFinished = isDone };
         }
 
@@ -112,19 +154,29 @@ internal sealed class ReplicaAdmin(
     /// <param name="maxBytes">The search ends after the row that brings the values above this many bytes.</param>
     /// <param name="stop">Cancels the search.</param>
     public async Task<IReadOnlyList<(byte[] Key, IReadOnlyList<ShownRow> Versions, string Context)>> FindConflictsAsync(
-        Table table, ReadOnlyMemory<byte> start, int maxRows, long maxBytes, CancellationToken stop)
+        Table table,
+        ReadOnlyMemory<byte> start,
+        int maxRows,
+        long maxBytes,
+        CancellationToken stop
+    )
     {
         var found = new List<(byte[], IReadOnlyList<ShownRow>, string)>();
-var bytes = 0L;
+        var bytes = 0L;
         var from = StorageKeys.Of(table.Created, start.Span);
-        while (table.Definition.Conflicts.KeepsConcurrentVersions()
-            && await FindOpenAsync(table, from, stop).ConfigureAwait(false) is { Count: > 0 } storageKeys)
+        while (
+            table.Definition.Conflicts.KeepsConcurrentVersions()
+            && await FindOpenAsync(table, from, stop).ConfigureAwait(false) is { Count: > 0 } storageKeys
+        )
         {
             foreach (var key in storageKeys.Select(storageKey => storageKey[StorageKeys.PrefixLength..]))
             {
                 // Versions that have expired or are equal are no conflict.
-                if (await rows.ReadAsync(table, key, new RowOptions(R: RowOptions.All, Sloppy: true), stop)
-                    .ConfigureAwait(false) is RowOutcome.Found { Versions.Count: > 1 } open)
+                if (
+                    await rows.ReadAsync(table, key, new RowOptions(R: RowOptions.All, Sloppy: true), stop)
+                        .ConfigureAwait(false)
+                    is RowOutcome.Found { Versions.Count: > 1 } open
+                )
                 {
                     // Copy the values, so that they don't retain the record, whose expired versions no limit counts.
                     var versions = open.Versions.Select(static one => one with { Value = one.Value.ToArray() });
@@ -147,10 +199,15 @@ var bytes = 0L;
     /// <summary>
     /// Abandons the silent disks, unless the others are certain to have every write that a majority acknowledged.
     /// </summary>
-    private async Task AbandonSilentDisksAsync(Table table, (string Node, Compared Result)[] results, CancellationToken stop)
+    private async Task AbandonSilentDisksAsync(
+        Table table,
+        (string Node, Compared Result)[] results,
+        CancellationToken stop
+    )
     {
         var members = services.Gossip.Membership;
-        var complete = results.Count(one => one.Result is { IsFinished: true, Completeness: not Completeness.Incomplete })
+        var complete =
+            results.Count(one => one.Result is { IsFinished: true, Completeness: not Completeness.Incomplete })
             + (members.LocalIndex >= 0 && !services.Local.IsIncomplete(table.Created) ? 1 : 0);
         if (complete > members.Nodes.Length - members.Majority)
         {
@@ -170,27 +227,54 @@ var bytes = 0L;
     }
 
     private ImmutableArray<string> NodesOf(Table table) =>
-        Partitions.ArePlaced(table) ? services.Gossip.Members.Sort(StringComparer.Ordinal) : services.Gossip.Membership.Nodes;
+        Partitions.ArePlaced(table)
+            ? services.Gossip.Members.Sort(StringComparer.Ordinal)
+            : services.Gossip.Membership.Nodes;
 
     private async Task<List<byte[]>> FindOpenAsync(Table table, byte[] from, CancellationToken stop)
     {
         var request = new CopyRequest(
-            ReplicaRequestKind.Conflicts, Partitions.In(Partitions.Of(table).First(), from), (ulong)Partitions.CountOf(table),
-            default);
-        var responses = await Task.WhenAll(NodesOf(table)
-            .Where(node => node == services.Options.Node || !services.Peers.QueueTo(node, PeerChannel.CopyReads).IsDown)
-            .Select(node => server.RequestAsync(node, [request], stop, PeerChannel.CopyReads))).ConfigureAwait(false);
-        return [.. responses.SelectMany(response => response is [var reply] ? RowHashes.Read(reply.Record, out _) : [])
-            .Select(sum => sum.StorageKey).Distinct(StorageKeyComparer.Instance).Order(StorageKeyComparer.Instance).Take(CopyPage.MaxRows)];
+            ReplicaRequestKind.Conflicts,
+            Partitions.In(Partitions.Of(table).First(), from),
+            (ulong)Partitions.CountOf(table),
+            default
+        );
+        var responses = await Task.WhenAll(
+                NodesOf(table)
+                    .Where(node =>
+                        node == services.Options.Node || !services.Peers.QueueTo(node, PeerChannel.CopyReads).IsDown
+                    )
+                    .Select(node => server.RequestAsync(node, [request], stop, PeerChannel.CopyReads))
+            )
+            .ConfigureAwait(false);
+        return
+        [
+            .. responses
+                .SelectMany(response => response is [var reply] ? RowHashes.Read(reply.Record, out _) : [])
+                .Select(sum => sum.StorageKey)
+                .Distinct(StorageKeyComparer.Instance)
+                .Order(StorageKeyComparer.Instance)
+                .Take(CopyPage.MaxRows),
+        ];
     }
 
     private async Task<CopyState?> CountAsync(string node, long table, CancellationToken stop)
     {
         var state = new CopyState(0, 0, 0, IsComplete: true);
-        for (var remaining = PlaceRange.Of(table); !remaining.IsEmpty;)
+        for (var remaining = PlaceRange.Of(table); !remaining.IsEmpty; )
         {
             stop.ThrowIfCancellationRequested();
-            if (await server.RequestAsync(node, [new CopyRequest(ReplicaRequestKind.State, remaining.From, 0, default)], stop, PeerChannel.CopyReads).ConfigureAwait(false) is not [var response])
+            if (
+                await server
+                    .RequestAsync(
+                        node,
+                        [new CopyRequest(ReplicaRequestKind.State, remaining.From, 0, default)],
+                        stop,
+                        PeerChannel.CopyReads
+                    )
+                    .ConfigureAwait(false)
+                is not [var response]
+            )
             {
                 return null;
             }

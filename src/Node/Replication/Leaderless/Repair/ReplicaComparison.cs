@@ -58,16 +58,20 @@ internal sealed class ReplicaComparison(CopyParts services, string node, TokenBu
         await services.Gossip.PersistAsync().ConfigureAwait(false);
         // A ping makes the other node finish its pending writes: a disk that this node has lost may have acknowledged
         // one of them.
-        if (await RequestAsync([CopyRequest.ForTable(ReplicaRequestKind.Ping, partition)], stop)
-            .ConfigureAwait(false) is null)
+        if (
+            await RequestAsync([CopyRequest.ForTable(ReplicaRequestKind.Ping, partition)], stop).ConfigureAwait(false)
+            is null
+        )
         {
             return _total;
         }
 
-        for (var remaining = PlaceRange.Of(partition); !remaining.IsEmpty;)
+        for (var remaining = PlaceRange.Of(partition); !remaining.IsEmpty; )
         {
-            if ((Step is { } step && services.ReplicasOf(partition).Step != step)
-                || services.Abandoned.Blocks(StorageKeys.TableOf(partition)))
+            if (
+                (Step is { } step && services.ReplicasOf(partition).Step != step)
+                || services.Abandoned.Blocks(StorageKeys.TableOf(partition))
+            )
             {
                 return _total;
             }
@@ -76,7 +80,12 @@ internal sealed class ReplicaComparison(CopyParts services, string node, TokenBu
             if (!FetchesUnknownRows)
             {
                 // Skip ahead to this replica's next row. The other's rows before it don't matter.
-                remaining = remaining with { From = replica.Read(remaining.From, remaining.To, 1, 0) is [var next] ? next.StorageKey : remaining.To };
+                remaining = remaining with
+                {
+                    From = replica.Read(remaining.From, remaining.To, 1, 0) is [var next]
+                        ? next.StorageKey
+                        : remaining.To,
+                };
                 if (remaining.IsEmpty)
                 {
                     break;
@@ -92,33 +101,57 @@ internal sealed class ReplicaComparison(CopyParts services, string node, TokenBu
             var (covered, differing, lacking) = page.Diff(response);
             differing.RemoveAll(storageKey => !FetchesUnknownRows && replica.Find(storageKey).IsEmpty);
             LowerCompleteness(response.Completeness);
-            if (await ExchangeAsync(replica, differing, lacking, generation, stop).ConfigureAwait(false) is not { } bytes)
+            if (
+                await ExchangeAsync(replica, differing, lacking, generation, stop).ConfigureAwait(false)
+                is not { } bytes
+            )
             {
                 return _total;
             }
 
-            _total = _total with { Rows = _total.Rows + covered.Rows.Select(row => row.StorageKey).Union(differing, StorageKeyComparer.Instance).Count() };
+            _total = _total with
+            {
+                Rows =
+                    _total.Rows
+                    + covered.Rows.Select(row => row.StorageKey).Union(differing, StorageKeyComparer.Instance).Count(),
+            };
             remaining = remaining.After(covered.Range);
             await (rateLimit?.PaceAsync(page.Bytes + bytes, stop) ?? Task.CompletedTask).ConfigureAwait(false);
         }
 
-        return _total with { IsFinished = true };
+        return _total with
+        {
+            IsFinished = true,
+        };
     }
 
     /// <returns>How many bytes were fetched; null if this replica did not get all rows.</returns>
-    private async Task<long?> ExchangeAsync(LocalReplica replica, List<byte[]> differing, List<KeptRow> lacking, long generation, CancellationToken stop)
+    private async Task<long?> ExchangeAsync(
+        LocalReplica replica,
+        List<byte[]> differing,
+        List<KeptRow> lacking,
+        long generation,
+        CancellationToken stop
+    )
     {
         var before = differing.ConvertAll(storageKey => replica.Find(storageKey));
-        if (await RequestAsync(differing.Select((storageKey, at) => CopyRequest.Read(storageKey, before[at])), stop)
-            .ConfigureAwait(false) is not { } remote)
+        if (
+            await RequestAsync(differing.Select((storageKey, at) => CopyRequest.Read(storageKey, before[at])), stop)
+                .ConfigureAwait(false)
+            is not { } remote
+        )
         {
             return null;
         }
 
-        var merges = differing.Select((storageKey, at) => services.PrepareMerge(CopyRequest.Write(storageKey, remote[at].Record, generation))).ToList();
+        var merges = differing
+            .Select(
+                (storageKey, at) => services.PrepareMerge(CopyRequest.Write(storageKey, remote[at].Record, generation))
+            )
+            .ToList();
         var merged = await replica.WriteAsync(merges.ConvertAll(merge => merge.Write)).ConfigureAwait(false);
         var writes = lacking.ConvertAll(row => CopyRequest.Write(row.StorageKey, row.Record, generation));
-var fetched = 0;
+        var fetched = 0;
         for (var at = 0; at < merged.Length; at++)
         {
             LowerCompleteness(remote[at].Completeness);
@@ -131,8 +164,15 @@ var fetched = 0;
 
         var sent = (await RequestAsync(writes, stop).ConfigureAwait(false))?.Length;
         services.Metrics.ComparisonRepairs.Add(fetched + (sent ?? 0));
-        _total = _total with { Fetched = _total.Fetched + fetched, Sent = _total.Sent + (sent ?? 0), IsOneWay = _total.IsOneWay || sent is null };
-        return merges.TrueForAll(merge => merge.Response.IsDone) ? remote.Sum(response => (long)response.Record.Length) : null;
+        _total = _total with
+        {
+            Fetched = _total.Fetched + fetched,
+            Sent = _total.Sent + (sent ?? 0),
+            IsOneWay = _total.IsOneWay || sent is null,
+        };
+        return merges.TrueForAll(merge => merge.Response.IsDone)
+            ? remote.Sum(response => (long)response.Record.Length)
+            : null;
     }
 
     private async Task<CopyAnswer[]?> RequestAsync(IEnumerable<CopyRequest> requests, CancellationToken stop) =>
@@ -141,5 +181,6 @@ var fetched = 0;
             ? responses
             : null;
 
-    private void LowerCompleteness(Completeness completeness) => _total = completeness < _total.Completeness ? _total with { Completeness = completeness } : _total;
+    private void LowerCompleteness(Completeness completeness) =>
+        _total = completeness < _total.Completeness ? _total with { Completeness = completeness } : _total;
 }

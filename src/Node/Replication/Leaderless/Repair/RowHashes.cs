@@ -45,6 +45,8 @@ internal static class RowHashes
             hashes.Add(new RowSum(reader.Bytes(reader.UInt16()).ToArray(), reader.UInt64()));
         }
 
-        return isComplete || hashes.Count > 0 ? hashes : throw new InvalidDataException("a replica's response ends before it begins");
+        return isComplete || hashes.Count > 0
+            ? hashes
+            : throw new InvalidDataException("a replica's response ends before it begins");
     }
 }

@@ -39,7 +39,10 @@ internal sealed class TombstoneSweep(CopyParts services, ReplicaServer server)
             return;
         }
 
-        Invariant.Holds(_markGeneration <= services.Gossip.State.Generation, "only a generation that has begun is required");
+        Invariant.Holds(
+            _markGeneration <= services.Gossip.State.Generation,
+            "only a generation that has begun is required"
+        );
         // From now on, reject records that were read before the last pass marked its tombstones.
         services.Gossip.Merge(services.Gossip.State with { MinGeneration = _markGeneration });
         var first = tables.First().Created;
@@ -47,19 +50,20 @@ internal sealed class TombstoneSweep(CopyParts services, ReplicaServer server)
         var timeOfAll = AwaitsFormerDisks() ? null : await PingAsync(members, first, stop).ConfigureAwait(false);
         var agreedTime = timeOfAll ?? await TimeOfMajorityAsync(members, first, stop).ConfigureAwait(false);
         var marks = new List<ulong>();
-var remainingTombstones = 0L;
+        var remainingTombstones = 0L;
         foreach (var (table, partition) in tables.SelectMany(Partitions.Of, (table, partition) => (table, partition)))
         {
             var replica = await services.Local.OpenAsync(table.Created).ConfigureAwait(false);
-var replicaSet = services.ReplicasOf(partition);
+            var replicaSet = services.ReplicasOf(partition);
             var swept = new Swept(members, partition, replicaSet, services.Check(table, default) is not null);
-            for (var unscanned = PlaceRange.Of(partition); !unscanned.IsEmpty && replicaSet.LocalIndex >= 0;)
+            for (var unscanned = PlaceRange.Of(partition); !unscanned.IsEmpty && replicaSet.LocalIndex >= 0; )
             {
                 var generation = services.Gossip.State.Generation;
-var at = agreedTime ?? services.Clock.Now;
+                var at = agreedTime ?? services.Clock.Now;
                 var page = CopyPage.Read(replica, unscanned);
-                var dead = page.Rows.Where(
-                    row => services.Metrics.Read(row.Record) is { } read && Tombstones.IsDead(read, at)).ToList();
+                var dead = page
+                    .Rows.Where(row => services.Metrics.Read(row.Record) is { } read && Tombstones.IsDead(read, at))
+                    .ToList();
                 if (agreedTime is not null)
                 {
                     await ExpiredValues.RemoveAsync(replica, table.Definition.Conflicts, dead).ConfigureAwait(false);
@@ -75,7 +79,9 @@ var at = agreedTime ?? services.Clock.Now;
                     // A rejection affects only this page. But once a member is unreachable, the pass removes nothing
                     // more.
                     marks.RemoveRange(marked, marks.Count - marked);
-                    timeOfAll = await PingAsync(members, table.Created, stop).ConfigureAwait(false) is null ? null : timeOfAll;
+                    timeOfAll = await PingAsync(members, table.Created, stop).ConfigureAwait(false) is null
+                        ? null
+                        : timeOfAll;
                 }
 
                 remainingTombstones += dead.Count - (forgotten ?? 0);
@@ -96,8 +102,11 @@ var at = agreedTime ?? services.Clock.Now;
     /// <summary>
     /// After a recovery, the other disks count as unreachable members until an operator resumes the moves.
     /// </summary>
-    private bool AwaitsFormerDisks() => services.Tables.Placed.Any(table =>
-        services.Layouts.Of(table.Created) is { } layout && services.Layouts.Settings.AwaitsResume(layout, services.Options.Epoch));
+    private bool AwaitsFormerDisks() =>
+        services.Tables.Placed.Any(table =>
+            services.Layouts.Of(table.Created) is { } layout
+            && services.Layouts.Settings.AwaitsResume(layout, services.Options.Epoch)
+        );
 
     /// <summary>Starts a generation above every member's, and announces it to them.</summary>
     private async Task<bool> StartGenerationAsync(CopyHolders members, long table, CancellationToken stop)
@@ -116,28 +125,43 @@ var at = agreedTime ?? services.Clock.Now;
 
     /// <returns>How many tombstones were removed; null if a member did not respond.</returns>
     private async Task<int?> SweepAsync(
-        Swept swept, List<KeptRow> dead, List<ulong> marks, long generation, CancellationToken stop)
+        Swept swept,
+        List<KeptRow> dead,
+        List<ulong> marks,
+        long generation,
+        CancellationToken stop
+    )
     {
         if (dead.Count == 0)
         {
             return 0;
         }
 
-        var mayForget = !dead.Exists(row => _marks.BinarySearch(swept.MarkOf(row)) >= 0)
+        var mayForget =
+            !dead.Exists(row => _marks.BinarySearch(swept.MarkOf(row)) >= 0)
             || await HadNoHintedRowsAsync(swept, stop).ConfigureAwait(false);
-        if (await SendToAllAsync(swept, dead.ConvertAll(row => CopyRequest.Read(row.StorageKey, row.Record)), stop,
-            keepsRecords: false).ConfigureAwait(false)
-            is not { } responses)
+        if (
+            await SendToAllAsync(
+                    swept,
+                    dead.ConvertAll(row => CopyRequest.Read(row.StorageKey, row.Record)),
+                    stop,
+                    keepsRecords: false
+                )
+                .ConfigureAwait(false)
+            is not { } responses
+        )
         {
             return null;
         }
 
         var requests = new List<CopyRequest>();
-var floor = 0L;
+        var floor = 0L;
         foreach (var (at, row) in dead.Index())
         {
             // A tombstone can go if the last pass marked it, and every replica has either the same record or none.
-            var isRemovable = mayForget && _marks.BinarySearch(swept.MarkOf(row)) >= 0
+            var isRemovable =
+                mayForget
+                && _marks.BinarySearch(swept.MarkOf(row)) >= 0
                 && responses.TrueForAll(member => member[at].Record.IsEmpty);
             if (isRemovable && Tombstones.WithoutColumns(row.Record) is { } bare)
             {
@@ -147,7 +171,14 @@ var floor = 0L;
             else if (isRemovable)
             {
                 floor = Math.Max(floor, Tombstones.Latest(ReplicaRecord.Read(row.Record).Seen));
-                requests.Add(new CopyRequest(ReplicaRequestKind.Forget, row.StorageKey, ReplicaRecord.HashOf(row.Record), default));
+                requests.Add(
+                    new CopyRequest(
+                        ReplicaRequestKind.Forget,
+                        row.StorageKey,
+                        ReplicaRecord.HashOf(row.Record),
+                        default
+                    )
+                );
             }
             else if (marks.Count < _maxMarks)
             {
@@ -178,14 +209,19 @@ var floor = 0L;
         }
 #endif
         CopyRequest[] requests =
-            [CopyRequest.ForTable(ReplicaRequestKind.Ping, swept.Partition),
-                CopyRequest.ForTable(ReplicaRequestKind.Strays, swept.Partition)];
+        [
+            CopyRequest.ForTable(ReplicaRequestKind.Ping, swept.Partition),
+            CopyRequest.ForTable(ReplicaRequestKind.Strays, swept.Partition),
+        ];
         var others = swept.ReplicaSet.IsPlaced
             ? swept.Members.Nodes.Concat(swept.Members.Learners).Except(swept.ReplicaSet.Nodes)
             : [];
         var responses = await Task.WhenAll(others.Select(node => server.RequestAsync(node, requests, stop)))
             .ConfigureAwait(false);
-        return Array.TrueForAll(responses, reply => reply is not null && HintedRowDelivery.GenerationOf(reply[1]) < _markGeneration);
+        return Array.TrueForAll(
+            responses,
+            reply => reply is not null && HintedRowDelivery.GenerationOf(reply[1]) < _markGeneration
+        );
     }
 
     /// <summary>Exchanges the gossip state with every member.</summary>
@@ -193,8 +229,10 @@ var floor = 0L;
     /// The time of the slowest clock, so that one fast clock removes no row; null if a member did not respond.
     /// </returns>
     private async Task<long?> PingAsync(CopyHolders members, long table, CancellationToken stop) =>
-        (await SendToAllAsync(members, [CopyRequest.ForTable(ReplicaRequestKind.Ping, table)], stop).ConfigureAwait(false))?.Min(
-            member => PingReply.Of(member[0]).Time);
+        (
+            await SendToAllAsync(members, [CopyRequest.ForTable(ReplicaRequestKind.Ping, table)], stop)
+                .ConfigureAwait(false)
+        )?.Min(member => PingReply.Of(member[0]).Time);
 
     /// <summary>The time of the slowest clock among the responding voters; null if they are no majority.</summary>
     private async Task<long?> TimeOfMajorityAsync(CopyHolders members, long table, CancellationToken stop)
@@ -208,7 +246,11 @@ var floor = 0L;
 
     /// <summary>Sends requests to all replicas that get a partition's tombstones.</summary>
     private async Task<List<CopyAnswer[]>?> SendToAllAsync(
-        Swept swept, List<CopyRequest> requests, CancellationToken stop, bool keepsRecords = true)
+        Swept swept,
+        List<CopyRequest> requests,
+        CancellationToken stop,
+        bool keepsRecords = true
+    )
     {
         var (members, partition, replicaSet, _) = swept;
         if (!replicaSet.IsPlaced)
@@ -220,7 +262,8 @@ var floor = 0L;
         var responses = new List<CopyAnswer[]>();
         for (var at = replicaSet.Nodes.Length - 1; at >= 0; at--)
         {
-            var reply = await server.RequestAsync(replicaSet.Nodes[at], requests, stop, keepsRecords: keepsRecords)
+            var reply = await server
+                .RequestAsync(replicaSet.Nodes[at], requests, stop, keepsRecords: keepsRecords)
                 .ConfigureAwait(false);
             if (reply is null || !Array.TrueForAll(reply, response => replicaSet.IsFromExpectedDisk(at, response)))
             {
@@ -230,7 +273,8 @@ var floor = 0L;
             responses.Add(reply);
         }
 
-        return services.ReplicasOf(partition).Step == replicaSet.Step
+        return
+            services.ReplicasOf(partition).Step == replicaSet.Step
             && services.Gossip.Membership.Configuration == members.Configuration
             ? responses
             : null;
@@ -241,14 +285,24 @@ var floor = 0L;
     /// elsewhere.
     /// </summary>
     private async Task<List<CopyAnswer[]>?> SendToAllAsync(
-        CopyHolders members, List<CopyRequest> requests, CancellationToken stop, bool keepsRecords = true)
+        CopyHolders members,
+        List<CopyRequest> requests,
+        CancellationToken stop,
+        bool keepsRecords = true
+    )
     {
         var responses = new List<CopyAnswer[]>();
-        foreach (var node in members.Learners.Concat(members.Nodes).Where(node => node != services.Options.Node).Append(
-            services.Options.Node))
+        foreach (
+            var node in members
+                .Learners.Concat(members.Nodes)
+                .Where(node => node != services.Options.Node)
+                .Append(services.Options.Node)
+        )
         {
-            if (await server.RequestAsync(node, requests, stop, keepsRecords: keepsRecords)
-                .ConfigureAwait(false) is not { } responded)
+            if (
+                await server.RequestAsync(node, requests, stop, keepsRecords: keepsRecords).ConfigureAwait(false)
+                is not { } responded
+            )
             {
 #if CHAOS
                 if (StateMachine.Mutant.Is(StateMachine.Mutant.ForgetWhileAway))
@@ -270,9 +324,10 @@ var floor = 0L;
     private sealed record Swept(CopyHolders Members, long Partition, HolderSet ReplicaSet, bool IsLoading)
     {
         /// <summary>Whether this node is responsible for removing a tombstone.</summary>
-        public bool IsResponsibleFor(KeptRow row) => ReplicaSet.IsPlaced
-            ? ReplicaSet is { LocalIndex: 0, Next: 0 } && !IsLoading
-            : ReplicaRecord.HashOf(row.StorageKey) % (ulong)ReplicaSet.Nodes.Length == (ulong)ReplicaSet.LocalIndex;
+        public bool IsResponsibleFor(KeptRow row) =>
+            ReplicaSet.IsPlaced
+                ? ReplicaSet is { LocalIndex: 0, Next: 0 } && !IsLoading
+                : ReplicaRecord.HashOf(row.StorageKey) % (ulong)ReplicaSet.Nodes.Length == (ulong)ReplicaSet.LocalIndex;
 
         /// <summary>
         /// The hash by which a tombstone is marked. In a placed partition it is valid only while the step and the

@@ -18,7 +18,9 @@ internal sealed class VoteTransition(CopyParts services, AntiEntropy entropy)
 
     /// <summary>Whether the leader is waiting to change this node's vote.</summary>
     public bool IsPending(CopyHolders members) =>
-        _pending is { } pending && pending.Configuration == members.Configuration && services.Time.GetElapsedTime(pending.RequestedAt) < _timeLimit;
+        _pending is { } pending
+        && pending.Configuration == members.Configuration
+        && services.Time.GetElapsedTime(pending.RequestedAt) < _timeLimit;
 
     /// <summary>Starts the preparation, unless it has started.</summary>
     /// <returns>Whether it is done.</returns>

@@ -29,7 +29,9 @@ internal sealed class VoterGate(CopyParts services, ReplicaServer server)
         var newest = services.Tables.FullyReplicated.Max(table => table.Created);
         using var timeout = new CancellationTokenSource(_timeLimit, services.Time);
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation, timeout.Token);
-        var ready = isAlive ? PollUntilAsync(node, CopyRequest.ForTable(ReplicaRequestKind.Prepare, newest), limit.Token) : Task.FromResult(true);
+        var ready = isAlive
+            ? PollUntilAsync(node, CopyRequest.ForTable(ReplicaRequestKind.Prepare, newest), limit.Token)
+            : Task.FromResult(true);
 
         // Majorities overlap across only one change. So a majority must have everything that was acknowledged before
         // the last one.
@@ -59,16 +61,16 @@ internal sealed class VoterGate(CopyParts services, ReplicaServer server)
         }
 
         if (isReady)
-{
-return null;
-}
+        {
+            return null;
+        }
 
-if (members.Nodes.Contains(node))
-{
-return $"{node} has yet to deliver its rows of the tables without a leader: {Advice}";
-}
+        if (members.Nodes.Contains(node))
+        {
+            return $"{node} has yet to deliver its rows of the tables without a leader: {Advice}";
+        }
 
-return $"{node} has yet to be filled with the rows of the tables without a leader: {Advice}";
+        return $"{node} has yet to be filled with the rows of the tables without a leader: {Advice}";
     }
 
     /// <inheritdoc cref="IReplicaHandler.PrepareRemovalAsync"/>
@@ -82,19 +84,26 @@ return $"{node} has yet to be filled with the rows of the tables without a leade
         using var timeout = new CancellationTokenSource(_timeLimit, services.Time);
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation, timeout.Token);
         var ping = CopyRequest.ForTable(ReplicaRequestKind.Ping, table.Created);
-        return await PollUntilAsync(node, ping, limit.Token, response => !PingReply.Of(response).HasUndeliveredRows).ConfigureAwait(false)
+        return await PollUntilAsync(node, ping, limit.Token, response => !PingReply.Of(response).HasUndeliveredRows)
+            .ConfigureAwait(false)
             ? null
             : $"{node} has yet to deliver its rows of the tables without a leader: {Advice}";
     }
 
     private async Task<bool> PollUntilAsync(
-        string node, CopyRequest request, CancellationToken limit, Func<CopyAnswer, bool>? isEnough = null)
+        string node,
+        CopyRequest request,
+        CancellationToken limit,
+        Func<CopyAnswer, bool>? isEnough = null
+    )
     {
         try
         {
-            while (await server.RequestAsync(node, [request], limit, PeerChannel.CopyReads)
-                .ConfigureAwait(false) is not [var response]
-                || isEnough?.Invoke(response) == false)
+            while (
+                await server.RequestAsync(node, [request], limit, PeerChannel.CopyReads).ConfigureAwait(false)
+                    is not [var response]
+                || isEnough?.Invoke(response) == false
+            )
             {
                 await Task.Delay(_pause, services.Time, limit).ConfigureAwait(false);
             }

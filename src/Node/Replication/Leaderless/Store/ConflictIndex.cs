@@ -66,7 +66,7 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
     public void Fill(LocalReplica replica, long partition, CancellationToken stop)
     {
         var from = StorageKeys.Of(partition, []);
-var to = StorageKeys.Of(partition + 1, []);
+        var to = StorageKeys.Of(partition + 1, []);
         var overflowResets = Volatile.Read(ref _overflowResets);
         while (!IsScanned(partition) && replica.Read(from, to, 1000, 4 << 20) is { Count: > 0 } page)
         {
@@ -112,7 +112,9 @@ var to = StorageKeys.Of(partition + 1, []);
         {
             var page = CopyPage.Read(replica, range);
             found.AddRange(
-                page.Rows.Where(static row => ReplicaRecord.CountOf(row.Record) > 1).Select(static row => row.StorageKey));
+                page.Rows.Where(static row => ReplicaRecord.CountOf(row.Record) > 1)
+                    .Select(static row => row.StorageKey)
+            );
             range = range.After(page.Range);
         }
 
@@ -126,7 +128,7 @@ var to = StorageKeys.Of(partition + 1, []);
         {
             _keys.RemoveWhere(storageKey => StorageKeys.TableOf(storageKey) == table);
             _count = _keys.Count;
-_bytes = _keys.Sum(storageKey => (long)Overhead + storageKey.Length);
+            _bytes = _keys.Sum(storageKey => (long)Overhead + storageKey.Length);
             _scanned.RemoveWhere(partition => StorageKeys.TableOf(partition) == table);
             _overflowed.RemoveWhere(partition => StorageKeys.TableOf(partition) == table);
         }
@@ -150,7 +152,7 @@ _bytes = _keys.Sum(storageKey => (long)Overhead + storageKey.Length);
 
             _keys.Add(storageKey);
             _count = _keys.Count;
-_bytes = _bytes + Overhead + storageKey.Length;
+            _bytes = _bytes + Overhead + storageKey.Length;
             return true;
         }
     }
@@ -164,7 +166,7 @@ _bytes = _bytes + Overhead + storageKey.Length;
         }
 
         _count = _keys.Count;
-_bytes = _bytes - Overhead - storageKey.Length;
+        _bytes = _bytes - Overhead - storageKey.Length;
         if (_bytes < maxBytes / 2 && _overflowed.Count > 0)
         {
             // There is capacity again, so the overflowed partitions are scanned once more.

@@ -73,10 +73,11 @@ internal sealed record CopyLineage(ulong History, ImmutableArray<Ancestor> Ances
     }
 
     /// <summary>Returns a copy in which no ancestor shares anything after a revision.</summary>
-    public CopyLineage ForkedAt(long revision) => this with
-    {
-        Ancestors = [.. Ancestors.Select(one => one with { Revision = Math.Min(one.Revision, revision) })],
-    };
+    public CopyLineage ForkedAt(long revision) =>
+        this with
+        {
+            Ancestors = [.. Ancestors.Select(one => one with { Revision = Math.Min(one.Revision, revision) })],
+        };
 
     /// <summary>Reads the lineage in a data folder; null when it has none.</summary>
     public static CopyLineage? Load(string dataFolder)

@@ -14,16 +14,19 @@ internal readonly record struct PlaceRange(byte[] From, byte[] To, bool Descendi
     public bool IsEmpty => From.AsSpan().SequenceCompareTo(To) >= 0;
 
     /// <summary>All keys of a partition.</summary>
-    public static PlaceRange Of(long partition) => new(StorageKeys.Of(partition, []), StorageKeys.Of(partition + 1, []));
+    public static PlaceRange Of(long partition) =>
+        new(StorageKeys.Of(partition, []), StorageKeys.Of(partition + 1, []));
 
     /// <summary>Whether it contains a key.</summary>
-    public bool Contains(byte[] storageKey) => storageKey.AsSpan().SequenceCompareTo(From) >= 0 && storageKey.AsSpan().SequenceCompareTo(To) < 0;
+    public bool Contains(byte[] storageKey) =>
+        storageKey.AsSpan().SequenceCompareTo(From) >= 0 && storageKey.AsSpan().SequenceCompareTo(To) < 0;
 
     /// <summary>The part that a scan has covered once it has read the key <paramref name="last"/>.</summary>
     public PlaceRange UpTo(byte[] last) => Descending ? this with { From = last } : this with { To = [.. last, 0] };
 
     /// <summary>The part that remains after <paramref name="first"/> was scanned.</summary>
-    public PlaceRange After(PlaceRange first) => Descending ? this with { To = first.From } : this with { From = first.To };
+    public PlaceRange After(PlaceRange first) =>
+        Descending ? this with { To = first.From } : this with { From = first.To };
 }
 
 /// <summary>
@@ -44,8 +47,16 @@ internal sealed record CopyPage(PlaceRange Range, IReadOnlyList<KeptRow> Rows)
     /// <summary>Reads the first page of a range.</summary>
     public static CopyPage Read(LocalReplica replica, PlaceRange range)
     {
-        var page = new CopyPage(range, range.IsEmpty ? [] : replica.Read(range.From, range.To, MaxRows, MaxBytes, range.Descending));
-        return page.Rows.Count < MaxRows && page.Bytes < MaxBytes ? page : page with { Range = range.UpTo(page.Rows[^1].StorageKey) };
+        var page = new CopyPage(
+            range,
+            range.IsEmpty ? [] : replica.Read(range.From, range.To, MaxRows, MaxBytes, range.Descending)
+        );
+        return page.Rows.Count < MaxRows && page.Bytes < MaxBytes
+            ? page
+            : page with
+            {
+                Range = range.UpTo(page.Rows[^1].StorageKey),
+            };
     }
 
     /// <summary>Reads all pages of a range lazily.</summary>
@@ -66,14 +77,26 @@ internal sealed record CopyPage(PlaceRange Range, IReadOnlyList<KeptRow> Rows)
     /// <summary>Serves another node's request to compare a page.</summary>
     public static CopyAnswer RespondToCompare(LocalReplica replica, in CopyRequest request)
     {
-        var range = new PlaceRange(request.StorageKey, request.Record.ToArray(), request.Kind == ReplicaRequestKind.CompareBack);
+        var range = new PlaceRange(
+            request.StorageKey,
+            request.Record.ToArray(),
+            request.Kind == ReplicaRequestKind.CompareBack
+        );
         var page = Read(replica, range);
         var isComplete = range.After(page.Range).IsEmpty;
-        return isComplete && page.Hash() == request.Known ? CopyAnswer.Same : CopyAnswer.WithRecord(RowHashes.Write(page.Rows, isComplete));
+        return isComplete && page.Hash() == request.Known
+            ? CopyAnswer.Same
+            : CopyAnswer.WithRecord(RowHashes.Write(page.Rows, isComplete));
     }
 
     /// <summary>Builds the request that compares this page with another replica's.</summary>
-    public CopyRequest ToCompareRequest() => new(Range.Descending ? ReplicaRequestKind.CompareBack : ReplicaRequestKind.Compare, Range.From, Hash(), Range.To);
+    public CopyRequest ToCompareRequest() =>
+        new(
+            Range.Descending ? ReplicaRequestKind.CompareBack : ReplicaRequestKind.Compare,
+            Range.From,
+            Hash(),
+            Range.To
+        );
 
     /// <summary>Evaluates another replica's response to <see cref="ToCompareRequest"/>.</summary>
     /// <returns>
@@ -104,7 +127,8 @@ internal sealed record CopyPage(PlaceRange Range, IReadOnlyList<KeptRow> Rows)
     }
 
     /// <summary>The hash of a row's key and record.</summary>
-    public static ulong HashOf(KeptRow row) => XxHash3.HashToUInt64(row.StorageKey, (long)ReplicaRecord.HashOf(row.Record));
+    public static ulong HashOf(KeptRow row) =>
+        XxHash3.HashToUInt64(row.StorageKey, (long)ReplicaRecord.HashOf(row.Record));
 
     /// <summary>The sum of its rows' hashes.</summary>
     public ulong Hash() => Rows.Aggregate(0ul, static (sum, row) => unchecked(sum + HashOf(row)));

@@ -22,16 +22,28 @@ internal sealed record CopyState(long Rows, long Deleted, ulong Hash, bool IsCom
     public static byte[] Count(LocalReplica replica, PlaceRange range, long now)
     {
         var page = CopyPage.Read(replica, range);
-        var rows = page.Rows.LongCount(
-            row => ReplicaRecord.TryRead(row.Record)?.Versions.Any(version => Tombstones.IsLive(version, now)) ?? true);
-        return [.. BitConverter.GetBytes(rows), .. BitConverter.GetBytes(page.Rows.Count - rows), .. BitConverter.GetBytes(page.Hash()), .. page.Range.To];
+        var rows = page.Rows.LongCount(row =>
+            ReplicaRecord.TryRead(row.Record)?.Versions.Any(version => Tombstones.IsLive(version, now)) ?? true
+        );
+        return
+        [
+            .. BitConverter.GetBytes(rows),
+            .. BitConverter.GetBytes(page.Rows.Count - rows),
+            .. BitConverter.GetBytes(page.Hash()),
+            .. page.Range.To,
+        ];
     }
 
     /// <summary>Adds a page that a replica has counted with <see cref="Count"/>.</summary>
     public CopyState With(CopyAnswer response, out byte[] next)
     {
         var reader = new FrameReader(response.Record.Span);
-        var sum = new CopyState(Rows + reader.Int64(), Deleted + reader.Int64(), unchecked(Hash + reader.UInt64()), IsComplete && response.Completeness != Completeness.Incomplete);
+        var sum = new CopyState(
+            Rows + reader.Int64(),
+            Deleted + reader.Int64(),
+            unchecked(Hash + reader.UInt64()),
+            IsComplete && response.Completeness != Completeness.Incomplete
+        );
         next = reader.Bytes(reader.Remaining).ToArray();
         return sum;
     }

@@ -11,8 +11,14 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// tombstones the others have forgotten. Thread-safe.
 /// </summary>
 internal sealed partial class FolderGuard(
-    LeaderlessOptions options, IReplicaNodes nodes, TableRouter tables, LocalReplicaManager local, Gossip gossip, LayoutCache layouts,
-    ILogger logger)
+    LeaderlessOptions options,
+    IReplicaNodes nodes,
+    TableRouter tables,
+    LocalReplicaManager local,
+    Gossip gossip,
+    LayoutCache layouts,
+    ILogger logger
+)
 {
     private readonly PeerMarks _marks = new(local);
     private readonly Lock _gate = new();
@@ -28,9 +34,14 @@ internal sealed partial class FolderGuard(
     /// Encodes the prefix of a frame to a node: the gossip state, and this node's <see cref="FrameSender"/>.
     /// </summary>
     /// <param name="node">The receiver; null if it has not sent its name.</param>
-    public byte[] EncodeFor(string? node) => new FrameSender(
-        options.Node, nodes.HistoryId, local.Open().Mark, node is null ? default : _marks.Of(node), Lineage)
-        .EncodeAfter(gossip.Encoded);
+    public byte[] EncodeFor(string? node) =>
+        new FrameSender(
+            options.Node,
+            nodes.HistoryId,
+            local.Open().Mark,
+            node is null ? default : _marks.Of(node),
+            Lineage
+        ).EncodeAfter(gossip.Encoded);
 
     /// <summary>Checks and applies what <see cref="EncodeFor"/> wrote on another node.</summary>
     /// <returns>The sender, for <see cref="RememberMark"/>; null for a node before 0.4.0.</returns>
@@ -57,7 +68,11 @@ internal sealed partial class FolderGuard(
         var replica = local.Open();
         // The sender remembers a write position that this folder has not reached, so the folder was rolled back. It
         // continues as a new disk.
-        if (sender is not null && replica.IsBehindMark(sender.ReceiverMark) && !PredatesRecoveryFromThisFolder(replica, sender.ReceiverMark))
+        if (
+            sender is not null
+            && replica.IsBehindMark(sender.ReceiverMark)
+            && !PredatesRecoveryFromThisFolder(replica, sender.ReceiverMark)
+        )
         {
             var isFirst = await replica.RenewAsync(sender.ReceiverMark).ConfigureAwait(false);
             layouts.Reset();
@@ -115,7 +130,9 @@ internal sealed partial class FolderGuard(
             layouts.Reset();
             if (options.Epoch > 1 && nodes.Current is { LocalIndex: 0, Nodes.Length: 1 })
             {
-                await replica.StoreMetadataAsync(MetadataKeys.Recovered, BitConverter.GetBytes(replica.Mark.Run)).ConfigureAwait(false);
+                await replica
+                    .StoreMetadataAsync(MetadataKeys.Recovered, BitConverter.GetBytes(replica.Mark.Run))
+                    .ConfigureAwait(false);
             }
         }
 
@@ -202,13 +219,19 @@ internal sealed partial class FolderGuard(
         }
     }
 
-    [LoggerMessage(1921, LogLevel.Warning,
+    [LoggerMessage(
+        1921,
+        LogLevel.Warning,
         "this node's folder of the tables without a leader was rolled back: it lacks writes of which {Node} knows. It "
-        + "keeps its rows, and counts for no read until the others have filled it")]
+            + "keeps its rows, and counts for no read until the others have filled it"
+    )]
     private static partial void LogSetBack(ILogger logger, string node);
 
-    [LoggerMessage(1926, LogLevel.Warning,
+    [LoggerMessage(
+        1926,
+        LogLevel.Warning,
         "a version before 0.4.0 has run this node's tables without a leader after a recovery or a restore. A table "
-        + "that was made since then may show the rows of one that the recovery lost: check such tables")]
+            + "that was made since then may show the rows of one that the recovery lost: check such tables"
+    )]
     private static partial void LogOlderRecovery(ILogger logger);
 }

@@ -24,6 +24,10 @@ internal sealed record FolderNote(ulong History, CopyFacts GossipState, bool IsE
         // Older versions write a shorter gossip state, without the losses.
         var encoded = stored.AsSpan(sizeof(ulong));
         var gossipState = CopyFacts.Read(encoded, self);
-        return new FolderNote(BitConverter.ToUInt64(stored), gossipState, IsExact: encoded.Length >= gossipState.Encode().Length);
+        return new FolderNote(
+            BitConverter.ToUInt64(stored),
+            gossipState,
+            IsExact: encoded.Length >= gossipState.Encode().Length
+        );
     }
 }

@@ -21,7 +21,8 @@ internal sealed class IncomingMerge(CopyRequest request, CopyParts services)
     private ReadOnlyMemory<byte> Merge(ReadOnlyMemory<byte> stored)
     {
         var merged = ReplicaRecord.Merge(stored, request.Record);
-        Response = services.Gossip.IsOutdated(request.Generation) ? CopyAnswer.Reject(ReplicaRejection.Past)
+        Response =
+            services.Gossip.IsOutdated(request.Generation) ? CopyAnswer.Reject(ReplicaRejection.Past)
             : LacksDiskSpace(stored, merged) ? CopyAnswer.Reject(ReplicaRejection.DiskLow)
             : CopyAnswer.Kept;
         return Response.IsDone ? merged : stored;
@@ -32,7 +33,10 @@ internal sealed class IncomingMerge(CopyRequest request, CopyParts services)
     /// every replica. It also accepts read repairs, while enough of its reserve is left.
     /// </summary>
     private bool LacksDiskSpace(ReadOnlyMemory<byte> stored, ReadOnlyMemory<byte> merged) =>
-        merged.Length >= stored.Length && !merged.Equals(stored) && services.Options.IsDiskLow()
+        merged.Length >= stored.Length
+        && !merged.Equals(stored)
+        && services.Options.IsDiskLow()
         && !(request.IsAwaitedByRead && services.Options.HasSpaceForRepairs())
-        && ReplicaRecord.TryRead(merged)?.Versions.Any(version => Tombstones.IsLive(version, services.Clock.Now)) != false;
+        && ReplicaRecord.TryRead(merged)?.Versions.Any(version => Tombstones.IsLive(version, services.Clock.Now))
+            != false;
 }

@@ -43,7 +43,8 @@ internal sealed partial class IsolatedWrites(LocalReplicaManager local, ILogger 
         }
 
         _isChanged = true;
-        var reason = $"the table without a leader of revision {table} was dropped while this node acknowledged writes "
+        var reason =
+            $"the table without a leader of revision {table} was dropped while this node acknowledged writes "
             + "to it that no majority accepted";
         try
         {

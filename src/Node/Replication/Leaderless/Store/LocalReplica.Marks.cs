@@ -61,16 +61,21 @@ internal sealed partial class LocalReplica
     public Task StorePeerMarksAsync(byte[] marks) => EnqueueAsync([], () => StoreMetadata(_marksKey, marks));
 
     /// <summary>Ends <see cref="HasNeverMetPeer"/>, on the disk.</summary>
-    public Task RecordPeerMetAsync() => EnqueueAsync([], () =>
-    {
-        StoreMetadata(_neverMetPeerKey, [0]);
-        HasNeverMetPeer = false;
-    });
+    public Task RecordPeerMetAsync() =>
+        EnqueueAsync(
+            [],
+            () =>
+            {
+                StoreMetadata(_neverMetPeerKey, [0]);
+                HasNeverMetPeer = false;
+            }
+        );
 
     /// <summary>Adds a table to <see cref="Dropped"/>, on the disk.</summary>
-    public Task RecordDropAsync(long table) => Dropped.Contains(table)
-        ? Task.CompletedTask
-        : EnqueueAsync([], () => StoreDropped([.. Dropped.Union([table]).TakeLast(MaxDrops)]));
+    public Task RecordDropAsync(long table) =>
+        Dropped.Contains(table)
+            ? Task.CompletedTask
+            : EnqueueAsync([], () => StoreDropped([.. Dropped.Union([table]).TakeLast(MaxDrops)]));
 
     /// <summary>Empties <see cref="Dropped"/>, on the disk.</summary>
     public Task ForgetDropsAsync() => EnqueueAsync([], () => StoreDropped([]));
@@ -84,14 +89,18 @@ internal sealed partial class LocalReplica
     public async Task<bool> RenewAsync(FolderMark mark)
     {
         var isRenewed = false;
-        await EnqueueAsync([], () =>
-        {
-            isRenewed = IsBehindMark(mark);
-            if (isRenewed)
-            {
-                Renew(Math.Max(NewRunId(), Math.Max(mark.Run, _runs[^1].Id)));
-            }
-        }).ConfigureAwait(false);
+        await EnqueueAsync(
+                [],
+                () =>
+                {
+                    isRenewed = IsBehindMark(mark);
+                    if (isRenewed)
+                    {
+                        Renew(Math.Max(NewRunId(), Math.Max(mark.Run, _runs[^1].Id)));
+                    }
+                }
+            )
+            .ConfigureAwait(false);
         return isRenewed;
     }
 
@@ -101,7 +110,8 @@ internal sealed partial class LocalReplica
     private ulong NewRunId() =>
         (ulong)((_machine.Clock.GetUtcNow().ToUnixTimeMilliseconds() << 20) | _machine.Random.NextInt64(1 << 20));
 
-    private void StoreDropped(long[] tables) => StoreMetadata(_droppedKey, MemoryMarshal.AsBytes(tables.AsSpan()).ToArray());
+    private void StoreDropped(long[] tables) =>
+        StoreMetadata(_droppedKey, MemoryMarshal.AsBytes(tables.AsSpan()).ToArray());
 
     private void Renew(ulong firstRunId)
     {

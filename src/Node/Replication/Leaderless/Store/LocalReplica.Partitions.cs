@@ -42,26 +42,37 @@ internal sealed partial class LocalReplica
             return Origin;
         }
 #endif
-        return _store.FindMetadata(StorageKeys.MetadataKeyOf(partition)) is { } metadata ? BitConverter.ToUInt64(metadata) : Origin;
+        return _store.FindMetadata(StorageKeys.MetadataKeyOf(partition)) is { } metadata
+            ? BitConverter.ToUInt64(metadata)
+            : Origin;
     }
 
     /// <summary>The sweep generation in which it last removed hinted rows of a partition; -1 for never.</summary>
     public long LastRemovalGeneration(long partition) =>
-        _store.FindMetadata(StorageKeys.MetadataKeyOf(partition)) is { } metadata ? BitConverter.ToInt64(metadata, sizeof(ulong)) : -1;
+        _store.FindMetadata(StorageKeys.MetadataKeyOf(partition)) is { } metadata
+            ? BitConverter.ToInt64(metadata, sizeof(ulong))
+            : -1;
 
     /// <summary>
     /// Records that hinted rows of a partition are about to be removed, and generates a new origin for it.
     /// </summary>
-    public Task RecordRemovalAsync(long partition, long generation) => EnqueueAsync([], () => StoreMetadata(
-        StorageKeys.MetadataKeyOf(partition),
-        [.. NewId(), .. BitConverter.GetBytes(generation)]));
+    public Task RecordRemovalAsync(long partition, long generation) =>
+        EnqueueAsync(
+            [],
+            () =>
+                StoreMetadata(StorageKeys.MetadataKeyOf(partition), [.. NewId(), .. BitConverter.GetBytes(generation)])
+        );
 
     /// <summary>Reads the records of several partitions in the order of their keys.</summary>
     public IReadOnlyList<KeptRow> ReadByKey(
-        (byte[] From, byte[] To)[] ranges, int maxRows, long maxBytes, bool descending) =>
-        ReadOrFail([], (store, _) => store.ReadByKey(ranges, maxRows, maxBytes, descending, _gaps.For(ranges)));
+        (byte[] From, byte[] To)[] ranges,
+        int maxRows,
+        long maxBytes,
+        bool descending
+    ) => ReadOrFail([], (store, _) => store.ReadByKey(ranges, maxRows, maxBytes, descending, _gaps.For(ranges)));
 
-    private static byte[] LayoutKey(long table) => [.. StorageKeys.MetadataKeyOf(StorageKeys.Partition(table, 0)), .. "layout"u8];
+    private static byte[] LayoutKey(long table) =>
+        [.. StorageKeys.MetadataKeyOf(StorageKeys.Partition(table, 0)), .. "layout"u8];
 
     private void CountWrite(byte[] storageKey)
     {

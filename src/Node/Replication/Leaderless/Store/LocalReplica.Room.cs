@@ -23,9 +23,13 @@ internal sealed partial class LocalReplica
     private long _drops;
 
     /// <summary>The garbage that its writes have left.</summary>
-    public Garbage Garbage => new(
-        Volatile.Read(ref _replaced), Volatile.Read(ref _shrunk), Volatile.Read(ref _removed),
-        Volatile.Read(ref _drops));
+    public Garbage Garbage =>
+        new(
+            Volatile.Read(ref _replaced),
+            Volatile.Read(ref _shrunk),
+            Volatile.Read(ref _removed),
+            Volatile.Read(ref _drops)
+        );
 
     /// <summary>The store, for managing its disk space. Rows must only be written through this class.</summary>
     public ReplicaStore Files => _store;
@@ -51,7 +55,11 @@ internal sealed partial class LocalReplica
     {
         if (_truncating.IsCompleted && _log.BytesFrom(_log.FirstIndex) > MaxLogBytes)
         {
-            _truncating = BackgroundTasks.WatchAsync("leaderless log compaction", OnFailure.EndNode, Task.Run(FlushAndTruncateLog));
+            _truncating = BackgroundTasks.WatchAsync(
+                "leaderless log compaction",
+                OnFailure.EndNode,
+                Task.Run(FlushAndTruncateLog)
+            );
         }
     }
 

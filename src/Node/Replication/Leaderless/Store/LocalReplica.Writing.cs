@@ -74,8 +74,8 @@ internal sealed partial class LocalReplica
     }
 
     /// <summary>
-    /// Waits for queued changes, and moves them to <paramref name="batches"/>; false when the node is stopping and there
-    /// are none.
+    /// Waits for queued changes, and moves them to <paramref name="batches"/>; false when the node is stopping and
+    /// there are none.
     /// </summary>
     private bool WaitForBatches(List<CopyWrites> batches)
     {
@@ -105,7 +105,11 @@ internal sealed partial class LocalReplica
             var changed = new Dictionary<byte[], ReadOnlyMemory<byte>>(batches.Count, StorageKeyComparer.Instance);
             var end = 0;
             // Combine batches into one entry, up to the size limit or the next exclusive action, which runs by itself.
-            for (var bytes = 0L; end < batches.Count && bytes < MaxEntryBytes && batches[end].ExclusiveAction is null; end++)
+            for (
+                var bytes = 0L;
+                end < batches.Count && bytes < MaxEntryBytes && batches[end].ExclusiveAction is null;
+                end++
+            )
             {
                 bytes += ComputeChanges(batches[end], changed);
             }
@@ -155,7 +159,7 @@ internal sealed partial class LocalReplica
     private long ComputeChanges(CopyWrites batch, Dictionary<byte[], ReadOnlyMemory<byte>> changed)
     {
         var bytes = 0L;
-var stored = 0L;
+        var stored = 0L;
         for (var at = 0; at < batch.Writes.Count; at++)
         {
             var (storageKey, change) = batch.Writes[at];

@@ -42,8 +42,8 @@ internal sealed partial class LocalReplica : IAsyncDisposable
     private LocalReplica(IRaftLog log, ReplicaStore store, Action<StorageException> failed, CopyMachine machine)
     {
         _log = log;
-_store = store;
-_failed = failed;
+        _store = store;
+        _failed = failed;
         _gaps = new KeyGaps(WritesIn);
         _machine = machine;
     }
@@ -55,36 +55,55 @@ _failed = failed;
     /// <param name="machine">The environment; null for the real one.</param>
     /// <exception cref="StorageException">The store or its log can't be used.</exception>
     public static LocalReplica Open(
-        string dataFolder, Action<StorageException> failed, string name = FolderName, CopyMachine? machine = null)
+        string dataFolder,
+        Action<StorageException> failed,
+        string name = FolderName,
+        CopyMachine? machine = null
+    )
     {
         machine ??= CopyMachine.Real;
         var folder = Path.Combine(dataFolder, name);
-var isOpen = false;
-        var log = machine.OpenLog?.Invoke(Path.Combine(folder, "log")) ?? SegmentedLog.Open(
-            Path.Combine(folder, "log"),
-            new SegmentedLogOptions { SegmentBytes = SegmentBytes, MemoryBytes = 1 << 20 },
-            (code, why) =>
-            {
-                var fault = new StorageException(folder, code == ExitCode.Corrupt ? StorageFault.Corrupt : StorageFault.Disk, why);
-                if (!Volatile.Read(ref isOpen))
+        var isOpen = false;
+        var log =
+            machine.OpenLog?.Invoke(Path.Combine(folder, "log"))
+            ?? SegmentedLog.Open(
+                Path.Combine(folder, "log"),
+                new SegmentedLogOptions { SegmentBytes = SegmentBytes, MemoryBytes = 1 << 20 },
+                (code, why) =>
                 {
-                    throw fault;
-                }
+                    var fault = new StorageException(
+                        folder,
+                        code == ExitCode.Corrupt ? StorageFault.Corrupt : StorageFault.Disk,
+                        why
+                    );
+                    if (!Volatile.Read(ref isOpen))
+                    {
+                        throw fault;
+                    }
 
-                failed(fault);
-            });
+                    failed(fault);
+                }
+            );
         ReplicaStore? store = null;
         try
         {
             var cache = MemoryPlan.OfProcess.ReplicaCache;
             store = machine.OpenStore(
                 Path.Combine(folder, "rows"),
-                new RowStoreOptions { BlockCacheBytes = cache, WriteBufferBytes = 16 << 20, BackgroundJobs = 1 });
+                new RowStoreOptions
+                {
+                    BlockCacheBytes = cache,
+                    WriteBufferBytes = 16 << 20,
+                    BackgroundJobs = 1,
+                }
+            );
             Replay(folder, log, store);
             var replica = new LocalReplica(log, store, failed, machine);
             replica.StartRun();
 #if CHAOS
-            replica.Origin = StateMachine.Mutant.Is(StateMachine.Mutant.OriginOutlivesStore) ? ReplicaRecord.HashOf(System.Text.Encoding.UTF8.GetBytes(dataFolder)) : replica.Origin;
+            replica.Origin = StateMachine.Mutant.Is(StateMachine.Mutant.OriginOutlivesStore)
+                ? ReplicaRecord.HashOf(System.Text.Encoding.UTF8.GetBytes(dataFolder))
+                : replica.Origin;
 #endif
             Volatile.Write(ref isOpen, true);
             if (machine.ScheduleWrites is null)
@@ -118,14 +137,16 @@ var isOpen = false;
     public byte[]? StoredGossip => _store.FindMetadata(_gossipKey);
 
     /// <summary>The record of a row; empty if there is none.</summary>
-    public ReadOnlyMemory<byte> Find(byte[] storageKey) => ReadOrFail(storageKey, static (store, storageKey) => store.Find(storageKey));
+    public ReadOnlyMemory<byte> Find(byte[] storageKey) =>
+        ReadOrFail(storageKey, static (store, storageKey) => store.Find(storageKey));
 
     /// <inheritdoc cref="ReplicaStore.Read"/>
     public IReadOnlyList<KeptRow> Read(byte[] from, byte[] to, int max, long maxBytes, bool descending = false) =>
         ReadOrFail(from, (store, first) => store.Read(first, to, max, maxBytes, descending));
 
     /// <summary>The length of a row's record.</summary>
-    public int LengthOf(byte[] storageKey) => ReadOrFail(storageKey, static (store, storageKey) => store.LengthOf(storageKey));
+    public int LengthOf(byte[] storageKey) =>
+        ReadOrFail(storageKey, static (store, storageKey) => store.LengthOf(storageKey));
 
     /// <summary>How many bytes <see cref="Read"/> would return.</summary>
     public long LengthOf(byte[] from, byte[] to, int max, long maxBytes, bool descending) =>
@@ -146,13 +167,15 @@ var isOpen = false;
     /// <summary>Changes rows.</summary>
     /// <returns>Their new records, once those are on the disk.</returns>
     /// <exception cref="ObjectDisposedException">The node is stopping.</exception>
-    public Task<ReadOnlyMemory<byte>[]> WriteAsync(IReadOnlyList<CopyWrite> writes) => writes.Count == 0 ? _nothing : EnqueueAsync(writes);
+    public Task<ReadOnlyMemory<byte>[]> WriteAsync(IReadOnlyList<CopyWrite> writes) =>
+        writes.Count == 0 ? _nothing : EnqueueAsync(writes);
 
     /// <summary>Completes when all changes that are queued now are on disk.</summary>
     public Task DrainAsync() => EnqueueAsync([]);
 
     /// <summary>Changes which tables it stores, on disk. Removing a table deletes all its rows.</summary>
-    public Task ChangeTablesAsync(Func<CopiedTables, CopiedTables> change) => EnqueueAsync([], () => Store(change(_tables)));
+    public Task ChangeTablesAsync(Func<CopiedTables, CopiedTables> change) =>
+        EnqueueAsync([], () => Store(change(_tables)));
 
     /// <summary>Replaces <see cref="StoredGossip"/>, on the disk.</summary>
     public Task StoreMetadataAsync(Func<byte[]> gossip) => EnqueueAsync([], () => StoreMetadata(_gossipKey, gossip()));
@@ -177,17 +200,24 @@ var isOpen = false;
     }
 
     private Task<ReadOnlyMemory<byte>[]> EnqueueAsync(
-        IReadOnlyList<CopyWrite> writes, Action? exclusiveAction = null, bool keepsResults = true)
+        IReadOnlyList<CopyWrite> writes,
+        Action? exclusiveAction = null,
+        bool keepsResults = true
+    )
     {
         var results = new ReadOnlyMemory<byte>[keepsResults ? writes.Count : 0];
         var done = new TaskCompletionSource<ReadOnlyMemory<byte>[]>(TaskCreationOptions.RunContinuationsAsynchronously);
-        Enqueue(new CopyWrites(
-            writes,
-            isWritten => _ = isWritten
-                ? done.TrySetResult(results)
-                : done.TrySetException(new ObjectDisposedException(nameof(LocalReplica))),
-            keepsResults ? results : null,
-            exclusiveAction));
+        Enqueue(
+            new CopyWrites(
+                writes,
+                isWritten =>
+                    _ = isWritten
+                        ? done.TrySetResult(results)
+                        : done.TrySetException(new ObjectDisposedException(nameof(LocalReplica))),
+                keepsResults ? results : null,
+                exclusiveAction
+            )
+        );
         return done.Task;
     }
 
@@ -227,7 +257,11 @@ var isOpen = false;
         const int max = 8 << 20;
         if (store.Applied > log.LastIndex || store.Applied + 1 < log.FirstIndex)
         {
-            throw new StorageException(folder, StorageFault.Corrupt, $"its rows stand at entry {store.Applied}, and its log has {log.FirstIndex} to {log.LastIndex}");
+            throw new StorageException(
+                folder,
+                StorageFault.Corrupt,
+                $"its rows stand at entry {store.Applied}, and its log has {log.FirstIndex} to {log.LastIndex}"
+            );
         }
 
         while (store.Applied < log.LastIndex)

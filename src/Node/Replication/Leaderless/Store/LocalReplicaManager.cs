@@ -17,8 +17,13 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <param name="definitions">The table definitions.</param>
 /// <param name="time">The clock.</param>
 /// <param name="logger">Where damage is reported.</param>
-internal sealed partial class LocalReplicaManager(LeaderlessOptions options, IReplicaNodes nodes, TableRouter definitions,
-    TimeProvider time, ILogger logger) : IAsyncDisposable
+internal sealed partial class LocalReplicaManager(
+    LeaderlessOptions options,
+    IReplicaNodes nodes,
+    TableRouter definitions,
+    TimeProvider time,
+    ILogger logger
+) : IAsyncDisposable
 {
     /// <summary>The name prefix of a temporary file of rows for a backup. A crash may leave one behind.</summary>
     public const string BackupPrefix = LocalReplica.FolderName + ".backup-";
@@ -47,7 +52,8 @@ internal sealed partial class LocalReplicaManager(LeaderlessOptions options, IRe
     private bool _stopped;
 
     /// <summary>Whether the replica is open, or exists on disk.</summary>
-    public bool Exists => Volatile.Read(ref _replica) is not null
+    public bool Exists =>
+        Volatile.Read(ref _replica) is not null
         || Directory.Exists(Path.Combine(options.Data, LocalReplica.FolderName))
         || File.Exists(Path.Combine(options.Data, CopiesFile.Restored));
 
@@ -84,7 +90,8 @@ internal sealed partial class LocalReplicaManager(LeaderlessOptions options, IRe
             if (_replica is null)
             {
                 var replica = OpenFolder();
-                var isFormer = FolderNote.Of(replica, options.Node) is { } metadata && metadata.History != nodes.HistoryId;
+                var isFormer =
+                    FolderNote.Of(replica, options.Node) is { } metadata && metadata.History != nodes.HistoryId;
                 HasRunUnderOlderVersion = isFormer && !_started.HasHistory(nodes.HistoryId) && HasServed(replica);
                 TablesAtStart = [.. replica.Tables.States.Keys];
                 ImportRestored(replica);
@@ -113,14 +120,16 @@ internal sealed partial class LocalReplicaManager(LeaderlessOptions options, IRe
     /// open.
     /// </summary>
     /// <param name="table">The table's id: the revision that created it.</param>
-    public bool IsIncomplete(long table) => Current?.Tables is { } stored && stored.Has(table)
-        ? stored.CompletenessOf(table) == Completeness.Incomplete
-        : table <= nodes.LostUpTo || _started.Has(table);
+    public bool IsIncomplete(long table) =>
+        Current?.Tables is { } stored && stored.Has(table)
+            ? stored.CompletenessOf(table) == Completeness.Incomplete
+            : table <= nodes.LostUpTo || _started.Has(table);
 
     /// <summary>
     /// Whether this node has served a folder's tables before. A crash may have left an empty table unrecorded.
     /// </summary>
-    public bool HasServed(LocalReplica replica) => replica.Tables.States.Keys.Any(_started.Has)
+    public bool HasServed(LocalReplica replica) =>
+        replica.Tables.States.Keys.Any(_started.Has)
         && replica.Tables.States.Keys.All(table => _started.Has(table) || !LostRows.HasRecords(replica, table));
 
     /// <summary>Records that the folder names a history, and that this node has served its tables in it.</summary>
@@ -134,7 +143,9 @@ internal sealed partial class LocalReplicaManager(LeaderlessOptions options, IRe
     /// Records the tables that an earlier disk of this node may have had. The node knows that only until it restarts.
     /// </summary>
     public void RecordLostTables() =>
-        _started.Add(definitions.FullyReplicated.Select(table => table.Created).Where(table => table <= nodes.LostUpTo));
+        _started.Add(
+            definitions.FullyReplicated.Select(table => table.Created).Where(table => table <= nodes.LostUpTo)
+        );
 
     /// <summary>
     /// Completes when a table's drop is stored in the folder. The drop's caller relies on the table being rejected, and
@@ -154,7 +165,8 @@ internal sealed partial class LocalReplicaManager(LeaderlessOptions options, IRe
 
         options.Stop(
             StorageFaults.ExitCodeOf(StorageFault.Corrupt),
-            $"{folder} {why}. Start the node again: it then sets the folder aside, and the others fill a new one");
+            $"{folder} {why}. Start the node again: it then sets the folder aside, and the others fill a new one"
+        );
         throw new InvalidDataException($"{folder} {why}");
     }
 
@@ -194,8 +206,10 @@ internal sealed partial class LocalReplicaManager(LeaderlessOptions options, IRe
         var lost = replica.Tables.States.Keys.Where(table => table > revision).ToList();
 
         // The folder may have replaced one with which this node acknowledged writes to a table of the cluster.
-        var served = definitions.FullyReplicated.Where(_ => !isCertain || nodes.Current.Others.Any())
-            .Select(table => table.Created).ToList();
+        var served = definitions
+            .FullyReplicated.Where(_ => !isCertain || nodes.Current.Others.Any())
+            .Select(table => table.Created)
+            .ToList();
         _started.Add(lost.Intersect(served));
         foreach (var table in lost)
         {
@@ -238,14 +252,21 @@ internal sealed partial class LocalReplicaManager(LeaderlessOptions options, IRe
         var folder = Path.Combine(options.Data, LocalReplica.FolderName);
         if (File.Exists(Path.Combine(folder, RolledBackName)))
         {
-            return SetAsideAndRecreate(folder, "it was rolled back. If it has rows that no other node has, rename it to "
-                + $"{FolderMerge.FolderName}, which also brings back its rows that were deleted since");
+            return SetAsideAndRecreate(
+                folder,
+                "it was rolled back. If it has rows that no other node has, rename it to "
+                    + $"{FolderMerge.FolderName}, which also brings back its rows that were deleted since"
+            );
         }
 
         try
         {
             return File.Exists(Path.Combine(folder, DamagedName))
-                ? throw new StorageException(folder, StorageFault.Corrupt, "its rows turned out damaged while they were in use")
+                ? throw new StorageException(
+                    folder,
+                    StorageFault.Corrupt,
+                    "its rows turned out damaged while they were in use"
+                )
                 : LocalReplica.Open(options.Data, Fail, machine: options.Machine);
         }
         catch (StorageException damaged) when (damaged.Fault == StorageFault.Corrupt && nodes.Current.Nodes.Length > 1)
@@ -266,8 +287,11 @@ internal sealed partial class LocalReplicaManager(LeaderlessOptions options, IRe
         try
         {
             Lost.Save(
-                replica, table, LostRows.RangesOf(table),
-                $"this cluster does not have the table without a leader that a former one made at revision {table}");
+                replica,
+                table,
+                LostRows.RangesOf(table),
+                $"this cluster does not have the table without a leader that a former one made at revision {table}"
+            );
         }
         catch (IOException failed)
         {
@@ -283,7 +307,15 @@ internal sealed partial class LocalReplicaManager(LeaderlessOptions options, IRe
         {
             // The definitions decide which tables exist: the file lacks empty tables, and may have ones from after the
             // restored revision.
-            replica.ChangeTablesAsync(stored => definitions.Leaderless.Aggregate(stored, (tables, table) => tables.With(table.Created, Completeness.Complete))).GetAwaiter().GetResult();
+            replica
+                .ChangeTablesAsync(stored =>
+                    definitions.Leaderless.Aggregate(
+                        stored,
+                        (tables, table) => tables.With(table.Created, Completeness.Complete)
+                    )
+                )
+                .GetAwaiter()
+                .GetResult();
             ReplicaDump.Import(restored, replica, definitions.Placed);
 
             // This node is the only owner. The leader will find these layouts newer than those in the log.
@@ -293,8 +325,10 @@ internal sealed partial class LocalReplicaManager(LeaderlessOptions options, IRe
             {
                 ImmutableArray<Disk> owners = [new Disk(options.Node, replica.Origin)];
                 var layout = TableLayout.First(options.Epoch, Enumerable.Repeat(owners, Partitions.CountOf(table)));
-                replica.StoreLayoutAsync(
-                    table.Created, (layout with { AwaitedBackup = awaited }).Encode).GetAwaiter().GetResult();
+                replica
+                    .StoreLayoutAsync(table.Created, (layout with { AwaitedBackup = awaited }).Encode)
+                    .GetAwaiter()
+                    .GetResult();
             }
 
             File.Delete(restored);
@@ -312,12 +346,17 @@ internal sealed partial class LocalReplicaManager(LeaderlessOptions options, IRe
         FailStop.Now(StorageFaults.ExitCodeOf(failed.Fault), failed.Message);
     }
 
-    [LoggerMessage(1911, LogLevel.Warning, "this node's replica of the tables without a leader is reset, to be filled by the others: {Reason}; what it was is in {Aside}")]
+    [LoggerMessage(
+        1911,
+        LogLevel.Warning,
+        "this node's replica of the tables without a leader is reset, to be filled by the others: {Reason}; what it was is in {Aside}"
+    )]
     private static partial void LogSetAside(ILogger logger, string reason, string aside);
 
     private async ValueTask<LocalReplica> AddTableAsync(LocalReplica replica, long table)
     {
-        await replica.ChangeTablesAsync(tables => tables.Has(table) ? tables : tables.With(table, InitialCompleteness(table)))
+        await replica
+            .ChangeTablesAsync(tables => tables.Has(table) ? tables : tables.With(table, InitialCompleteness(table)))
             .ConfigureAwait(false);
         _started.Add([table]);
         return replica;

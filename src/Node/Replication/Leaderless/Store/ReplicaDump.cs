@@ -45,8 +45,11 @@ internal static class ReplicaDump
     public static KeptRow? ReadNext(ref ReadOnlySpan<byte> bytes)
     {
         var end = bytes.Length < 2 ? 0 : 2 + BinaryPrimitives.ReadUInt16LittleEndian(bytes);
-        if (end < 2 + StorageKeys.PrefixLength || bytes.Length < end + 4
-            || BinaryPrimitives.ReadUInt32LittleEndian(bytes[end..]) is var length && length > bytes.Length - end - 4)
+        if (
+            end < 2 + StorageKeys.PrefixLength
+            || bytes.Length < end + 4
+            || BinaryPrimitives.ReadUInt32LittleEndian(bytes[end..]) is var length && length > bytes.Length - end - 4
+        )
         {
             return null;
         }
@@ -61,7 +64,7 @@ internal static class ReplicaDump
     public static void Import(string path, LocalReplica replica, IReadOnlyList<Table> placed)
     {
         var batch = new List<CopyWrite>();
-var bytes = 0L;
+        var bytes = 0L;
         var tables = placed.ToDictionary(table => table.Created);
         foreach (var (storageKey, record) in Read(path))
         {
@@ -71,7 +74,7 @@ var bytes = 0L;
             {
                 replica.ApplyAsync(batch).GetAwaiter().GetResult();
                 batch = [];
-bytes = 0;
+                bytes = 0;
             }
         }
 

@@ -9,9 +9,17 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// task, so a silent node blocks no other job. The loop sleeps until such a table exists.
 /// </summary>
 internal sealed class ReplicaMaintenance(
-    CopyParts services, AntiEntropy entropy, VoteTransition transition, LearnerDelivery delivery, TombstoneSweep sweep, SpaceReclaimer reclaimer,
-    PartitionMover mover, HintedRowDelivery hintedRows, FolderMerge merge, LostTables lost)
-    : IAsyncDisposable
+    CopyParts services,
+    AntiEntropy entropy,
+    VoteTransition transition,
+    LearnerDelivery delivery,
+    TombstoneSweep sweep,
+    SpaceReclaimer reclaimer,
+    PartitionMover mover,
+    HintedRowDelivery hintedRows,
+    FolderMerge merge,
+    LostTables lost
+) : IAsyncDisposable
 {
     private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(500);
 
@@ -26,8 +34,13 @@ internal sealed class ReplicaMaintenance(
     private volatile bool _hasGreeted;
 
     /// <summary>Starts the loop.</summary>
-    public void Start() => _running = BackgroundTasks.RunAsync(
-        "leaderless upkeep", OnFailure.Restart, stop => Task.Run(() => RunAsync(stop), stop), _stopping.Token);
+    public void Start() =>
+        _running = BackgroundTasks.RunAsync(
+            "leaderless upkeep",
+            OnFailure.Restart,
+            stop => Task.Run(() => RunAsync(stop), stop),
+            _stopping.Token
+        );
 
     /// <summary>Makes the loop check for work now.</summary>
     public void Wake() => _wakes.Writer.TryWrite(true);
@@ -72,10 +85,14 @@ internal sealed class ReplicaMaintenance(
             entropy.Prune();
             foreach (var node in services.Gossip.Members.Where(node => node != services.Options.Node))
             {
-                var includeVoterTables = (members.LocalIndex >= 0 || transition.IsPending(members)) && members.Nodes.Contains(node);
+                var includeVoterTables =
+                    (members.LocalIndex >= 0 || transition.IsPending(members)) && members.Nodes.Contains(node);
                 if (includeVoterTables || services.Tables.Placed.Count > 0)
                 {
-                    StartJobIfIdle($"compare {node}", token => entropy.CompareDueAsync(node, includeVoterTables, token));
+                    StartJobIfIdle(
+                        $"compare {node}",
+                        token => entropy.CompareDueAsync(node, includeVoterTables, token)
+                    );
                 }
             }
 
@@ -114,10 +131,11 @@ internal sealed class ReplicaMaintenance(
         foreach (var table in services.Tables.Leaderless)
         {
             await services.Local.OpenAsync(table.Created).ConfigureAwait(false);
-            await (Partitions.ArePlaced(table)
-                ? services.Layouts.PersistAsync(table.Created).AsTask()
-                : entropy.UpdateCompletenessAsync(table.Created))
-                .ConfigureAwait(false);
+            await (
+                Partitions.ArePlaced(table)
+                    ? services.Layouts.PersistAsync(table.Created).AsTask()
+                    : entropy.UpdateCompletenessAsync(table.Created)
+            ).ConfigureAwait(false);
         }
 
         foreach (var gone in replica.Tables.States.Keys.Where(services.Tables.IsGone))
@@ -149,11 +167,14 @@ internal sealed class ReplicaMaintenance(
         var isFirstPass = !_jobs.ContainsKey("first greeting");
         if (!_hasGreeted)
         {
-            StartJobIfIdle("first greeting", async stop =>
-            {
-                await services.Witnesses.GreetAsync(stop).ConfigureAwait(false);
-                _hasGreeted = true;
-            });
+            StartJobIfIdle(
+                "first greeting",
+                async stop =>
+                {
+                    await services.Witnesses.GreetAsync(stop).ConfigureAwait(false);
+                    _hasGreeted = true;
+                }
+            );
         }
 
         foreach (var node in isFirstPass ? [] : services.Witnesses.Outdated)
@@ -164,7 +185,9 @@ internal sealed class ReplicaMaintenance(
 
     private async Task IndexAsync(CancellationToken stop)
     {
-        foreach (var table in services.Tables.Leaderless.Where(table => table.Definition.Conflicts.KeepsConcurrentVersions()))
+        foreach (
+            var table in services.Tables.Leaderless.Where(table => table.Definition.Conflicts.KeepsConcurrentVersions())
+        )
         {
             var replica = await services.Local.OpenAsync(table.Created).ConfigureAwait(false);
             foreach (var partition in Partitions.Of(table))
@@ -174,8 +197,11 @@ internal sealed class ReplicaMaintenance(
         }
     }
 
-    private bool IsSweepDue() => services.Time.GetElapsedTime(Volatile.Read(ref _sweptAt)) is var since
-        && (since >= services.Options.CompareEvery || (since >= _sweepIntervalOnLowDisk && services.Options.IsDiskLow()));
+    private bool IsSweepDue() =>
+        services.Time.GetElapsedTime(Volatile.Read(ref _sweptAt)) is var since
+        && (
+            since >= services.Options.CompareEvery || (since >= _sweepIntervalOnLowDisk && services.Options.IsDiskLow())
+        );
 
     private async Task SweepAsync(CancellationToken stop)
     {

@@ -24,36 +24,43 @@ internal sealed class SpaceReclaimer
     public SpaceReclaimer(CopyParts services)
     {
         _services = services;
-_checkedAt = services.Time.GetTimestamp();
+        _checkedAt = services.Time.GetTimestamp();
         services.Options.Budget.Add(
             () => WhileOpen(static files => files.WorkingSpace),
-            freeBytes => WhileOpen(files =>
-            {
-                files.SetAvailableSpace(freeBytes);
-                return 0;
-            }));
+            freeBytes =>
+                WhileOpen(files =>
+                {
+                    files.SetAvailableSpace(freeBytes);
+                    return 0;
+                })
+        );
     }
 
     /// <summary>Whether it is time for <see cref="Reclaim(CancellationToken)"/>.</summary>
-    public bool IsDue => _services.Time.GetElapsedTime(_checkedAt) >= (_services.Options.IsDiskLow() ? _pauseWhenLow : _pause);
+    public bool IsDue =>
+        _services.Time.GetElapsedTime(_checkedAt) >= (_services.Options.IsDiskLow() ? _pauseWhenLow : _pause);
 
     /// <summary>
     /// Reclaims space if enough was removed since the last time. It may take as long as rewriting all rows.
     /// </summary>
-    public void Reclaim(CancellationToken stop) => _ = _services.Options.Budget.TryReclaim(() =>
-    {
-        var isFinished = Reclaim(_services.Local.Open(), _services.Options, stop);
-        _checkedAt = _services.Time.GetTimestamp();
-        return isFinished;
-    });
+    public void Reclaim(CancellationToken stop) =>
+        _ = _services.Options.Budget.TryReclaim(() =>
+        {
+            var isFinished = Reclaim(_services.Local.Open(), _services.Options, stop);
+            _checkedAt = _services.Time.GetTimestamp();
+            return isFinished;
+        });
 
     private bool Reclaim(LocalReplica replica, LeaderlessOptions options, CancellationToken stop)
     {
         var garbage = replica.Garbage;
-var isLow = options.IsDiskLow();
+        var isLow = options.IsDiskLow();
         // RocksDB eventually discards overwritten records by itself. Only a low disk can't wait for that.
-        var gain = isLow ? garbage.Replaced - _garbageAtLastReclaim.Replaced : garbage.Shrunk - _garbageAtLastReclaim.Shrunk;
-        var isWorthIt = garbage.Drops != _garbageAtLastReclaim.Drops
+        var gain = isLow
+            ? garbage.Replaced - _garbageAtLastReclaim.Replaced
+            : garbage.Shrunk - _garbageAtLastReclaim.Shrunk;
+        var isWorthIt =
+            garbage.Drops != _garbageAtLastReclaim.Drops
             || (gain >= MinGarbageBytes && gain >= replica.Files.RawBytes / (isLow ? 32 : 4));
         if (!isWorthIt && garbage.Removed - _garbageAtLastReclaim.Removed < ReplicaStore.DenseRemovals)
         {
@@ -67,7 +74,8 @@ var isLow = options.IsDiskLow();
 
         replica.FlushAndTruncateLog();
         var isFinished = !isWorthIt || replica.Files.ReclaimSpace(options.FreeBytes, isLow, stop);
-        _garbageAtLastReclaim = isWorthIt && isFinished ? garbage : _garbageAtLastReclaim with { Removed = garbage.Removed };
+        _garbageAtLastReclaim =
+            isWorthIt && isFinished ? garbage : _garbageAtLastReclaim with { Removed = garbage.Removed };
         return isFinished;
     }
 

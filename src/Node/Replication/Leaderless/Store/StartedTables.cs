@@ -31,20 +31,25 @@ internal sealed class StartedTables(string dataFolder)
     public void AddHistory(ulong history) => Change(lines => lines.Add(NameOfHistory(history)));
 
     /// <summary>Removes some tables.</summary>
-    public void Remove(Func<long, bool> isLost) => Change(tables => tables.RemoveWhere(
-        name => long.TryParse(name, CultureInfo.InvariantCulture, out var table) && isLost(table)));
+    public void Remove(Func<long, bool> isLost) =>
+        Change(tables =>
+            tables.RemoveWhere(name =>
+                long.TryParse(name, CultureInfo.InvariantCulture, out var table) && isLost(table)
+            )
+        );
 
-    private void Change(Action<HashSet<string>> change) => WithLines(tables =>
-    {
-        var before = tables.Count;
-        change(tables);
-        if (tables.Count != before)
+    private void Change(Action<HashSet<string>> change) =>
+        WithLines(tables =>
         {
-            DurableFile.Replace(_path, Encoding.ASCII.GetBytes(string.Join('\n', tables) + '\n'));
-        }
+            var before = tables.Count;
+            change(tables);
+            if (tables.Count != before)
+            {
+                DurableFile.Replace(_path, Encoding.ASCII.GetBytes(string.Join('\n', tables) + '\n'));
+            }
 
-        return true;
-    });
+            return true;
+        });
 
     private static string Name(long table) => table.ToString(CultureInfo.InvariantCulture);
 

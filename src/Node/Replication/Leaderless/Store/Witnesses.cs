@@ -8,7 +8,13 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// this replica has written (its <see cref="FolderMark"/>), and sends that back in every frame. The node contacts them
 /// after its start, and keeps them informed of its writes.
 /// </summary>
-internal sealed class Witnesses(string self, LocalReplicaManager local, Gossip gossip, ReplicaPeers peers, TimeProvider time)
+internal sealed class Witnesses(
+    string self,
+    LocalReplicaManager local,
+    Gossip gossip,
+    ReplicaPeers peers,
+    TimeProvider time
+)
 {
     private const int MaxCount = 4;
 
@@ -49,7 +55,8 @@ internal sealed class Witnesses(string self, LocalReplicaManager local, Gossip g
     {
         if (!_greeted.Task.IsCompleted && (gossip.IsUnconfirmed || gossip.FormerHistory is not null))
         {
-            await _greeted.Task.WaitAsync(_timeout, time, cancellation)
+            await _greeted
+                .Task.WaitAsync(_timeout, time, cancellation)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (!cancellation.IsCancellationRequested)
             {
@@ -61,7 +68,9 @@ internal sealed class Witnesses(string self, LocalReplicaManager local, Gossip g
     /// <summary>Exchanges marks with all witnesses, until the first has responded.</summary>
     public async Task GreetAsync(CancellationToken stop)
     {
-        await foreach (var exchange in Task.WhenEach(All.Select(node => ExchangeMarksAsync(node, stop))).ConfigureAwait(false))
+        await foreach (
+            var exchange in Task.WhenEach(All.Select(node => ExchangeMarksAsync(node, stop))).ConfigureAwait(false)
+        )
         {
             if (await exchange.ConfigureAwait(false))
             {
@@ -81,8 +90,10 @@ internal sealed class Witnesses(string self, LocalReplicaManager local, Gossip g
     {
         // Every version rejects a read of table 0 at once. Only the marks in the frame's prefix matter.
         var mark = local.Open().Mark;
-        var response = await peers.RequestAsync(node, CopyRequest.ForTable(ReplicaRequestKind.Read, 0), PeerChannel.CopyComparisons)
-            .WaitAsync(stop).ConfigureAwait(false);
+        var response = await peers
+            .RequestAsync(node, CopyRequest.ForTable(ReplicaRequestKind.Read, 0), PeerChannel.CopyComparisons)
+            .WaitAsync(stop)
+            .ConfigureAwait(false);
         if (response is not null)
         {
             _sentMarks[node] = mark;

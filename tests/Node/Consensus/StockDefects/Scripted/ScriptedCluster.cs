@@ -16,7 +16,9 @@ using RaftCluster.Tests.StateMachine;
 
 namespace RaftCluster.Tests.Node.Consensus.StockDefects.Scripted;
 
-/// <summary>One node, n1, as the product composes it, over a log in memory; all others are scripts that let it lead.</summary>
+/// <summary>
+/// One node, n1, as the product composes it, over a log in memory; all others are scripts that let it lead.
+/// </summary>
 internal sealed class ScriptedCluster : IAsyncDisposable
 {
     private readonly Member[] _members;
@@ -45,11 +47,25 @@ internal sealed class ScriptedCluster : IAsyncDisposable
         };
         Peers = _members.Skip(1).ToDictionary(member => member.Id, _ => new ScriptedPeer());
         _core = new RaftCore(
-            options, _storage, member => Peers.GetValueOrDefault(member.Id) ?? new ScriptedPeer(), TimeProvider.System,
-            () => 0.5, Stop, NullLoggerFactory.Instance);
+            options,
+            _storage,
+            member => Peers.GetValueOrDefault(member.Id) ?? new ScriptedPeer(),
+            TimeProvider.System,
+            () => 0.5,
+            Stop,
+            NullLoggerFactory.Instance
+        );
         _applying = new ApplyLoop(
-            _log, _rows, Progress, new ProgressGate(0), Proposer, _core.States, options.Measures, TimeProvider.System,
-            Stop);
+            _log,
+            _rows,
+            Progress,
+            new ProgressGate(0),
+            Proposer,
+            _core.States,
+            options.Measures,
+            TimeProvider.System,
+            Stop
+        );
         _core.Committed = () =>
         {
             committed?.Invoke(this, Progress.Committed);
@@ -107,7 +123,11 @@ internal sealed class ScriptedCluster : IAsyncDisposable
     /// <param name="prepare">Tells the others what to do, before anything happens.</param>
     /// <param name="committed">Called with each new commit index of n1.</param>
     public static async Task<ScriptedCluster> LeadAsync(
-        int nodes, int chunkBytes = 1 << 20, Action<ScriptedCluster>? prepare = null, Action<ScriptedCluster, long>? committed = null)
+        int nodes,
+        int chunkBytes = 1 << 20,
+        Action<ScriptedCluster>? prepare = null,
+        Action<ScriptedCluster, long>? committed = null
+    )
     {
         var cluster = new ScriptedCluster(nodes, chunkBytes, committed);
         prepare?.Invoke(cluster);
@@ -116,8 +136,7 @@ internal sealed class ScriptedCluster : IAsyncDisposable
         do
         {
             await cluster.Raft.WaitForLeadershipAsync(Cancellation);
-        }
-        while (!cluster.Raft.LeadsWithCommit);
+        } while (!cluster.Raft.LeadsWithCommit);
 
         return cluster;
     }
@@ -149,7 +168,10 @@ internal sealed class ScriptedCluster : IAsyncDisposable
     public (long Index, Task Committed) Propose(int voters)
     {
         var entry = new ProposedEntry(
-            LeaderTerm, ConfigurationCodec.Encode(ClusterConfiguration.Initial(Members.Of(voters))), LogEntryKind.Configuration);
+            LeaderTerm,
+            ConfigurationCodec.Encode(ClusterConfiguration.Initial(Members.Of(voters))),
+            LogEntryKind.Configuration
+        );
         var committed = Raft.ReplicateAsync(entry, CancellationToken.None).AsTask();
         return (entry.Index, committed);
     }
@@ -158,7 +180,10 @@ internal sealed class ScriptedCluster : IAsyncDisposable
     public static byte[] Payload(string key) =>
         EntryCodec.ComposeEntry(RequestId.From(Guid.NewGuid()), 1, TestCluster.Put(key, "1"));
 
-    /// <summary>From now on no other node answers a request for entries before the task is done; then all know of a newer leader.</summary>
+    /// <summary>
+    /// From now on no other node answers a request for entries before the task is done; then all know of a newer
+    /// leader.
+    /// </summary>
     public void Hold(Task until)
     {
         foreach (var peer in Peers.Values)
@@ -171,7 +196,10 @@ internal sealed class ScriptedCluster : IAsyncDisposable
         }
     }
 
-    /// <summary>Another node was elected meanwhile, without this one, and sends an entry to follow the one at <paramref name="after"/>.</summary>
+    /// <summary>
+    /// Another node was elected meanwhile, without this one, and sends an entry to follow the one at
+    /// <paramref name="after"/>.
+    /// </summary>
     /// <param name="after">The last index that the two logs share.</param>
     /// <param name="payload">What the other's entry says; null for no entry.</param>
     /// <param name="isCommitted">Whether the other has committed all of it.</param>
@@ -181,7 +209,14 @@ internal sealed class ScriptedCluster : IAsyncDisposable
         var (term, last) = (_votes.Term + 1, after + (payload is null ? 0 : 1));
         LogEntry[] entries = payload is null ? [] : [new LogEntry(last, term, LogEntryKind.Command, payload)];
         await Raft.OnAppendAsync(
-            leader, term, entries, after, _log.TermAt(after)!.Value, isCommitted ? last : 0, Cancellation);
+            leader,
+            term,
+            entries,
+            after,
+            _log.TermAt(after)!.Value,
+            isCommitted ? last : 0,
+            Cancellation
+        );
     }
 
     /// <summary>A heartbeat from n2 as the leader of this term, which has the same log.</summary>
@@ -199,5 +234,6 @@ internal sealed class ScriptedCluster : IAsyncDisposable
     }
 
     [DoesNotReturn]
-    private static void Stop(int code, string why) => throw new InvalidOperationException($"the node ended with {code}: {why}");
+    private static void Stop(int code, string why) =>
+        throw new InvalidOperationException($"the node ended with {code}: {why}");
 }

@@ -56,8 +56,10 @@ internal sealed class ScriptedPeer : IPeerLink
     {
         lock (_gate)
         {
-            if (request.PreviousIndex > _entries.Count
-                || (request.PreviousIndex > 0 && _entries[(int)request.PreviousIndex - 1].Term != request.PreviousTerm))
+            if (
+                request.PreviousIndex > _entries.Count
+                || (request.PreviousIndex > 0 && _entries[(int)request.PreviousIndex - 1].Term != request.PreviousTerm)
+            )
             {
                 return Reply(request, HeartbeatResult.Rejected);
             }
@@ -80,11 +82,14 @@ internal sealed class ScriptedPeer : IPeerLink
         OnAppend is { } script ? await script(request).WaitAsync(token) : Take(request);
 
     public ValueTask<VoteReply> VoteAsync(VoteRequest request, CancellationToken token) =>
-        ValueTask.FromResult(new VoteReply(
-            request.Term,
-            (byte)(Votes && request.Kind != VoteKind.Before
-                ? PreVoteResult.Accepted
-                : PreVoteResult.RejectedByFollower)));
+        ValueTask.FromResult(
+            new VoteReply(
+                request.Term,
+                (byte)(
+                    Votes && request.Kind != VoteKind.Before ? PreVoteResult.Accepted : PreVoteResult.RejectedByFollower
+                )
+            )
+        );
 
     /// <summary>Completes when its connections were made ready.</summary>
     public TaskCompletionSource Prepared { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -95,10 +100,14 @@ internal sealed class ScriptedPeer : IPeerLink
         return ValueTask.CompletedTask;
     }
 
-    public ValueTask<ReadIndexReply?> ConfirmAsync(CancellationToken token) => ValueTask.FromResult<ReadIndexReply?>(null);
+    public ValueTask<ReadIndexReply?> ConfirmAsync(CancellationToken token) =>
+        ValueTask.FromResult<ReadIndexReply?>(null);
 
-    public ValueTask<SnapshotReply> SendSnapshotAsync(ReadOnlyMemory<byte> frame, TimeSpan limit, CancellationToken token) =>
-        throw new NotSupportedException("nothing is cut from a scripted leader's log");
+    public ValueTask<SnapshotReply> SendSnapshotAsync(
+        ReadOnlyMemory<byte> frame,
+        TimeSpan limit,
+        CancellationToken token
+    ) => throw new NotSupportedException("nothing is cut from a scripted leader's log");
 
     public async ValueTask<string?> TakeOverAsync(long term, CancellationToken token)
     {
@@ -119,7 +128,5 @@ internal sealed class ScriptedPeer : IPeerLink
     public async ValueTask<Proposal[]?[]> ProposeAsync(IReadOnlyList<ProposalBatch> batches, CancellationToken token) =>
         await OnPropose!(batches).WaitAsync(token);
 
-    public void Dispose()
-    {
-    }
+    public void Dispose() { }
 }

@@ -37,7 +37,12 @@ internal sealed partial class Comparison(Server etcd, Server node)
     }
 
     private static async Task<Difference?> PlayAsync(
-        IReadOnlyList<Step> steps, Conversation theirs, Conversation ours, WatchTalk? theirWatches, WatchTalk? ourWatches)
+        IReadOnlyList<Step> steps,
+        Conversation theirs,
+        Conversation ours,
+        WatchTalk? theirWatches,
+        WatchTalk? ourWatches
+    )
     {
         for (var at = 0; at < steps.Count; at++)
         {
@@ -86,19 +91,25 @@ internal sealed partial class Comparison(Server etcd, Server node)
     private static ResponseHeader? HeaderOf(IMessage? answer) =>
         answer?.Descriptor.FindFieldByName("header").Accessor.GetValue(answer) as ResponseHeader;
 
-    private static string Show(Conversation talk, Reply reply) => reply.Message is null
-        ? reply.Rest
-        : $"{JsonFormatter.ToDiagnosticString(talk.Numbers.FromServer(reply.Message))}\n{reply.Rest}";
+    private static string Show(Conversation talk, Reply reply) =>
+        reply.Message is null
+            ? reply.Rest
+            : $"{JsonFormatter.ToDiagnosticString(talk.Numbers.FromServer(reply.Message))}\n{reply.Rest}";
 
     private static Difference Differ(IEnumerable<Step> steps, string expected, string actual)
     {
         var all = steps.ToList();
         var first = expected.Zip(actual).TakeWhile(static pair => pair.First == pair.Second).Count();
         var kind = $"{all[^1].Json ?? all[^1].Method}: {Around(expected, first)} | {Around(actual, first)}";
-        return new Difference(Values().Replace(kind, "#"), $"{string.Join('\n', all)}\n  etcd: {expected}\n  node: {actual}", all.Count);
+        return new Difference(
+            Values().Replace(kind, "#"),
+            $"{string.Join('\n', all)}\n  etcd: {expected}\n  node: {actual}",
+            all.Count
+        );
     }
 
-    private static string Around(string text, int at) => text[Math.Min(text.Length, Math.Max(0, at - 15))..Math.Min(text.Length, at + 25)];
+    private static string Around(string text, int at) =>
+        text[Math.Min(text.Length, Math.Max(0, at - 15))..Math.Min(text.Length, at + 25)];
 
     [GeneratedRegex("[0-9]+")]
     private static partial Regex Values();

@@ -18,7 +18,9 @@ internal readonly record struct Server(string Name, HttpClient Http, HttpClient 
 internal sealed class Conversation
 {
     private static readonly ByteString _all = ByteString.CopyFrom(0);
-    private static readonly JsonFormatter _formatter = new(JsonFormatter.Settings.Default.WithPreserveProtoFieldNames(true));
+    private static readonly JsonFormatter _formatter = new(
+        JsonFormatter.Settings.Default.WithPreserveProtoFieldNames(true)
+    );
     private static readonly JsonParser _parser = new(JsonParser.Settings.Default.WithIgnoreUnknownFields(true));
 
     private readonly string _name;
@@ -43,12 +45,16 @@ internal sealed class Conversation
         }
 
         await client.CallAsync<PutResponse>("KV/Put", new PutRequest { Key = _all });
-        var cleared = await client.CallAsync<DeleteRangeResponse>("KV/DeleteRange", new DeleteRangeRequest { Key = _all, RangeEnd = _all });
+        var cleared = await client.CallAsync<DeleteRangeResponse>(
+            "KV/DeleteRange",
+            new DeleteRangeRequest { Key = _all, RangeEnd = _all }
+        );
         return new Conversation(server, client, cleared.Header.Revision);
     }
 
     /// <summary>Opens the run's stream of watches.</summary>
-    public async Task<WatchTalk> WatchAsync() => await WatchTalk.OpenAsync(_name, await _client.OpenAsync("Watch/Watch"), Numbers);
+    public async Task<WatchTalk> WatchAsync() =>
+        await WatchTalk.OpenAsync(_name, await _client.OpenAsync("Watch/Watch"), Numbers);
 
     /// <summary>Asks.</summary>
     public async Task<Reply> AskAsync(Step step)
@@ -60,7 +66,9 @@ internal sealed class Conversation
         }
 
         var (answer, status) = await _client.AskAsync(step.Method, request);
-        return status == EtcdStatus.Ok ? new Reply(step.Answers!.ParseFrom(answer.Span), "") : new Reply(null, $"{status.Code}: {status.Text}");
+        return status == EtcdStatus.Ok
+            ? new Reply(step.Answers!.ParseFrom(answer.Span), "")
+            : new Reply(null, $"{status.Code}: {status.Text}");
     }
 
     private async Task<Reply> AskByJsonAsync(string path, IMessage request, MessageParser answers)
@@ -72,11 +80,17 @@ internal sealed class Conversation
         {
             // Newer gateways leave out "error", which older ones send with the message.
             using var refusal = JsonDocument.Parse(text);
-            return new Reply(null, $"HTTP {(int)answer.StatusCode}: {refusal.RootElement.GetProperty("code")} {refusal.RootElement.GetProperty("message")}");
+            return new Reply(
+                null,
+                $"HTTP {(int)answer.StatusCode}: {refusal.RootElement.GetProperty("code")} {refusal.RootElement.GetProperty("message")}"
+            );
         }
 
         using var json = JsonDocument.Parse(text);
-        return new Reply((IMessage)_parser.Parse(text, answers.ParseFrom(ByteString.Empty).Descriptor), Shape(json.RootElement));
+        return new Reply(
+            (IMessage)_parser.Parse(text, answers.ParseFrom(ByteString.Empty).Descriptor),
+            Shape(json.RootElement)
+        );
     }
 
     /// <summary>Which members there are and of which types, since a client may look for those alone.</summary>
@@ -92,7 +106,11 @@ internal sealed class Conversation
             {
                 case JsonValueKind.Object:
                     text.Append('{');
-                    foreach (var member in value.EnumerateObject().OrderBy(static member => member.Name, StringComparer.Ordinal))
+                    foreach (
+                        var member in value
+                            .EnumerateObject()
+                            .OrderBy(static member => member.Name, StringComparer.Ordinal)
+                    )
                     {
                         text.Append(member.Name).Append(':');
                         Add(member.Value);

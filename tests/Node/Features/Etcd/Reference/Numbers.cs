@@ -5,8 +5,8 @@ using RaftCluster.Node.Features.Etcd.Messages;
 namespace RaftCluster.Tests.Node.Features.Etcd.Reference;
 
 /// <summary>
-/// Names the revisions and leases of a run as one server does. This is the one place for what may differ between two servers: ids of clusters,
-/// members and leases, terms, where revisions begin, and that a lease takes a revision here.
+/// Names the revisions and leases of a run as one server does. This is the one place for what may differ between two
+/// servers: ids of clusters, members and leases, terms, where revisions begin, and that a lease takes a revision here.
 /// </summary>
 internal sealed class Numbers
 {
@@ -65,9 +65,14 @@ internal sealed class Numbers
     }
 
     private long ToServerRevision(FieldDescriptor field, long revision) =>
-        revision <= 0 ? revision : revision <= Count ? _revisions[(int)revision - 1] : _newest + revision - Count;
+        revision <= 0 ? revision
+        : revision <= Count ? _revisions[(int)revision - 1]
+        : _newest + revision - Count;
 
-    private long ToServerLease(long lease) => lease <= 0 ? lease : lease <= _leases.Count ? _leases[(int)lease - 1] : NoLease + lease;
+    private long ToServerLease(long lease) =>
+        lease <= 0 ? lease
+        : lease <= _leases.Count ? _leases[(int)lease - 1]
+        : NoLease + lease;
 
     private long FromServerRevision(FieldDescriptor field, long revision)
     {
@@ -78,7 +83,9 @@ internal sealed class Numbers
 
         // A row has the revision of a write. Everything else may name one in between.
         var at = _revisions.BinarySearch(revision);
-        return at >= 0 ? at + 1 : field.Name is "mod_revision" or "create_revision" ? -revision : ~at;
+        return at >= 0 ? at + 1
+            : field.Name is "mod_revision" or "create_revision" ? -revision
+            : ~at;
     }
 
     private long FromServerLease(long lease) => _leases.IndexOf(lease) is var at and >= 0 ? at + 1 : lease - NoLease;
@@ -98,7 +105,11 @@ internal sealed class Numbers
             var value = field.Accessor.GetValue(message);
             if (field.FieldType == FieldType.Message)
             {
-                foreach (var inner in field.IsRepeated ? ((System.Collections.IList)value).Cast<IMessage>() : value is IMessage one ? [one] : [])
+                foreach (
+                    var inner in field.IsRepeated ? ((System.Collections.IList)value).Cast<IMessage>()
+                    : value is IMessage one ? [one]
+                    : []
+                )
                 {
                     Change(inner, revision, lease);
                 }
@@ -107,7 +118,13 @@ internal sealed class Numbers
             {
                 field.Accessor.SetValue(message, revision(field, (long)value));
             }
-            else if (value is long and not 0 && (field.Name == "lease" || (field.Name == "ID" && message.Descriptor.Name.StartsWith("Lease", StringComparison.Ordinal))))
+            else if (
+                value is long and not 0
+                && (
+                    field.Name == "lease"
+                    || (field.Name == "ID" && message.Descriptor.Name.StartsWith("Lease", StringComparison.Ordinal))
+                )
+            )
             {
                 field.Accessor.SetValue(message, lease((long)value));
             }

@@ -8,7 +8,9 @@ using Target = RaftCluster.Node.Features.Etcd.Messages.Compare.Types.CompareTarg
 
 namespace RaftCluster.Tests.Node.Features.Etcd.Reference;
 
-/// <summary>Makes requests with everything that etcd's services for rows, watches and leases take, also what they refuse.</summary>
+/// <summary>
+/// Makes requests with everything that etcd's services for rows, watches and leases take, also what they refuse.
+/// </summary>
 internal sealed class RandomSteps(Random random)
 {
     private static readonly string[] _keys = ["a", "aa", "ab", "b", "b\0", "c", "d/1", "d/2"];
@@ -23,44 +25,82 @@ internal sealed class RandomSteps(Random random)
         return [.. Enumerable.Range(0, random.Next(1, 16)).Select(_ => Next(watches))];
     }
 
-    private Step Next(bool watches) => random.Next(watches ? 24 : 20) switch
-    {
-        < 6 => Unary("KV/Put", "kv/put", Put(), PutResponse.Parser),
-        < 10 => Unary("KV/Range", "kv/range", Range(), RangeResponse.Parser),
-        < 12 => Unary("KV/DeleteRange", "kv/deleterange", Delete(), DeleteRangeResponse.Parser),
-        < 16 => Unary("KV/Txn", "kv/txn", Transaction(0), TxnResponse.Parser),
-        16 => Once(2) ? Unary("KV/Compact", "kv/compaction", new CompactionRequest { Revision = Revision(), Physical = Once(2) }, CompactionResponse.Parser) : Next(watches),
-        < 20 => Lease(),
-        _ => Watch(),
-    };
+    private Step Next(bool watches) =>
+        random.Next(watches ? 24 : 20) switch
+        {
+            < 6 => Unary("KV/Put", "kv/put", Put(), PutResponse.Parser),
+            < 10 => Unary("KV/Range", "kv/range", Range(), RangeResponse.Parser),
+            < 12 => Unary("KV/DeleteRange", "kv/deleterange", Delete(), DeleteRangeResponse.Parser),
+            < 16 => Unary("KV/Txn", "kv/txn", Transaction(0), TxnResponse.Parser),
+            16 => Once(2)
+                ? Unary(
+                    "KV/Compact",
+                    "kv/compaction",
+                    new CompactionRequest { Revision = Revision(), Physical = Once(2) },
+                    CompactionResponse.Parser
+                )
+                : Next(watches),
+            < 20 => Lease(),
+            _ => Watch(),
+        };
 
     private Step Unary(string grpc, string json, IMessage request, MessageParser answers) =>
         new(grpc, request, answers) { Json = Once(5) ? json : null };
 
-    private Step Lease() => random.Next(7) switch
-    {
-        < 3 => Unary("Lease/LeaseGrant", "lease/grant", new LeaseGrantRequest { TTL = One(1000, 2000, 3000, 500, 10_000_000_000), ID = Once(3) ? random.Next(1, 6) : 0 }, LeaseGrantResponse.Parser),
-        3 => Unary("Lease/LeaseRevoke", "lease/revoke", new LeaseRevokeRequest { ID = LeaseId() }, LeaseRevokeResponse.Parser),
-        < 6 => Unary("Lease/LeaseTimeToLive", "lease/timetolive", new LeaseTimeToLiveRequest { ID = LeaseId(), Keys = Once(2) }, LeaseTimeToLiveResponse.Parser),
-        _ => Unary("Lease/LeaseLeases", "lease/leases", new LeaseLeasesRequest(), LeaseLeasesResponse.Parser),
-    };
-
-    private Step Watch() => new("Watch/Watch", random.Next(6) == 0
-        ? new WatchRequest { CancelRequest = new WatchCancelRequest { WatchId = random.Next(4) } }
-        : new WatchRequest
+    private Step Lease() =>
+        random.Next(7) switch
         {
-            CreateRequest = new WatchCreateRequest
-            {
-                Key = Key(),
-                RangeEnd = End(),
-                StartRevision = Once(2) ? 0 : random.Next(2, 12),
-                PrevKv = Once(2),
-                Fragment = Once(4),
-                ProgressNotify = Once(4),
-                WatchId = Once(5) ? random.Next(5) : 0,
-                Filters = { Enumerable.Repeat(0, random.Next(5) - 2 is var count and > 0 ? count : 0).Select(_ => Once(2) ? Filter.Noput : Filter.Nodelete) },
-            },
-        }, Answers: null);
+            < 3 => Unary(
+                "Lease/LeaseGrant",
+                "lease/grant",
+                new LeaseGrantRequest
+                {
+                    TTL = One(1000, 2000, 3000, 500, 10_000_000_000),
+                    ID = Once(3) ? random.Next(1, 6) : 0,
+                },
+                LeaseGrantResponse.Parser
+            ),
+            3 => Unary(
+                "Lease/LeaseRevoke",
+                "lease/revoke",
+                new LeaseRevokeRequest { ID = LeaseId() },
+                LeaseRevokeResponse.Parser
+            ),
+            < 6 => Unary(
+                "Lease/LeaseTimeToLive",
+                "lease/timetolive",
+                new LeaseTimeToLiveRequest { ID = LeaseId(), Keys = Once(2) },
+                LeaseTimeToLiveResponse.Parser
+            ),
+            _ => Unary("Lease/LeaseLeases", "lease/leases", new LeaseLeasesRequest(), LeaseLeasesResponse.Parser),
+        };
+
+    private Step Watch() =>
+        new(
+            "Watch/Watch",
+            random.Next(6) == 0
+                ? new WatchRequest { CancelRequest = new WatchCancelRequest { WatchId = random.Next(4) } }
+                : new WatchRequest
+                {
+                    CreateRequest = new WatchCreateRequest
+                    {
+                        Key = Key(),
+                        RangeEnd = End(),
+                        StartRevision = Once(2) ? 0 : random.Next(2, 12),
+                        PrevKv = Once(2),
+                        Fragment = Once(4),
+                        ProgressNotify = Once(4),
+                        WatchId = Once(5) ? random.Next(5) : 0,
+                        Filters =
+                        {
+                            Enumerable
+                                .Repeat(0, random.Next(5) - 2 is var count and > 0 ? count : 0)
+                                .Select(_ => Once(2) ? Filter.Noput : Filter.Nodelete),
+                        },
+                    },
+                },
+            Answers: null
+        );
 
     private PutRequest Put()
     {
@@ -70,51 +110,71 @@ internal sealed class RandomSteps(Random random)
         {
             Key = Key(),
             Value = ignoresValue && !Once(5) ? ByteString.Empty : Value(),
-            Lease = ignoresLease && !Once(5) ? 0 : Once(3) ? LeaseId() : 0,
+            Lease =
+                ignoresLease && !Once(5) ? 0
+                : Once(3) ? LeaseId()
+                : 0,
             PrevKv = Once(3),
             IgnoreValue = ignoresValue,
             IgnoreLease = ignoresLease,
         };
     }
 
-    private DeleteRangeRequest Delete() => new() { Key = Key(), RangeEnd = End(), PrevKv = Once(2) };
+    private DeleteRangeRequest Delete() =>
+        new()
+        {
+            Key = Key(),
+            RangeEnd = End(),
+            PrevKv = Once(2),
+        };
 
-    /// <summary>Without orders that there are not: etcd ends over one. It never serves a watch from a negative revision.</summary>
-    private RangeRequest Range() => new()
-    {
-        Key = Key(),
-        RangeEnd = Once(4) ? ByteString.Empty : End(),
-        Limit = Once(2) ? 0 : random.Next(-1, 5),
-        Revision = Once(2) ? 0 : Revision(),
-        SortOrder = Once(2) ? Order.None : (Order)random.Next(3),
-        SortTarget = Once(2) ? Sort.Key : (Sort)random.Next(5),
-        Serializable = Once(3),
-        KeysOnly = Once(5),
-        CountOnly = Once(6),
-        MinModRevision = Once(6) ? Revision() : 0,
-        MaxModRevision = Once(6) ? Revision() : 0,
-        MinCreateRevision = Once(6) ? Revision() : 0,
-        MaxCreateRevision = Once(6) ? Revision() : 0,
-    };
+    /// <summary>
+    /// Without orders that there are not: etcd ends over one. It never serves a watch from a negative revision.
+    /// </summary>
+    private RangeRequest Range() =>
+        new()
+        {
+            Key = Key(),
+            RangeEnd = Once(4) ? ByteString.Empty : End(),
+            Limit = Once(2) ? 0 : random.Next(-1, 5),
+            Revision = Once(2) ? 0 : Revision(),
+            SortOrder = Once(2) ? Order.None : (Order)random.Next(3),
+            SortTarget = Once(2) ? Sort.Key : (Sort)random.Next(5),
+            Serializable = Once(3),
+            KeysOnly = Once(5),
+            CountOnly = Once(6),
+            MinModRevision = Once(6) ? Revision() : 0,
+            MaxModRevision = Once(6) ? Revision() : 0,
+            MinCreateRevision = Once(6) ? Revision() : 0,
+            MaxCreateRevision = Once(6) ? Revision() : 0,
+        };
 
-    private TxnRequest Transaction(int depth) => new()
-    {
-        Compare = { Several(3, Compare) },
-        Success = { Several(4, () => Operation(depth)) },
-        Failure = { Several(3, () => Operation(depth)) },
-    };
+    private TxnRequest Transaction(int depth) =>
+        new()
+        {
+            Compare = { Several(3, Compare) },
+            Success = { Several(4, () => Operation(depth)) },
+            Failure = { Several(3, () => Operation(depth)) },
+        };
 
-    private RequestOp Operation(int depth) => random.Next(depth < 2 ? 12 : 10) switch
-    {
-        < 5 => new RequestOp { RequestPut = Put() },
-        < 8 => new RequestOp { RequestRange = Range() },
-        < 10 => Once(20) ? new RequestOp() : new RequestOp { RequestDeleteRange = Delete() },
-        _ => new RequestOp { RequestTxn = Transaction(depth + 1) },
-    };
+    private RequestOp Operation(int depth) =>
+        random.Next(depth < 2 ? 12 : 10) switch
+        {
+            < 5 => new RequestOp { RequestPut = Put() },
+            < 8 => new RequestOp { RequestRange = Range() },
+            < 10 => Once(20) ? new RequestOp() : new RequestOp { RequestDeleteRange = Delete() },
+            _ => new RequestOp { RequestTxn = Transaction(depth + 1) },
+        };
 
     private Compare Compare()
     {
-        var compare = new Compare { Key = Key(), RangeEnd = End(), Result = (Result)random.Next(4), Target = (Target)random.Next(5) };
+        var compare = new Compare
+        {
+            Key = Key(),
+            RangeEnd = End(),
+            Result = (Result)random.Next(4),
+            Target = (Target)random.Next(5),
+        };
         // Now and then the number is of another kind than the comparison.
         switch (Once(12) ? (Target)random.Next(6) : compare.Target)
         {
@@ -138,7 +198,8 @@ internal sealed class RandomSteps(Random random)
         return compare;
     }
 
-    private IEnumerable<T> Several<T>(int most, Func<T> make) => Enumerable.Range(0, random.Next(most + 1)).Select(_ => make());
+    private IEnumerable<T> Several<T>(int most, Func<T> make) =>
+        Enumerable.Range(0, random.Next(most + 1)).Select(_ => make());
 
     private ByteString Key() => Once(40) ? ByteString.Empty : ByteString.CopyFromUtf8(One(_keys));
 

@@ -5,8 +5,8 @@ using RaftCluster.Tests.Node.Http;
 namespace RaftCluster.Tests.Node.Features.Etcd.Reference;
 
 /// <summary>
-/// Random requests go to a real etcd and to a node, and both give the same answers. <c>RAFT_ETCD_RUNS</c> states how many runs of requests
-/// there are, <c>RAFT_ETCD_SEED</c> which ones.
+/// Random requests go to a real etcd and to a node, and both give the same answers. <c>RAFT_ETCD_RUNS</c> states how
+/// many runs of requests there are, <c>RAFT_ETCD_SEED</c> which ones.
 /// </summary>
 public sealed class ReferenceTests
 {
@@ -16,7 +16,10 @@ public sealed class ReferenceTests
         await using var etcd = await RealEtcd.StartAsync("/opt/etcd35/usr/bin", data: null, "--unsafe-no-fsync");
         using var gateway = new HttpClient { BaseAddress = new Uri(etcd.Url) };
         await using var node = await TestNode.LeaderAsync();
-        var comparison = new Comparison(new Server("etcd", gateway, etcd.Http), new Server("the node", node.Http, node.Http2));
+        var comparison = new Comparison(
+            new Server("etcd", gateway, etcd.Http),
+            new Server("the node", node.Http, node.Http2)
+        );
         var (runs, seed) = (Stated("RAFT_ETCD_RUNS", 400), Stated("RAFT_ETCD_SEED", 1));
         var differences = new Dictionary<string, (Difference Shortest, int Times)>(StringComparer.Ordinal);
         for (var run = 0; run < runs; run++)
@@ -39,5 +42,7 @@ public sealed class ReferenceTests
     }
 
     private static int Stated(string variable, int otherwise) =>
-        int.TryParse(Environment.GetEnvironmentVariable(variable), CultureInfo.InvariantCulture, out var number) ? number : otherwise;
+        int.TryParse(Environment.GetEnvironmentVariable(variable), CultureInfo.InvariantCulture, out var number)
+            ? number
+            : otherwise;
 }

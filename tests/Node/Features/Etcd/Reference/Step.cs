@@ -3,8 +3,9 @@ using Google.Protobuf;
 namespace RaftCluster.Tests.Node.Features.Etcd.Reference;
 
 /// <summary>
-/// One request. Revisions and leases in it are counted from the beginning of its run, and <see cref="Numbers"/> knows what they are on each
-/// server: 1 is the revision before the run's first write, and lease 1 the first one that the run was granted.
+/// One request. Revisions and leases in it are counted from the beginning of its run, and <see cref="Numbers"/> knows
+/// what they are on each server: 1 is the revision before the run's first write, and lease 1 the first one that the run
+/// was granted.
 /// </summary>
 /// <param name="Method">gRPC's path behind the package.</param>
 /// <param name="Request">The request.</param>

@@ -31,7 +31,12 @@ internal sealed class WatchTalk : IAsyncDisposable
     public static async Task<WatchTalk> OpenAsync(string name, EtcdTestStream stream, Numbers numbers)
     {
         var talk = new WatchTalk(name, stream, numbers);
-        await talk.SendAsync(new WatchRequest { CreateRequest = new WatchCreateRequest { Key = ByteString.CopyFromUtf8("anchor"), WatchId = Anchor } });
+        await talk.SendAsync(
+            new WatchRequest
+            {
+                CreateRequest = new WatchCreateRequest { Key = ByteString.CopyFromUtf8("anchor"), WatchId = Anchor },
+            }
+        );
         return talk;
     }
 
@@ -56,14 +61,21 @@ internal sealed class WatchTalk : IAsyncDisposable
         }
 
         await _stream.SendAsync(_numbers.ToServer(request));
-        await ReadUntilAsync(answer => request.CancelRequest is null ? answer.Created : answer.Canceled && answer.WatchId == request.CancelRequest.WatchId);
+        await ReadUntilAsync(answer =>
+            request.CancelRequest is null
+                ? answer.Created
+                : answer.Canceled && answer.WatchId == request.CancelRequest.WatchId
+        );
     }
 
     /// <summary>All that each watch was told so far, in order.</summary>
     public async Task<string> ReadAllAsync()
     {
         await CatchUpAsync();
-        return string.Join('\n', _said.Select(static watch => $"watch {watch.Key}: {string.Join("\n  ", watch.Value)}"));
+        return string.Join(
+            '\n',
+            _said.Select(static watch => $"watch {watch.Key}: {string.Join("\n  ", watch.Value)}")
+        );
     }
 
     public async ValueTask DisposeAsync() => await _stream.DisposeAsync();
@@ -79,7 +91,10 @@ internal sealed class WatchTalk : IAsyncDisposable
             using var expiry = new CancellationTokenSource(_pause);
             try
             {
-                await ReadUntilAsync(answer => answer.WatchId == -1 && !answer.Created && answer.Header.Revision >= _numbers.Last, expiry.Token);
+                await ReadUntilAsync(
+                    answer => answer.WatchId == -1 && !answer.Created && answer.Header.Revision >= _numbers.Last,
+                    expiry.Token
+                );
                 isThere = true;
             }
             catch (OperationCanceledException)
@@ -90,7 +105,9 @@ internal sealed class WatchTalk : IAsyncDisposable
 
         if (!isThere)
         {
-            throw new TimeoutException($"{_name} did not tell that its watches have come to revision {_numbers.Last}, only to {_told}");
+            throw new TimeoutException(
+                $"{_name} did not tell that its watches have come to revision {_numbers.Last}, only to {_told}"
+            );
         }
     }
 
@@ -103,11 +120,13 @@ internal sealed class WatchTalk : IAsyncDisposable
         {
             answer = await _answers.Reader.ReadAsync(bound.Token);
             Note(answer);
-        }
-        while (!isLast(answer));
+        } while (!isLast(answer));
     }
 
-    /// <summary>Notes what an answer says. How many events come in one is up to the server, and so is when it tells its progress.</summary>
+    /// <summary>
+    /// Notes what an answer says. How many events come in one is up to the server, and so is when it tells its
+    /// progress.
+    /// </summary>
     private void Note(WatchResponse answer)
     {
         _told = answer.Header.Revision;

@@ -7,13 +7,21 @@ namespace RaftCluster.Tests.Node.Features.Etcd.Snapshots;
 public sealed class BoltFileTests
 {
     [Fact, Long]
-    public void Every_row_is_found_in_its_bucket_whatever_its_size() => Gen
-        .Select(Gen.Frequency((8, Gen.Int[0, 300]), (1, Gen.Int[0, 20_000])).Array[0, 2_000], Gen.Int[0, 3])
-        .Seeded().Sample((lengths, few) =>
-        {
-            var rows = lengths.Select((length, at) => new BoltRow(Key(at), Value(at, length))).ToList();
-            Check([new BoltBucket("a", rows), new BoltBucket("b", rows.Take(few).ToList()), new BoltBucket("c", [])]);
-        }, iter: 60);
+    public void Every_row_is_found_in_its_bucket_whatever_its_size() =>
+        Gen.Select(Gen.Frequency((8, Gen.Int[0, 300]), (1, Gen.Int[0, 20_000])).Array[0, 2_000], Gen.Int[0, 3])
+            .Seeded()
+            .Sample(
+                (lengths, few) =>
+                {
+                    var rows = lengths.Select((length, at) => new BoltRow(Key(at), Value(at, length))).ToList();
+                    Check([
+                        new BoltBucket("a", rows),
+                        new BoltBucket("b", rows.Take(few).ToList()),
+                        new BoltBucket("c", []),
+                    ]);
+                },
+                iter: 60
+            );
 
     [Theory]
     // About as many as fill one page, one branch, and a branch of branches.
@@ -24,7 +32,9 @@ public sealed class BoltFileTests
     [InlineData(21_464)]
     [InlineData(60_000)]
     public void A_branch_never_has_a_single_child(int count) =>
-        Check([new BoltBucket("a", Enumerable.Range(0, count).Select(at => new BoltRow(Key(at), new byte[7])).ToList())]);
+        Check([
+            new BoltBucket("a", Enumerable.Range(0, count).Select(at => new BoltRow(Key(at), new byte[7])).ToList()),
+        ]);
 
     private static void Check(BoltBucket[] buckets)
     {
@@ -40,11 +50,15 @@ public sealed class BoltFileTests
         Assert.Equal(buckets.Select(bucket => bucket.Name), read.Keys);
         foreach (var bucket in buckets)
         {
-            Assert.Equal(bucket.Rows.Select(Text), read[bucket.Name].Select(row => Text(new BoltRow(row.Key, row.Value))));
+            Assert.Equal(
+                bucket.Rows.Select(Text),
+                read[bucket.Name].Select(row => Text(new BoltRow(row.Key, row.Value)))
+            );
         }
     }
 
-    private static string Text(BoltRow row) => $"{Convert.ToHexString(row.Key.Span)} {Convert.ToHexString(row.Value.Span)}";
+    private static string Text(BoltRow row) =>
+        $"{Convert.ToHexString(row.Key.Span)} {Convert.ToHexString(row.Value.Span)}";
 
     private static byte[] Key(int at)
     {

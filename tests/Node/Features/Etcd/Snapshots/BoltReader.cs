@@ -28,7 +28,10 @@ internal sealed class BoltReader
         Assert.Equal((2ul, 16, 0), (U64(2 * PageLength), U16((2 * PageLength) + 8), U16((2 * PageLength) + 10)));
         foreach (var (name, root) in Walk(U64(32), isRoot: true, flags: 1))
         {
-            Buckets.Add(Encoding.UTF8.GetString(name), [.. Walk(BinaryPrimitives.ReadUInt64LittleEndian(root), isRoot: true, flags: 0)]);
+            Buckets.Add(
+                Encoding.UTF8.GetString(name),
+                [.. Walk(BinaryPrimitives.ReadUInt64LittleEndian(root), isRoot: true, flags: 0)]
+            );
         }
 
         // Each page is in use, and by one tree.

@@ -28,15 +28,27 @@ public sealed class SnapshotTests
         var buckets = new BoltReader(file[..^32]).Buckets;
         Assert.Equal(
             expected.Kvs.OrderBy(row => row.ModRevision).Select(row => row.ToString()),
-            buckets["key"].Select(row => KeyValue.Parser.ParseFrom(row.Value).ToString()));
-        Assert.All(buckets["key"], row =>
-        {
-            Assert.Equal((17, (byte)'_'), (row.Key.Length, row.Key[8]));
-            Assert.Equal(KeyValue.Parser.ParseFrom(row.Value).ModRevision, BinaryPrimitives.ReadInt64BigEndian(row.Key));
-        });
+            buckets["key"].Select(row => KeyValue.Parser.ParseFrom(row.Value).ToString())
+        );
+        Assert.All(
+            buckets["key"],
+            row =>
+            {
+                Assert.Equal((17, (byte)'_'), (row.Key.Length, row.Key[8]));
+                Assert.Equal(
+                    KeyValue.Parser.ParseFrom(row.Value).ModRevision,
+                    BinaryPrimitives.ReadInt64BigEndian(row.Key)
+                );
+            }
+        );
         var stored = StoredLease.Parser.ParseFrom(Assert.Single(buckets["lease"]).Value);
         Assert.Equal((lease, 60), (stored.ID, stored.TTL));
-        Assert.Equal(expected.Header.Revision, BinaryPrimitives.ReadInt64BigEndian(buckets["meta"].Single(row => row.Key.AsSpan().SequenceEqual("finishedCompactRev"u8)).Value));
+        Assert.Equal(
+            expected.Header.Revision,
+            BinaryPrimitives.ReadInt64BigEndian(
+                buckets["meta"].Single(row => row.Key.AsSpan().SequenceEqual("finishedCompactRev"u8)).Value
+            )
+        );
     }
 
     [Theory]
@@ -51,9 +63,19 @@ public sealed class SnapshotTests
         using var folder = new TemporaryFolder();
         var (file, data) = (folder.Sub("snapshot.db"), folder.Sub("data"));
 
-        await RealEtcd.RunAsync(programs, "etcdctl", "--endpoints", node.Http.BaseAddress!.ToString().TrimEnd('/'), "snapshot", "save", file);
+        await RealEtcd.RunAsync(
+            programs,
+            "etcdctl",
+            "--endpoints",
+            node.Http.BaseAddress!.ToString().TrimEnd('/'),
+            "snapshot",
+            "save",
+            file
+        );
         var tool = File.Exists(Path.Combine(programs, "etcdutl")) ? "etcdutl" : "etcdctl";
-        var status = JsonDocument.Parse(await RealEtcd.RunAsync(programs, tool, "snapshot", "status", file, "-w", "json")).RootElement;
+        var status = JsonDocument
+            .Parse(await RealEtcd.RunAsync(programs, tool, "snapshot", "status", file, "-w", "json"))
+            .RootElement;
         Assert.Equal(expected.Header.Revision, status.GetProperty("revision").GetInt64());
         await RealEtcd.RunAsync(programs, tool, "snapshot", "restore", file, "--data-dir", data);
 
@@ -62,12 +84,17 @@ public sealed class SnapshotTests
         var rows = await RowsAsync(there);
         Assert.Equal(expected.Kvs, rows.Kvs);
         Assert.Equal(expected.Header.Revision, rows.Header.Revision);
-        foreach (var leased in (await client.CallAsync<LeaseLeasesResponse>("Lease/LeaseLeases", new LeaseLeasesRequest())).Leases)
+        foreach (
+            var leased in (
+                await client.CallAsync<LeaseLeasesResponse>("Lease/LeaseLeases", new LeaseLeasesRequest())
+            ).Leases
+        )
         {
             var question = new LeaseTimeToLiveRequest { ID = leased.ID, Keys = true };
             var (here, restored) = (
                 await client.CallAsync<LeaseTimeToLiveResponse>("Lease/LeaseTimeToLive", question),
-                await there.CallAsync<LeaseTimeToLiveResponse>("Lease/LeaseTimeToLive", question));
+                await there.CallAsync<LeaseTimeToLiveResponse>("Lease/LeaseTimeToLive", question)
+            );
             Assert.Equal((here.GrantedTTL, 2), (restored.GrantedTTL, restored.Keys.Count));
             Assert.Equal(here.Keys.Order(ByText), restored.Keys.Order(ByText));
         }
@@ -77,7 +104,11 @@ public sealed class SnapshotTests
         // What a client saw last here is where it goes on there; what is older was compacted.
         Assert.Equal(
             EtcdStatus.Compacted,
-            await there.FailAsync("KV/Range", new RangeRequest { Key = Text("new"), Revision = expected.Header.Revision - 1 }));
+            await there.FailAsync(
+                "KV/Range",
+                new RangeRequest { Key = Text("new"), Revision = expected.Header.Revision - 1 }
+            )
+        );
     }
 
     [Fact]
@@ -87,28 +118,53 @@ public sealed class SnapshotTests
         Assert.Empty(new BoltReader((await SaveAsync(new EtcdClient(node)))[..^32]).Buckets["key"]);
     }
 
-    private static Comparer<ByteString> ByText { get; } = Comparer<ByteString>.Create(static (one, other) => one.Span.SequenceCompareTo(other.Span));
+    private static Comparer<ByteString> ByText { get; } =
+        Comparer<ByteString>.Create(static (one, other) => one.Span.SequenceCompareTo(other.Span));
 
-    /// <summary>Writes rows that were changed, removed, made anew, put on a lease, and written together; the last revision is one of a row.</summary>
+    /// <summary>
+    /// Writes rows that were changed, removed, made anew, put on a lease, and written together; the last revision is
+    /// one of a row.
+    /// </summary>
     private static async Task<long> FillAsync(EtcdClient client)
     {
-        var lease = (await client.CallAsync<LeaseGrantResponse>("Lease/LeaseGrant", new LeaseGrantRequest { TTL = 60 })).ID;
+        var lease = (
+            await client.CallAsync<LeaseGrantResponse>("Lease/LeaseGrant", new LeaseGrantRequest { TTL = 60 })
+        ).ID;
         for (var at = 0; at < 3; at++)
         {
             var many = new TxnRequest();
             for (var key = 0; key < 100; key++)
             {
-                many.Success.Add(new RequestOp { RequestPut = new PutRequest { Key = Text($"many/{at}/{key}"), Value = Text(new string('x', key)) } });
+                many.Success.Add(
+                    new RequestOp
+                    {
+                        RequestPut = new PutRequest
+                        {
+                            Key = Text($"many/{at}/{key}"),
+                            Value = Text(new string('x', key)),
+                        },
+                    }
+                );
             }
 
             await client.CallAsync<TxnResponse>("KV/Txn", many);
         }
 
-        await client.CallAsync<PutResponse>("KV/Put", new PutRequest { Key = Text("large"), Value = ByteString.CopyFrom(new byte[1_400_000]) });
+        await client.CallAsync<PutResponse>(
+            "KV/Put",
+            new PutRequest { Key = Text("large"), Value = ByteString.CopyFrom(new byte[1_400_000]) }
+        );
         foreach (var key in (string[])["a", "b", "a", "gone", "leased/1", "leased/2", "a"])
         {
             await client.CallAsync<PutResponse>(
-                "KV/Put", new PutRequest { Key = Text(key), Value = Text(key), Lease = key.StartsWith("leased", StringComparison.Ordinal) ? lease : 0 });
+                "KV/Put",
+                new PutRequest
+                {
+                    Key = Text(key),
+                    Value = Text(key),
+                    Lease = key.StartsWith("leased", StringComparison.Ordinal) ? lease : 0,
+                }
+            );
         }
 
         foreach (var key in (string[])["gone", "b"])
@@ -116,13 +172,19 @@ public sealed class SnapshotTests
             await client.CallAsync<DeleteRangeResponse>("KV/DeleteRange", new DeleteRangeRequest { Key = Text(key) });
         }
 
-        await client.CallAsync<PutResponse>("KV/Put", new PutRequest { Key = ByteString.CopyFrom(0, 255, 1), Value = Text("again") });
+        await client.CallAsync<PutResponse>(
+            "KV/Put",
+            new PutRequest { Key = ByteString.CopyFrom(0, 255, 1), Value = Text("again") }
+        );
         await client.CallAsync<PutResponse>("KV/Put", new PutRequest { Key = Text("b"), Value = Text("again") });
         return lease;
     }
 
     private static Task<RangeResponse> RowsAsync(EtcdClient client) =>
-        client.CallAsync<RangeResponse>("KV/Range", new RangeRequest { Key = ByteString.CopyFrom(0), RangeEnd = ByteString.CopyFrom(0) });
+        client.CallAsync<RangeResponse>(
+            "KV/Range",
+            new RangeRequest { Key = ByteString.CopyFrom(0), RangeEnd = ByteString.CopyFrom(0) }
+        );
 
     private static async Task<byte[]> SaveAsync(EtcdClient client)
     {

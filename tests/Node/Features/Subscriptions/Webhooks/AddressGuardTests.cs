@@ -14,55 +14,77 @@ public sealed class AddressGuardTests
     private const string NeedsTls = "needs https";
 
     /// <summary>The option, the URL and what its name resolves to → the addresses that are admitted.</summary>
-    public static TheoryData<string, string, string, string> Admitted => new()
-    {
-        { "a.example", "https://a.example/x", Public, Public },
-        { " HTTPS://A.Example/ ,\r\nb.example", "https://a.EXAMPLE.:8443/x", Public, Public },
-        { "bücher.example", "https://xn--bcher-kva.example/", Public, Public },
-        { "*.example", "https://a.b.example/", "2606:2800::1", "2606:2800::1" },
-        { "*", "https://a.example/", $"10.0.0.1 {Public} ::1", Public },
-        { "*", $"https://{Public}/", "", Public },
-        { "a.example:8443", "https://a.example:8443/", Public, Public },
-        { "http://a.example", "http://a.example/", Public, Public },
-        { "a.example,10.1.0.0/16", "https://a.example/", "10.2.0.1 10.1.0.1", "10.1.0.1" },
-        { "http://10.1.0.0/16", "http://10.1.2.3:8080/", "", "10.1.2.3" },
-        { "fd12::/16", "https://[fd12::7]/", "", "fd12::7" },
-        { "127.0.0.1", "http://127.0.0.1:9000/", "", "127.0.0.1" },
-        { "127.0.0.0/8", "http://localhost:9000/", "::1 127.0.0.1", "127.0.0.1" },
-        { "localhost", "http://localhost:9000/", "::1 127.0.0.1", "::1 127.0.0.1" },
-        { "[::1]:9000", "http://[::1]:9000/", "", "::1" },
-        { "a.example", "https://a.example/", "64:ff9b::5db8:d822", "64:ff9b::5db8:d822" },
-    };
+    public static TheoryData<string, string, string, string> Admitted =>
+        new()
+        {
+            { "a.example", "https://a.example/x", Public, Public },
+            { " HTTPS://A.Example/ ,\r\nb.example", "https://a.EXAMPLE.:8443/x", Public, Public },
+            { "bücher.example", "https://xn--bcher-kva.example/", Public, Public },
+            { "*.example", "https://a.b.example/", "2606:2800::1", "2606:2800::1" },
+            { "*", "https://a.example/", $"10.0.0.1 {Public} ::1", Public },
+            { "*", $"https://{Public}/", "", Public },
+            { "a.example:8443", "https://a.example:8443/", Public, Public },
+            { "http://a.example", "http://a.example/", Public, Public },
+            { "a.example,10.1.0.0/16", "https://a.example/", "10.2.0.1 10.1.0.1", "10.1.0.1" },
+            { "http://10.1.0.0/16", "http://10.1.2.3:8080/", "", "10.1.2.3" },
+            { "fd12::/16", "https://[fd12::7]/", "", "fd12::7" },
+            { "127.0.0.1", "http://127.0.0.1:9000/", "", "127.0.0.1" },
+            { "127.0.0.0/8", "http://localhost:9000/", "::1 127.0.0.1", "127.0.0.1" },
+            { "localhost", "http://localhost:9000/", "::1 127.0.0.1", "::1 127.0.0.1" },
+            { "[::1]:9000", "http://[::1]:9000/", "", "::1" },
+            { "a.example", "https://a.example/", "64:ff9b::5db8:d822", "64:ff9b::5db8:d822" },
+        };
 
     /// <summary>The option, the URL and what its name resolves to → a part of the refusal.</summary>
-    public static TheoryData<string, string, string, string> Refused => new()
-    {
-        { "", "https://a.example/", Public, "webhooks are off" },
-        { "a.example", "https://b.example/", Public, NotAllowed },
-        { "a.example", "https://a.example.b.example/", Public, NotAllowed },
-        { "*.a.example", "https://ba.example/", Public, NotAllowed },
-        { "*.a.example", "https://a.example/", Public, NotAllowed },
-        { "a.example", $"https://{Public}/", "", NotAllowed },
-        { "a.example:8443", "https://a.example/", Public, NotAllowed },
-        { "10.0.0.0/8", "https://a.example/", "10.0.0.1", NotAllowed },
-        { "a.example", "http://a.example/", Public, NeedsTls },
-        { "10.0.0.0/8", "http://10.0.0.1/", "", NeedsTls },
-        { "a.example", "https://a.example/", "", "has no address" },
-        { "127.0.0.1:9000", "http://127.0.0.1:8001/", "", NotPublic },
-        { "localhost", "http://localhost/", "10.0.0.1", NotPublic },
-        { "*", "https://localhost/", "127.0.0.1", NotPublic },
-        { "*", "https://2130706433/", "", NotPublic },
-        { "*", "https://0x7f.1/", "", NotPublic },
-        { "*", "https://[::ffff:127.0.0.1]/", "", NotPublic },
-        { "169.254.0.0/16", "https://169.254.169.254/", "", NotPublic },
-    };
+    public static TheoryData<string, string, string, string> Refused =>
+        new()
+        {
+            { "", "https://a.example/", Public, "webhooks are off" },
+            { "a.example", "https://b.example/", Public, NotAllowed },
+            { "a.example", "https://a.example.b.example/", Public, NotAllowed },
+            { "*.a.example", "https://ba.example/", Public, NotAllowed },
+            { "*.a.example", "https://a.example/", Public, NotAllowed },
+            { "a.example", $"https://{Public}/", "", NotAllowed },
+            { "a.example:8443", "https://a.example/", Public, NotAllowed },
+            { "10.0.0.0/8", "https://a.example/", "10.0.0.1", NotAllowed },
+            { "a.example", "http://a.example/", Public, NeedsTls },
+            { "10.0.0.0/8", "http://10.0.0.1/", "", NeedsTls },
+            { "a.example", "https://a.example/", "", "has no address" },
+            { "127.0.0.1:9000", "http://127.0.0.1:8001/", "", NotPublic },
+            { "localhost", "http://localhost/", "10.0.0.1", NotPublic },
+            { "*", "https://localhost/", "127.0.0.1", NotPublic },
+            { "*", "https://2130706433/", "", NotPublic },
+            { "*", "https://0x7f.1/", "", NotPublic },
+            { "*", "https://[::ffff:127.0.0.1]/", "", NotPublic },
+            { "169.254.0.0/16", "https://169.254.169.254/", "", NotPublic },
+        };
 
     public static TheoryData<string> Special =>
-    [
-        "0.0.0.0", "10.0.0.1", "100.64.0.1", "127.0.0.2", "168.63.129.16", "169.254.169.254", "172.31.255.255",
-        "192.168.0.1", "198.18.0.1", "224.0.0.1", "255.255.255.255", "::", "::1", "::a00:1", "::ffff:10.0.0.1",
-        "64:ff9b::a00:1", "64:ff9b:1::1", "2001::1", "2002:a00:1::", "fd00:ec2::254", "fe80::1%2", "fec0::1", "ff02::1",
-    ];
+        [
+            "0.0.0.0",
+            "10.0.0.1",
+            "100.64.0.1",
+            "127.0.0.2",
+            "168.63.129.16",
+            "169.254.169.254",
+            "172.31.255.255",
+            "192.168.0.1",
+            "198.18.0.1",
+            "224.0.0.1",
+            "255.255.255.255",
+            "::",
+            "::1",
+            "::a00:1",
+            "::ffff:10.0.0.1",
+            "64:ff9b::a00:1",
+            "64:ff9b:1::1",
+            "2001::1",
+            "2002:a00:1::",
+            "fd00:ec2::254",
+            "fe80::1%2",
+            "fec0::1",
+            "ff02::1",
+        ];
 
     [Theory, MemberData(nameof(Admitted))]
     public async Task Allowed_addresses_are_admitted(string option, string url, string resolved, string admitted)
@@ -93,8 +115,10 @@ public sealed class AddressGuardTests
     [Fact]
     public async Task Name_that_is_not_allowed_is_not_resolved()
     {
-        var guard = new AddressGuard(WebhookAllowList.Read("a.example", Assert.Fail), (name, _) =>
-            throw new InvalidOperationException($"{name} was resolved"));
+        var guard = new AddressGuard(
+            WebhookAllowList.Read("a.example", Assert.Fail),
+            (name, _) => throw new InvalidOperationException($"{name} was resolved")
+        );
 
         Assert.NotNull((await guard.AdmitAsync(new Uri("https://b.example/"), CancellationToken.None)).Refusal);
     }
@@ -110,11 +134,14 @@ public sealed class AddressGuardTests
     public void Wrong_entry_stops_the_start(string entry)
     {
         var read = OptionReader.Read(
-            ["--node", "n1", "--data", "data", "--webhook-allow", $"b.example,{entry}"], new Hashtable());
+            ["--node", "n1", "--data", "data", "--webhook-allow", $"b.example,{entry}"],
+            new Hashtable()
+        );
 
         Assert.Contains(
             Assert.IsType<OptionsRead.Faulty>(read).Errors,
-            fault => fault.StartsWith($"--webhook-allow '{entry}' is not a host or network", StringComparison.Ordinal));
+            fault => fault.StartsWith($"--webhook-allow '{entry}' is not a host or network", StringComparison.Ordinal)
+        );
     }
 
     private static Task<(IPAddress[] Addresses, string? Refusal)> AdmitAsync(string option, string url, string resolved)

@@ -36,12 +36,13 @@ internal sealed class MockReceiver : IAsyncDisposable
     }
 
     /// <summary>Answers with a status and headers from now on.</summary>
-    public void AnswerWith(int status, params (string Name, string Value)[] headers) => Answer = (_, response) =>
-    {
-        response.StatusCode = status;
-        Array.ForEach(headers, header => response.Headers[header.Name] = header.Value);
-        return response.WriteAsync("the receiver's private words");
-    };
+    public void AnswerWith(int status, params (string Name, string Value)[] headers) =>
+        Answer = (_, response) =>
+        {
+            response.StatusCode = status;
+            Array.ForEach(headers, header => response.Headers[header.Name] = header.Value);
+            return response.WriteAsync("the receiver's private words");
+        };
 
     public async Task<Push> NextAsync() => await _pushes.Reader.ReadAsync(TestContext.Current.CancellationToken);
 

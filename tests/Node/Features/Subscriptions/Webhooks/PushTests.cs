@@ -62,8 +62,11 @@ public sealed class PushTests : IAsyncLifetime
         await _node.PutAsync("a/b%0A%E2%82%AC", "1");
 
         var push = await _receiver.NextAsync();
-        var read = new JsonEventFormatter()
-            .DecodeStructuredModeMessage(push.Body, new ContentType(push.Headers.ContentType!), null);
+        var read = new JsonEventFormatter().DecodeStructuredModeMessage(
+            push.Body,
+            new ContentType(push.Headers.ContentType!),
+            null
+        );
         Assert.Equal("application/cloudevents+json", push.Headers.ContentType);
         Assert.Equal((push.Id, "raftcluster.row.insert", "kv/a/b%0A%E2%82%AC"), (read.Id, read.Type, read.Subject));
         Assert.Equal("/raftcluster/raft", read.Source!.OriginalString);
@@ -75,7 +78,10 @@ public sealed class PushTests : IAsyncLifetime
     {
         var secret = await DefineAsync(""","format":"cloudevents" """, ""","most":10""");
         await _node.SendAsync(
-            "POST", "/v1/txn", """{"then":[{"op":"put","key":"a","value":"1"},{"op":"put","key":"b","value":"2"}]}""");
+            "POST",
+            "/v1/txn",
+            """{"then":[{"op":"put","key":"a","value":"1"},{"op":"put","key":"b","value":"2"}]}"""
+        );
 
         List<string?> subjects = [];
         while (subjects.Count < 2)
@@ -83,9 +89,11 @@ public sealed class PushTests : IAsyncLifetime
             var push = await _receiver.NextAsync();
             Assert.True(push.IsSignedWith(secret));
             Assert.Equal("application/cloudevents-batch+json", push.Headers.ContentType);
-            subjects.AddRange(new JsonEventFormatter()
-                .DecodeBatchModeMessage(push.Body, new ContentType(push.Headers.ContentType!), null)
-                .Select(read => read.Subject));
+            subjects.AddRange(
+                new JsonEventFormatter()
+                    .DecodeBatchModeMessage(push.Body, new ContentType(push.Headers.ContentType!), null)
+                    .Select(read => read.Subject)
+            );
         }
 
         Assert.Equal(["kv/a", "kv/b"], subjects.Order(StringComparer.Ordinal));
@@ -246,24 +254,34 @@ public sealed class PushTests : IAsyncLifetime
         Assert.Contains(
             "raftcluster_subscription_attempts_total{subscription=\"hook\",outcome=\"delivered\"} 1",
             (await _node.GetAsync("/metrics")).Text,
-            StringComparison.Ordinal);
+            StringComparison.Ordinal
+        );
 
         await _node.SendAsync("DELETE", Path);
-        await Eventually.HoldsAsync("metrics without it", TimeSpan.FromMinutes(1), async () =>
-            !(await _node.GetAsync("/metrics")).Text.Contains("subscription=\"hook\"", StringComparison.Ordinal));
+        await Eventually.HoldsAsync(
+            "metrics without it",
+            TimeSpan.FromMinutes(1),
+            async () =>
+                !(await _node.GetAsync("/metrics")).Text.Contains("subscription=\"hook\"", StringComparison.Ordinal)
+        );
     }
 
     /// <summary>Defines the subscription with further members, and tells its secret.</summary>
     private async Task<string> DefineAsync(string members = "", string push = "")
     {
         var answer = await _node.SendAsync(
-            "PUT", Path, $"{{\"push\":{{\"url\":\"{_receiver.Url}\",\"timeout\":\"5m\"{push}}}{members}}}");
+            "PUT",
+            Path,
+            $"{{\"push\":{{\"url\":\"{_receiver.Url}\",\"timeout\":\"5m\"{push}}}{members}}}"
+        );
         Assert.True(answer.Status == 201, answer.Text);
         return answer.Json.GetProperty("secret").GetString()!;
     }
 
-    private Task AwaitAsync(string part) => Eventually.HoldsAsync(
-        $"a status with {part}",
-        TimeSpan.FromMinutes(1),
-        async () => (await _node.GetAsync(Path)).Text.Contains(part, StringComparison.Ordinal));
+    private Task AwaitAsync(string part) =>
+        Eventually.HoldsAsync(
+            $"a status with {part}",
+            TimeSpan.FromMinutes(1),
+            async () => (await _node.GetAsync(Path)).Text.Contains(part, StringComparison.Ordinal)
+        );
 }

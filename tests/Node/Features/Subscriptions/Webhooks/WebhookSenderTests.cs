@@ -14,7 +14,10 @@ public sealed class WebhookSenderTests : IAsyncLifetime
     private static readonly byte[] _former = [.. Enumerable.Repeat((byte)2, 32)];
     private static readonly PushSecrets _secrets = new(_key, null, default, [new("X-Shop", "7")]);
     private static readonly PushBody _body = new(
-        "1-0-3f9c", "application/json", Encoding.UTF8.GetBytes("{\"a\":\"€\"}"));
+        "1-0-3f9c",
+        "application/json",
+        Encoding.UTF8.GetBytes("{\"a\":\"€\"}")
+    );
 
     private MockReceiver _receiver = null!;
 
@@ -57,7 +60,8 @@ public sealed class WebhookSenderTests : IAsyncLifetime
 
         Assert.Equal(
             new DeliveryOutcome.Failed("the receiver answered 429", seconds * TimeSpan.FromSeconds(1)) { Status = 429 },
-            await SendAsync(time: new VirtualTime(jumps: false)));
+            await SendAsync(time: new VirtualTime(jumps: false))
+        );
     }
 
     [Fact]
@@ -108,12 +112,17 @@ public sealed class WebhookSenderTests : IAsyncLifetime
     private static string WhyOf(DeliveryOutcome outcome) => Assert.IsType<DeliveryOutcome.Failed>(outcome).Why;
 
     private async Task<DeliveryOutcome> SendAsync(
-        PushSecrets? secrets = null, TimeProvider? time = null, Uri? url = null, string allow = "127.0.0.1")
+        PushSecrets? secrets = null,
+        TimeProvider? time = null,
+        Uri? url = null,
+        string allow = "127.0.0.1"
+    )
     {
         using var sender = new WebhookSender(
             WebhookAllowList.Read(allow, Assert.Fail),
             time ?? TimeProvider.System,
-            (_, _) => Task.FromResult<IPAddress[]>([IPAddress.Loopback]));
+            (_, _) => Task.FromResult<IPAddress[]>([IPAddress.Loopback])
+        );
         var target = new PushTarget(url ?? _receiver.Url, [], TimeSpan.FromMinutes(10), Concurrency: 1, Max: 1);
         return await sender.SendAsync(target, secrets ?? _secrets, _body, TestContext.Current.CancellationToken);
     }
