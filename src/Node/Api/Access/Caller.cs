@@ -25,6 +25,12 @@ internal sealed record Caller(string Name, Right Right, ImmutableArray<Scope> On
     /// <summary>When its token expires; null for never.</summary>
     public DateTimeOffset? Expires { get; init; }
 
+    /// <summary>How much it may use of each node.</summary>
+    public CallerLimits Limits { get; init; } = CallerLimits.None;
+
+    /// <summary>The parts of the API that it may not use, although its right includes them.</summary>
+    public Capability Without { get; init; }
+
     /// <summary>The rows that it is limited to, if it <see cref="IsLimited"/>.</summary>
     public ImmutableArray<Scope> On { get; private init; } = On;
 
