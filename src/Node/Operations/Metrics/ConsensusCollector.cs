@@ -65,7 +65,7 @@ internal sealed class ConsensusCollector(
         writer.Set(Series.FirstIndex, status.FirstIndex);
         writer.Set(Series.LastIndex, status.LastIndex);
         writer.Set(Series.SyncedIndex, figures.SyncedIndex);
-        writer.Set(Series.LogSize, figures.LogBytes);
+        writer.Set(StorageSeries.LogSize, figures.LogBytes);
         writer.Set(Series.ProposalsPending, figures.ProposalsWaiting);
         writer.Set(Series.ProposalBytesPending, figures.BytesWaiting);
         writer.Set(Series.StateCheckIndex, figures.StateCheckIndex > 0 ? figures.StateCheckIndex : null);

@@ -26,8 +26,8 @@ internal sealed class NodeMetrics
         factory.ExemplarBehavior = ExemplarBehavior.NoExemplars();
         DotNetStats.Register(_registry);
         _writer = new MetricsWriter(factory, Series.All);
-        _syncs = _writer.Histogram(Series.LogSyncDuration);
-        _written = _writer.Counter(Series.LogWritten);
+        _syncs = _writer.Histogram(StorageSeries.LogSyncDuration);
+        _written = _writer.Counter(StorageSeries.LogWritten);
         Http = new HttpMeters(_writer);
         Reads = new ReadMeters(_writer);
         Consensus = MeasuresOf(_writer);

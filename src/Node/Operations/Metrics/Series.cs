@@ -1,8 +1,8 @@
 namespace RaftCluster.Node.Operations.Metrics;
 
 /// <summary>
-/// Every metric of the core: its name, what it means, what parts it, and into how many parts at most.
-/// docs/reference/metrics.md is held equal to this file, and so is what a node answers.
+/// Defines the core's metrics, each with its name, help, labels and maximum number of label combinations. Tests compare
+/// docs/reference/metrics.md and a node's <c>/metrics</c> with these definitions.
 /// </summary>
 internal static class Series
 {
@@ -19,9 +19,6 @@ internal static class Series
     /// <summary>The pools of each kind of budget, with their root.</summary>
     private const int MemoryPools = 19;
     private const int FilePools = 5;
-
-    /// <summary>A table is shared by at most eight sites, but a cluster may know more.</summary>
-    private const int Sites = 7;
 
     private static readonly double[] _quick = [0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.05, 0.25, 1];
     private static readonly double[] _disk = [0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 1, 5];
@@ -147,21 +144,6 @@ internal static class Series
         "raftcluster_apply_duration_seconds",
         "How long an entry took to be applied to the rows.",
         _quick
-    );
-
-    // The log on the disk.
-    public static readonly SeriesDefinition LogSyncDuration = Histogram(
-        "raftcluster_log_sync_duration_seconds",
-        "How long it took to write and fdatasync what waited for the log.",
-        _disk
-    );
-    public static readonly SeriesDefinition LogWritten = Counter(
-        "raftcluster_log_written_bytes_total",
-        "Bytes written to the log and synced."
-    );
-    public static readonly SeriesDefinition LogSize = Gauge(
-        "raftcluster_log_size_bytes",
-        "The bytes of the log's records on disk."
     );
 
     // The other members.
@@ -331,271 +313,10 @@ internal static class Series
         "How many such outcomes are kept at most."
     );
 
-    // Tables without a leader.
-    public static readonly SeriesDefinition LeaderlessTables = Gauge(
-        "raftcluster_leaderless_tables",
-        "Tables without a leader."
-    );
-    public static readonly SeriesDefinition LeaderlessIncomplete = Gauge(
-        "raftcluster_leaderless_incomplete_tables",
-        "Tables without a leader whose replica here lacks rows that it acknowledged: the others are filling it, and it serves no reads."
-    );
-    public static readonly SeriesDefinition LeaderlessWaiting = Gauge(
-        "raftcluster_leaderless_waiting_rows",
-        "Hints: rows that the node has yet to bring to a replica which did not respond.",
-        Members,
-        "peer"
-    );
-    public static readonly SeriesDefinition LeaderlessRepairs = Counter(
-        "raftcluster_leaderless_repairs_total",
-        "Rows of tables without a leader that were brought to replicas which lacked them, by what found them.",
-        3,
-        "cause"
-    );
-    public static readonly SeriesDefinition LeaderlessRequests = Counter(
-        "raftcluster_leaderless_requests_total",
-        "Requests for a row of a table without a leader: done, sloppy (on fewer disks than w), too-few-copies, unknown or refused.",
-        5,
-        "result"
-    );
-    public static readonly SeriesDefinition LeaderlessSpread = Histogram(
-        "raftcluster_leaderless_spread_seconds",
-        "From a write's first disk to its last, for writes that every replica accepted: for this long a read with r=1 may be stale.",
-        _disk
-    );
-    public static readonly SeriesDefinition LeaderlessCompared = Gauge(
-        "raftcluster_leaderless_comparison_age_seconds",
-        "Time since the node last compared its replicas with another voter's to the end, or since it began to try.",
-        Members,
-        "peer"
-    );
-    public static readonly SeriesDefinition LeaderlessTombstones = Gauge(
-        "raftcluster_leaderless_tombstones",
-        "Deleted and expired rows that the last sweep left in the node's replica."
-    );
-    public static readonly SeriesDefinition LeaderlessUnreadable = Counter(
-        "raftcluster_leaderless_unreadable_total",
-        "How often a request or a sweep met a stored row that can't be read. Lists leave such a row out; a put or a "
-            + "delete replaces it."
-    );
-    public static readonly SeriesDefinition LeaderlessLostFiles = Gauge(
-        "raftcluster_leaderless_lost_files",
-        "Files in the node's data folder with acknowledged rows that no table shows: the node has set them aside."
-    );
-    public static readonly SeriesDefinition LeaderlessForgotten = Counter(
-        "raftcluster_leaderless_forgotten_total",
-        "Deleted and expired rows that the node's replica forgot after every member had them."
-    );
-
-    // Placed tables.
-    public static readonly SeriesDefinition PlacementPartitions = Gauge(
-        "raftcluster_placement_partitions",
-        "Partitions of placed tables that the node holds."
-    );
-    public static readonly SeriesDefinition PlacementMoving = Gauge(
-        "raftcluster_placement_moving_partitions",
-        "Partitions that move now, in the whole cluster."
-    );
-    public static readonly SeriesDefinition PlacementDegraded = Gauge(
-        "raftcluster_placement_degraded_partitions",
-        "Partitions with an owner whose disk is lost or whose member is removed, in the whole cluster."
-    );
-    public static readonly SeriesDefinition PlacementHintedRows = Gauge(
-        "raftcluster_placement_stray_partitions",
-        "Partitions of which the node has rows to hand to their owners."
-    );
-    public static readonly SeriesDefinition PlacementFilled = Counter(
-        "raftcluster_placement_filled_total",
-        "Partitions that the node has fetched for a move."
-    );
-    public static readonly SeriesDefinition PlacementStandIns = Counter(
-        "raftcluster_placement_stand_in_writes_total",
-        "Replicas on stand-ins that counted for the node's sloppy writes."
-    );
-
-    // Clusters that share tables, and conflicts.
-    public static readonly SeriesDefinition SiteLag = Gauge(
-        "raftcluster_site_lag_seconds",
-        "For how long something of another site has been missing here; leader only.",
-        Sites,
-        "site"
-    );
-    public static readonly SeriesDefinition SiteBacklog = Gauge(
-        "raftcluster_site_backlog_revisions",
-        "How many revisions of this cluster another site has not confirmed; leader only.",
-        Sites,
-        "site"
-    );
-    public static readonly SeriesDefinition SiteBacklogUse = Gauge(
-        "raftcluster_site_backlog_ratio",
-        "The age of the oldest revision that another site has not confirmed, as a part of --site-backlog; leader only.",
-        Sites,
-        "site"
-    );
-    public static readonly SeriesDefinition SiteClockOffset = Gauge(
-        "raftcluster_site_clock_offset_seconds",
-        "How far the clock of another site is ahead of this cluster's; leader only.",
-        Sites,
-        "site"
-    );
-    public static readonly SeriesDefinition SiteWaiting = Gauge(
-        "raftcluster_site_waiting",
-        "1 while the link to another site waits, by why; leader only.",
-        Sites,
-        "site",
-        "reason"
-    );
-    public static readonly SeriesDefinition SiteWarning = Gauge(
-        "raftcluster_site_warning",
-        "1 while a site puts shared rows at risk: old-version, history-ahead, set-back or gap; leader only.",
-        3 * (Sites + 1),
-        "site",
-        "kind"
-    );
-    public static readonly SeriesDefinition ConflictsFound = Counter(
-        "raftcluster_conflicts_total",
-        "Versions of rows whose writers did not know of each other, as the node saw them, by what the table does with them.",
-        5,
-        "strategy"
-    );
-    public static readonly SeriesDefinition ConflictsOpen = Gauge(
-        "raftcluster_conflicts_open",
-        "Rows that have several versions, until a writer replaces them."
-    );
-    public static readonly SeriesDefinition ConflictsLost = Gauge(
-        "raftcluster_conflicts_lost",
-        "Versions of rows of shared tables that lost, and are kept."
-    );
-
-    // RocksDB.
-    private const int Families = 6;
-    public static readonly SeriesDefinition StoreFiles = Gauge(
-        "raftcluster_rocksdb_files_bytes",
-        "Bytes of RocksDB's files, by column family.",
-        Families,
-        "family"
-    );
-    public static readonly SeriesDefinition StoreMemory = Gauge(
-        "raftcluster_rocksdb_memtables_bytes",
-        "Bytes that are in memory alone, by column family; the log has them on the disk.",
-        Families,
-        "family"
-    );
-    public static readonly SeriesDefinition StoreKeys = Gauge(
-        "raftcluster_rocksdb_keys",
-        "About how many keys there are, by column family.",
-        Families,
-        "family"
-    );
-    public static readonly SeriesDefinition StoreLevel0 = Gauge(
-        "raftcluster_rocksdb_level0_files",
-        "Files of the newest level, by column family.",
-        Families,
-        "family"
-    );
-    public static readonly SeriesDefinition StorePending = Gauge(
-        "raftcluster_rocksdb_pending_compaction_bytes",
-        "About how many bytes have to be rewritten before all is in order, by column family.",
-        Families,
-        "family"
-    );
-    public static readonly SeriesDefinition StoreCompactions = Gauge(
-        "raftcluster_rocksdb_running_compactions",
-        "Rewrites of files that run now."
-    );
-    public static readonly SeriesDefinition StoreFlushes = Gauge(
-        "raftcluster_rocksdb_running_flushes",
-        "Memory that is being written out now."
-    );
-    public static readonly SeriesDefinition StoreStalls = Counter(
-        "raftcluster_rocksdb_stalls_total",
-        "Times that writes were slowed down or stopped, by which.",
-        2,
-        "kind"
-    );
-    public static readonly SeriesDefinition StoreStopped = Gauge(
-        "raftcluster_rocksdb_write_stopped",
-        "1 while writes are stopped until memory is written out or files are rewritten."
-    );
-    public static readonly SeriesDefinition StoreDelayed = Gauge(
-        "raftcluster_rocksdb_delayed_write_rate_bytes",
-        "To how many bytes a second writes are slowed down; 0 when they are not."
-    );
-    public static readonly SeriesDefinition UnsettledRanges = Gauge(
-        "raftcluster_range_deletes_pending",
-        "Range deletes and drops whose rows are not moved into history yet."
-    );
-    public static readonly SeriesDefinition StoreCache = Gauge(
-        "raftcluster_rocksdb_block_cache_bytes",
-        "Bytes of files that are kept in memory."
-    );
-    public static readonly SeriesDefinition StoreCacheLimit = Gauge(
-        "raftcluster_rocksdb_block_cache_capacity_bytes",
-        "How many bytes of files may be kept in memory."
-    );
-    public static readonly SeriesDefinition StoreReaders = Gauge(
-        "raftcluster_rocksdb_table_readers_bytes",
-        "Bytes of memory for indexes and filters beside the cache."
-    );
-    public static readonly SeriesDefinition StoreErrors = Counter(
-        "raftcluster_rocksdb_background_errors_total",
-        "Background errors, including compactions postponed for lack of disk space."
-    );
-
-    // The disk.
-    public static readonly SeriesDefinition DiskSize = Gauge(
-        "raftcluster_disk_size_bytes",
-        "The size of the disk that the data folder is on."
-    );
-    public static readonly SeriesDefinition DiskFree = Gauge(
-        "raftcluster_disk_free_bytes",
-        "The free bytes that the node can use."
-    );
-    public static readonly SeriesDefinition DiskReserve = Gauge(
-        "raftcluster_disk_reserve_bytes",
-        "How many bytes of it are to stay free."
-    );
-    public static readonly SeriesDefinition DiskWorking = Gauge(
-        "raftcluster_disk_working_bytes",
-        "How many bytes the store needs beside the reserve, to rewrite its files."
-    );
-    public static readonly SeriesDefinition DiskLow = Gauge(
-        "raftcluster_disk_low",
-        "1 while there is less free than both: only writes that free space are accepted."
-    );
-    public static readonly SeriesDefinition DiskUsage = Gauge(
-        "raftcluster_disk_usage_bytes",
-        "The bytes of the data folder, by kind.",
-        8,
-        "kind"
-    );
-
     // The node's certificate.
     public static readonly SeriesDefinition CertificateExpiry = Gauge(
         "raftcluster_certificate_expiry_timestamp_seconds",
         "Until when the node's certificate holds, in seconds since 1970; missing without --tls-cert."
-    );
-
-    // Scheduled backups.
-    public static readonly SeriesDefinition BackupInterval = Gauge(
-        "raftcluster_backup_interval_seconds",
-        "How long from one backup to the next; missing without --backup-folder."
-    );
-    public static readonly SeriesDefinition BackupTime = Gauge(
-        "raftcluster_backup_last_success_timestamp_seconds",
-        "When the newest backup was made, in seconds since 1970."
-    );
-    public static readonly SeriesDefinition BackupSize = Gauge(
-        "raftcluster_backup_last_size_bytes",
-        "How large the newest backup is."
-    );
-    public static readonly SeriesDefinition BackupRevision = Gauge(
-        "raftcluster_backup_last_revision",
-        "Up to which revision the newest backup goes."
-    );
-    public static readonly SeriesDefinition BackupFailing = Gauge(
-        "raftcluster_backup_failing",
-        "1 when the last try failed; missing without --backup-folder."
     );
 
     // HTTP.
@@ -729,8 +450,8 @@ internal static class Series
     /// <summary>The bucket bounds for durations of requests, in any protocol.</summary>
     public static double[] RequestBuckets => _requests;
 
-    /// <summary>All of them, in the order of this file.</summary>
-    public static IReadOnlyList<SeriesDefinition> All => _all;
+    /// <summary>All metrics of the core, including those of storage and replication.</summary>
+    public static IReadOnlyList<SeriesDefinition> All => [.. _all, .. StorageSeries.All, .. ReplicationSeries.All];
 
     private static SeriesDefinition Gauge(string name, string help, int maxLabelSets = 1, params string[] labels) =>
         _all.Gauge(name, help, maxLabelSets, labels);

@@ -75,10 +75,10 @@ internal sealed class ServingCollector(
 
     private void CollectBackups(MetricsWriter writer, BackupReport report)
     {
-        writer.Set(Series.BackupInterval, options.BackupEvery.TotalSeconds);
-        writer.Set(Series.BackupFailing, report.Error is not null);
-        writer.Set(Series.BackupTime, report.Newest?.Header.CreatedAt.ToUnixTimeMilliseconds() / 1e3);
-        writer.Set(Series.BackupSize, report.Newest?.Bytes);
-        writer.Set(Series.BackupRevision, report.Newest?.Header.Revision);
+        writer.Set(StorageSeries.BackupInterval, options.BackupEvery.TotalSeconds);
+        writer.Set(StorageSeries.BackupFailing, report.Error is not null);
+        writer.Set(StorageSeries.BackupTime, report.Newest?.Header.CreatedAt.ToUnixTimeMilliseconds() / 1e3);
+        writer.Set(StorageSeries.BackupSize, report.Newest?.Bytes);
+        writer.Set(StorageSeries.BackupRevision, report.Newest?.Header.Revision);
     }
 }

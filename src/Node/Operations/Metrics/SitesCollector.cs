@@ -27,24 +27,24 @@ internal sealed class SitesCollector(
             using var rows = store.Read();
             foreach (var (site, link, backlog, _, _) in keeper.GetStatuses(rows))
             {
-                writer.Set(Series.SiteLag, link.Lag(time).TotalSeconds, site.Name);
-                writer.Set(Series.SiteBacklog, backlog.Revisions, site.Name);
-                writer.Set(Series.SiteBacklogUse, backlog.Age / keeper.BacklogLimit, site.Name);
-                writer.Set(Series.SiteClockOffset, link.ClockOffset?.TotalSeconds ?? 0, site.Name);
+                writer.Set(ReplicationSeries.SiteLag, link.Lag(time).TotalSeconds, site.Name);
+                writer.Set(ReplicationSeries.SiteBacklog, backlog.Revisions, site.Name);
+                writer.Set(ReplicationSeries.SiteBacklogUse, backlog.Age / keeper.BacklogLimit, site.Name);
+                writer.Set(ReplicationSeries.SiteClockOffset, link.ClockOffset?.TotalSeconds ?? 0, site.Name);
                 if (link.Fault is { } fault)
                 {
-                    writer.Set(Series.SiteWaiting, 1, site.Name, LinkException.NameOf(fault.Reason));
+                    writer.Set(ReplicationSeries.SiteWaiting, 1, site.Name, LinkException.NameOf(fault.Reason));
                 }
 
                 foreach (var kind in SiteWarnings.KindsOfOthers)
                 {
-                    writer.Set(Series.SiteWarning, 0, site.Name, kind);
+                    writer.Set(ReplicationSeries.SiteWarning, 0, site.Name, kind);
                 }
             }
 
             foreach (var warning in keeper.Warnings.Find(rows))
             {
-                writer.Set(Series.SiteWarning, 1, warning.Site, warning.Kind);
+                writer.Set(ReplicationSeries.SiteWarning, 1, warning.Site, warning.Kind);
             }
         }
 
@@ -52,11 +52,15 @@ internal sealed class SitesCollector(
         foreach (var name in ConflictRules.Names)
         {
             _ = ConflictRules.TryParse(name, out var rule);
-            writer.Count(Series.ConflictsFound, shared.Found(rule) + (leaderless?.FoundConflicts(rule) ?? 0), name);
+            writer.Count(
+                ReplicationSeries.ConflictsFound,
+                shared.Found(rule) + (leaderless?.FoundConflicts(rule) ?? 0),
+                name
+            );
         }
 
-        writer.Set(Series.ConflictsOpen, shared.Open + (leaderless?.OpenConflicts ?? 0));
-        writer.Set(Series.ConflictsLost, shared.Lost.Values.Sum());
+        writer.Set(ReplicationSeries.ConflictsOpen, shared.Open + (leaderless?.OpenConflicts ?? 0));
+        writer.Set(ReplicationSeries.ConflictsLost, shared.Lost.Values.Sum());
         return default;
     }
 }

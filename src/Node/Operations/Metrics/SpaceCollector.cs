@@ -9,11 +9,11 @@ internal sealed class SpaceCollector(NodeSpace space) : ICollector
     public async ValueTask CollectAsync(MetricsWriter writer, CancellationToken cancellation)
     {
         var disk = space.Current;
-        writer.Set(Series.DiskSize, disk.Total);
-        writer.Set(Series.DiskFree, disk.Free);
-        writer.Set(Series.DiskReserve, disk.Reserve);
-        writer.Set(Series.DiskWorking, disk.Working);
-        writer.Set(Series.DiskLow, disk.IsLow);
+        writer.Set(StorageSeries.DiskSize, disk.Total);
+        writer.Set(StorageSeries.DiskFree, disk.Free);
+        writer.Set(StorageSeries.DiskReserve, disk.Reserve);
+        writer.Set(StorageSeries.DiskWorking, disk.Working);
+        writer.Set(StorageSeries.DiskLow, disk.IsLow);
         try
         {
             CollectUsage(writer, await space.UsageAsync(cancellation));
@@ -26,13 +26,13 @@ internal sealed class SpaceCollector(NodeSpace space) : ICollector
 
     private static void CollectUsage(MetricsWriter writer, DiskUsage usage)
     {
-        writer.Set(Series.DiskUsage, usage.Log, "log");
-        writer.Set(Series.DiskUsage, usage.Spare, "spare");
-        writer.Set(Series.DiskUsage, usage.Rows, "rows");
-        writer.Set(Series.DiskUsage, usage.Copies, "copies");
-        writer.Set(Series.DiskUsage, usage.Snapshots, "snapshots");
-        writer.Set(Series.DiskUsage, usage.Aside, "aside");
-        writer.Set(Series.DiskUsage, usage.Backups, "backups");
-        writer.Set(Series.DiskUsage, usage.Other, "other");
+        writer.Set(StorageSeries.DiskUsage, usage.Log, "log");
+        writer.Set(StorageSeries.DiskUsage, usage.Spare, "spare");
+        writer.Set(StorageSeries.DiskUsage, usage.Rows, "rows");
+        writer.Set(StorageSeries.DiskUsage, usage.Copies, "copies");
+        writer.Set(StorageSeries.DiskUsage, usage.Snapshots, "snapshots");
+        writer.Set(StorageSeries.DiskUsage, usage.Aside, "aside");
+        writer.Set(StorageSeries.DiskUsage, usage.Backups, "backups");
+        writer.Set(StorageSeries.DiskUsage, usage.Other, "other");
     }
 }

@@ -24,24 +24,24 @@ internal sealed class StoreCollector(NodeOptions options, IStateMachine store) :
         writer.Set(Series.IdempotencyLimit, options.IdempotencyKeys);
         foreach (var family in figures.Families)
         {
-            writer.Set(Series.StoreFiles, family.FileBytes, family.Name);
-            writer.Set(Series.StoreMemory, family.MemoryBytes, family.Name);
-            writer.Set(Series.StoreKeys, family.Keys, family.Name);
-            writer.Set(Series.StoreLevel0, family.NewestFiles, family.Name);
-            writer.Set(Series.StorePending, family.PendingCompactionBytes, family.Name);
+            writer.Set(StorageSeries.StoreFiles, family.FileBytes, family.Name);
+            writer.Set(StorageSeries.StoreMemory, family.MemoryBytes, family.Name);
+            writer.Set(StorageSeries.StoreKeys, family.Keys, family.Name);
+            writer.Set(StorageSeries.StoreLevel0, family.NewestFiles, family.Name);
+            writer.Set(StorageSeries.StorePending, family.PendingCompactionBytes, family.Name);
         }
 
-        writer.Set(Series.StoreCompactions, figures.RunningCompactions);
-        writer.Set(Series.StoreFlushes, figures.RunningFlushes);
-        writer.Count(Series.StoreStalls, figures.WriteDelays, "delay");
-        writer.Count(Series.StoreStalls, figures.WriteStops, "stop");
-        writer.Set(Series.StoreStopped, figures.IsWriteStopped);
-        writer.Set(Series.StoreDelayed, figures.DelayedWriteRate);
-        writer.Set(Series.UnsettledRanges, figures.UnsettledRanges);
-        writer.Set(Series.StoreCache, figures.BlockCacheBytes);
-        writer.Set(Series.StoreCacheLimit, figures.BlockCacheCapacity);
-        writer.Set(Series.StoreReaders, figures.TableReaderBytes);
-        writer.Count(Series.StoreErrors, figures.BackgroundErrors);
+        writer.Set(StorageSeries.StoreCompactions, figures.RunningCompactions);
+        writer.Set(StorageSeries.StoreFlushes, figures.RunningFlushes);
+        writer.Count(StorageSeries.StoreStalls, figures.WriteDelays, "delay");
+        writer.Count(StorageSeries.StoreStalls, figures.WriteStops, "stop");
+        writer.Set(StorageSeries.StoreStopped, figures.IsWriteStopped);
+        writer.Set(StorageSeries.StoreDelayed, figures.DelayedWriteRate);
+        writer.Set(StorageSeries.UnsettledRanges, figures.UnsettledRanges);
+        writer.Set(StorageSeries.StoreCache, figures.BlockCacheBytes);
+        writer.Set(StorageSeries.StoreCacheLimit, figures.BlockCacheCapacity);
+        writer.Set(StorageSeries.StoreReaders, figures.TableReaderBytes);
+        writer.Count(StorageSeries.StoreErrors, figures.BackgroundErrors);
         return default;
     }
 }
