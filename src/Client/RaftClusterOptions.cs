@@ -29,6 +29,14 @@ public sealed record RaftClusterOptions
     public Func<CancellationToken, ValueTask<string?>>? TokenProvider { get; init; }
 
     /// <summary>
+    /// Fetches a new token, such as a JWT from an identity provider. The client caches the result. It calls this for
+    /// its first request, after two thirds of a JWT's lifetime, and when a node rejects the token. The first argument
+    /// is that rejected token, or null. It takes precedence over the other sources of a token.
+    /// </summary>
+    /// <remarks>While it throws and no token is valid, calls are retried as if no node could be reached.</remarks>
+    public Func<string?, CancellationToken, ValueTask<string>>? RenewToken { get; init; }
+
+    /// <summary>
     /// The only CAs to trust for https endpoints. If there are none, the machine's trust store is used.
     /// </summary>
     public X509Certificate2Collection? Authorities { get; init; }

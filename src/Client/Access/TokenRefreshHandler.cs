@@ -9,13 +9,21 @@ namespace RaftCluster.Client;
 /// </summary>
 internal sealed class TokenRefreshHandler(
     HttpMessageHandler inner,
-    Func<bool, CancellationToken, ValueTask<string?>> newest
+    Func<string?, CancellationToken, ValueTask<string?>> newest
 ) : DelegatingHandler(inner)
 {
-    /// <summary>Returns the source of the current token; null if the token is fixed.</summary>
+    /// <summary>
+    /// Returns the source of the current token; null if the token is fixed. The source takes the token that a node has
+    /// just rejected, or null.
+    /// </summary>
     /// <exception cref="IOException">The token's file can't be read, or holds none.</exception>
-    internal static Func<bool, CancellationToken, ValueTask<string?>>? Of(RaftClusterOptions options)
+    internal static Func<string?, CancellationToken, ValueTask<string?>>? Of(RaftClusterOptions options)
     {
+        if (options.RenewToken is { } renew)
+        {
+            return new TokenRenewal(renew, options.Time).GetAsync;
+        }
+
         if (options.TokenProvider is { } provider)
         {
             return (_, cancellation) => provider(cancellation);
@@ -28,7 +36,7 @@ internal sealed class TokenRefreshHandler(
 
         var file = new TokenFile(path, options.Time);
         _ = file.Newest(forceReload: true);
-        return (forceReload, _) => ValueTask.FromResult<string?>(file.Newest(forceReload));
+        return (rejected, _) => ValueTask.FromResult<string?>(file.Newest(forceReload: rejected is not null));
     }
 
     protected override async Task<HttpResponseMessage> SendAsync(
@@ -36,14 +44,26 @@ internal sealed class TokenRefreshHandler(
         CancellationToken cancellationToken
     )
     {
-        var token = await newest(false, cancellationToken);
+        var token = await newest(null, cancellationToken);
         SetAuthorization(request, token);
         var response = await base.SendAsync(request, cancellationToken);
-        if (
-            response.StatusCode is not HttpStatusCode.Unauthorized
-            || await newest(true, cancellationToken) is not { } other
-            || other == token
-        )
+        if (response.StatusCode is not HttpStatusCode.Unauthorized)
+        {
+            return response;
+        }
+
+        string? other;
+        try
+        {
+            other = await newest(token ?? "", cancellationToken);
+        }
+        catch
+        {
+            response.Dispose();
+            throw;
+        }
+
+        if (other is null || other == token)
         {
             return response;
         }

@@ -147,7 +147,7 @@ public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
                 return false;
             case FeedLine.Closed closed:
                 Advance(closed.Next);
-                if (closed.Reason != "slow")
+                if (closed.Reason is not ("slow" or "unauthenticated"))
                 {
                     _dispatcher.Selector.Avoid(endpoint);
                 }

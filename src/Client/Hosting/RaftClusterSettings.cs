@@ -24,6 +24,9 @@ public sealed class RaftClusterSettings
     /// <inheritdoc cref="RaftClusterOptions.TokenProvider"/>
     public Func<CancellationToken, ValueTask<string?>>? TokenProvider { get; set; }
 
+    /// <inheritdoc cref="RaftClusterOptions.RenewToken"/>
+    public Func<string?, CancellationToken, ValueTask<string>>? RenewToken { get; set; }
+
     /// <summary>
     /// A PEM file with the CAs to trust for https endpoints, reread for each new connection; null uses the machine's
     /// trust store.
@@ -106,6 +109,7 @@ public sealed class RaftClusterSettings
             Token = Token,
             TokenFile = TokenFile,
             TokenProvider = TokenProvider,
+            RenewToken = RenewToken,
             AuthoritiesFile = AuthoritiesFile,
             CertificateFile = CertificateFile,
             KeyFile = KeyFile,
@@ -146,11 +150,11 @@ internal sealed class SettingsValidation : IValidateOptions<RaftClusterSettings>
 
         Usable(nameof(options.Token), options.Token, token => HeaderText.Of(token, "The token"));
         Readable(nameof(options.AuthoritiesFile), options.AuthoritiesFile, file => new AuthoritiesFile(file).Newest());
-        // A token provider takes precedence, and the file is then never read.
+        // A callback takes precedence, and the file is then never read.
         Readable(
             nameof(options.TokenFile),
             options.TokenFile,
-            file => options.TokenProvider is null ? TokenFile.Read(file) : file
+            file => options is { TokenProvider: null, RenewToken: null } ? TokenFile.Read(file) : file
         );
         Readable(
             nameof(options.CertificateFile),

@@ -1,0 +1,146 @@
+using System.Buffers.Text;
+using System.Text.Json;
+
+namespace RaftCluster.Client;
+
+/// <summary>
+/// Caches the token of <see cref="RaftClusterOptions.RenewToken"/>, and renews it before it expires. All requests
+/// share one renewal. It uses the wall clock, which also runs while a device sleeps.
+/// </summary>
+internal sealed class TokenRenewal(Func<string?, CancellationToken, ValueTask<string>> renew, TimeProvider time)
+{
+    /// <summary>The part of a JWT's lifetime after which it is renewed.</summary>
+    private const double RenewalPoint = 2.0 / 3;
+
+    /// <summary>The pause after a renewal that failed or returned the same token.</summary>
+    private static readonly TimeSpan _pause = TimeSpan.FromSeconds(1);
+
+    /// <summary>A callback that hangs is cancelled after this time, so that it can be called again.</summary>
+    private static readonly TimeSpan _timeout = TimeSpan.FromSeconds(30);
+
+    /// <summary>The lifetime of a token that specifies none.</summary>
+    private static readonly TimeSpan _unlimited = TimeSpan.FromDays(36_500);
+
+    private readonly Lock _gate = new();
+    private volatile Cached? _cached;
+    private Renewal? _last;
+
+    /// <summary>Returns the current token.</summary>
+    /// <param name="rejected">A token that a node has just rejected.</param>
+    /// <param name="cancellation">Ends the wait, but not the renewal.</param>
+    /// <exception cref="HttpRequestException">The callback failed, so the request is not sent.</exception>
+    internal async ValueTask<string?> GetAsync(string? rejected, CancellationToken cancellation)
+    {
+        while (true)
+        {
+            var now = time.GetUtcNow();
+            if (_cached is { } cached && cached.Token != rejected && now < cached.ExpiresAt)
+            {
+                // A callback that is slow or fails delays no request while the token lasts.
+                _ = now < cached.RenewAt ? null : JoinOrStart(null, now);
+                return cached.Token;
+            }
+
+            var renewal = JoinOrStart(rejected, now);
+            if (await renewal.Failure.Task.WaitAsync(cancellation) is { } failure)
+            {
+                throw new RenewalException(failure);
+            }
+
+            // A renewal that did not know of the rejection may have taken the token from a cache.
+            if (_cached!.Token is var token && (token != rejected || renewal.Rejected == rejected))
+            {
+                return token;
+            }
+        }
+    }
+
+    /// <summary>A JWT's lifetime, by its issuer's clock if it has <c>iat</c>.</summary>
+    private static TimeSpan LifetimeOf(string token, DateTimeOffset now)
+    {
+        if (token.Split('.') is not [_, var payload, _])
+        {
+            return _unlimited;
+        }
+
+        try
+        {
+            using var claims = JsonDocument.Parse(Base64Url.DecodeFromChars(payload));
+            var seconds = Claim(claims, "exp") - (Claim(claims, "iat") ?? now.ToUnixTimeSeconds());
+            return seconds > 0 && seconds < _unlimited.TotalSeconds ? TimeSpan.FromSeconds(seconds.Value) : _unlimited;
+        }
+        catch (Exception opaque) when (opaque is FormatException or JsonException or InvalidOperationException)
+        {
+            return _unlimited;
+        }
+
+        static double? Claim(JsonDocument claims, string name) =>
+            claims.RootElement.TryGetProperty(name, out var claim) ? claim.GetDouble() : null;
+    }
+
+    private Renewal JoinOrStart(string? rejected, DateTimeOffset now)
+    {
+        Renewal renewal;
+        lock (_gate)
+        {
+            // A recent renewal also stands for this one, so that no retry loop floods the identity provider.
+            if (
+                _last is { Failure.Task: var task } last
+                && (
+                    !task.IsCompleted
+                    || (
+                        (now - last.StartedAt).Duration() < _pause
+                        && (task.Result is not null || last.Rejected == rejected)
+                    )
+                )
+            )
+            {
+                return last;
+            }
+
+            _last = renewal = new Renewal(rejected, now);
+        }
+
+        _ = RenewAsync(renewal);
+        return renewal;
+    }
+
+    private async Task RenewAsync(Renewal renewal)
+    {
+        try
+        {
+            using var timeout = new CancellationTokenSource(_timeout, time);
+            var renewed = await renew(renewal.Rejected, timeout.Token).AsTask().WaitAsync(timeout.Token);
+            var token = HeaderText.Of(renewed, "The token");
+            if (token != _cached?.Token)
+            {
+                var startedAt = renewal.StartedAt;
+                var lifetime = LifetimeOf(token, startedAt);
+                _cached = new Cached(token, startedAt + (lifetime * RenewalPoint), startedAt + lifetime);
+            }
+
+            renewal.Failure.SetResult(null);
+        }
+        catch (Exception failure)
+        {
+            renewal.Failure.SetResult(failure);
+        }
+    }
+
+    private sealed record Cached(string Token, DateTimeOffset RenewAt, DateTimeOffset ExpiresAt);
+
+    private sealed record Renewal(string? Rejected, DateTimeOffset StartedAt)
+    {
+        /// <summary>Ends with the renewal. Its result is null after a success.</summary>
+        internal TaskCompletionSource<Exception?> Failure { get; } =
+            new(TaskCreationOptions.RunContinuationsAsynchronously);
+    }
+
+    /// <summary>Counts as a connection that was never made, so the call is retried and keeps its outcome.</summary>
+    private sealed class RenewalException(Exception cause)
+        : HttpRequestException(HttpRequestError.ConnectionError, $"RenewToken failed: {cause.Message}", cause)
+    {
+        /// <summary>Errors show the innermost message, which alone would seem to be about the node.</summary>
+        public override Exception GetBaseException() => this;
+    }
+}

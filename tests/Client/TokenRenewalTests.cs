@@ -1,0 +1,109 @@
+using System.Buffers.Text;
+using System.Text;
+using RaftCluster.Client;
+
+namespace RaftCluster.Tests.Client;
+
+/// <summary>When the client calls <see cref="RaftClusterOptions.RenewToken"/>, and what its failures mean.</summary>
+public sealed class TokenRenewalTests : IDisposable
+{
+    private readonly Script _script = new();
+    private readonly VirtualTime _time = new();
+    private readonly List<string?> _rejected = [];
+
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    public void Dispose() => _script.Dispose();
+
+    [Fact]
+    public async Task Jwt_is_renewed_early_and_serves_while_its_provider_is_down()
+    {
+        var renewal = new TokenRenewal(Callback(call => call is 2 or 3 ? throw new IOException() : Jwt(call)), _time);
+
+        Assert.Equal((Jwt(1), 1), await AfterAsync(0));
+        Assert.Equal((Jwt(1), 1), await AfterAsync(39));
+        Assert.Equal((Jwt(1), 2), await AfterAsync(2));
+        Assert.Equal((Jwt(1), 2), await AfterAsync(0));
+        await Assert.ThrowsAnyAsync<HttpRequestException>(() => AfterAsync(20));
+        Assert.Equal((Jwt(4), 4), await AfterAsync(1));
+
+        async Task<(string?, int)> AfterAsync(int seconds)
+        {
+            _time.Advance(TimeSpan.FromSeconds(seconds));
+            return (await renewal.GetAsync(null, Cancellation), _rejected.Count);
+        }
+    }
+
+    [Fact]
+    public async Task Requests_share_one_renewal()
+    {
+        var token = new TaskCompletionSource<string>();
+        var calls = 0;
+        var renewal = new TokenRenewal((_, _) => ++calls == 1 ? new(token.Task) : new("other"), _time);
+
+        var waiting = Enumerable.Range(0, 3).Select(_ => renewal.GetAsync(null, Cancellation).AsTask()).ToList();
+        token.SetResult("first");
+
+        Assert.All(await Task.WhenAll(waiting), got => Assert.Equal("first", got));
+    }
+
+    [Fact]
+    public async Task Rejected_token_is_renewed_once_for_a_request()
+    {
+        _ = Unauthenticated(Unauthenticated(_script));
+        using var client = Client(call => $"t{call}");
+
+        var failure = await Assert.ThrowsAsync<RaftClusterException>(() => client.GetAsync("a", null, Cancellation));
+
+        Assert.Equal("unauthenticated", failure.Code);
+        Assert.Equal([null, "t1"], _rejected);
+        Assert.Equal(["Bearer t1", "Bearer t2"], _script.Requests.Select(sent => sent.Header("Authorization")));
+    }
+
+    [Fact]
+    public async Task Failing_callback_sends_nothing_and_is_named()
+    {
+        using var client = Client(_ => throw new InvalidOperationException("signed out"));
+
+        var failure = await Assert.ThrowsAsync<ClusterUnavailableException>(() => PutAsync(client));
+
+        Assert.Contains("RenewToken failed: signed out", failure.Message, StringComparison.Ordinal);
+        Assert.Empty(_script.Requests);
+    }
+
+    [Fact]
+    public async Task Write_stays_unknown_when_its_retry_gets_no_token()
+    {
+        _ = _script.Break().Afterwards(_ => Task.FromResult(Script.Response(401, "", "text/plain", [])));
+        using var client = Client(call => call == 1 ? "t1" : throw new InvalidOperationException("signed out"));
+
+        await Assert.ThrowsAsync<OutcomeUnknownException>(() => PutAsync(client));
+    }
+
+    private static Task PutAsync(RaftClusterClient client) => client.PutAsync("a", new byte[1], null, Cancellation);
+
+    private static Script Unauthenticated(Script script) =>
+        script.Problem(401, "unauthenticated", "not-applied", false);
+
+    /// <summary>It lasts a minute, by a clock that is far from the client's.</summary>
+    private static string Jwt(int id) =>
+        $"h.{Base64Url.EncodeToString(Encoding.UTF8.GetBytes($$"""{"jti":{{id}},"iat":9000,"exp":9060}"""))}.s";
+
+    private Func<string?, CancellationToken, ValueTask<string>> Callback(Func<int, string> tokenOfCall) =>
+        (rejected, _) =>
+        {
+            _rejected.Add(rejected);
+            return new(tokenOfCall(_rejected.Count));
+        };
+
+    private RaftClusterClient Client(Func<int, string> tokenOfCall) =>
+        new(
+            new RaftClusterOptions
+            {
+                Endpoints = [Script.N1],
+                Handler = _script,
+                Time = _time,
+                RenewToken = Callback(tokenOfCall),
+            }
+        );
+}
