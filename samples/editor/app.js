@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { fileURLToPath } from 'node:url'
 import { buildSync } from 'esbuild'
-import { startCluster } from './cluster.js'
+import { startCluster } from '../local/cluster.js'
 
 const names = ['Ada', 'Grace', 'Leslie', 'Barbara', 'Edsger', 'Nancy']
 const here = file => fileURLToPath(new URL(file, import.meta.url))

@@ -1,4 +1,4 @@
-import { startCluster } from '../../samples/editor/cluster.js'
+import { startCluster } from '../../samples/local/cluster.js'
 
 /** Starts a cluster with the table "notes", and makes a token for its documents. */
 export async function startNotes (origin = 'http://127.0.0.1') {

@@ -42,18 +42,18 @@ public sealed class SampleTests
     }
 
     [Fact]
-    public Task RxDB_syncs_over_a_lost_answer_a_conflict_and_a_compaction() => RunRxDbAsync("test.js");
+    public Task RxDB_syncs_over_a_lost_answer_a_conflict_and_a_compaction() => RunRxDbAsync("stories.js");
 
     [Fact]
     public Task RxDB_loses_no_edit_that_nobody_contradicts() => RunRxDbAsync("model.js");
 
     private static async Task RunRxDbAsync(string script)
     {
-        var sample = Path.Combine(Repository.Root, "samples/rxdb");
-        Assert.SkipUnless(Directory.Exists($"{sample}/node_modules"), "needs 'npm ci' in samples/rxdb");
+        var package = Path.Combine(Repository.Root, "clients/typescript");
+        Assert.SkipUnless(Directory.Exists($"{package}/dist"), "needs 'npm run build' in clients/typescript");
         await using var node = await TestNode.LeaderAsync();
         using var test = Process.Start(
-            new ProcessStartInfo("node", [$"{sample}/{script}", $"http://{node.Self.Url.Authority}"])
+            new ProcessStartInfo("node", [$"{package}/test/rxdb/{script}", $"http://{node.Self.Url.Authority}"])
             {
                 RedirectStandardError = true,
                 RedirectStandardOutput = true,

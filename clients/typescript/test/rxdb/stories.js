@@ -1,8 +1,9 @@
-// node test.js URL-OF-A-NODE: two RxDB databases meet through the table "todos", which this makes.
+// node stories.js URL-OF-A-NODE: two RxDB databases meet through the table "todos", which this makes.
 import assert from 'node:assert/strict'
+import { RaftCluster } from 'raftcluster'
+import { replicateRaftCluster } from 'raftcluster/rxdb'
 import { createRxDatabase } from 'rxdb'
 import { getRxStorageMemory } from 'rxdb/plugins/storage-memory'
-import { replicateRaftCluster } from './raftcluster.js'
 
 const url = process.argv[2]
 const JSON_TYPE = { 'Content-Type': 'application/json' }
@@ -21,24 +22,28 @@ async function device(name, table = 'todos', prefix = 'ada/') {
   const database = await createRxDatabase({ name, storage: getRxStorageMemory(), multiInstance: false })
   const { todos } = await database.addCollections({ todos: { schema } })
   const state = { todos, refused: [], targets: [], losesAnswers: 0 }
-  const replicate = () => replicateRaftCluster({
-    collection: todos, url, table, prefix, retryTime: 50,
-    onRefused: (refusal, doc) => state.refused.push(`${refusal.code}:${doc.title}`),
-    fetch: async (target, init) => {
+  const client = new RaftCluster({
+    nodes: url,
+    async fetch(target, init) {
       state.targets.push(target)
       if (state.isOffline) throw new Error('the device is offline')
       const { onUpload } = state
       const answer = await fetch(target, init)
-      const hasWrites = init.method === 'POST' && JSON.parse(await init.body.text()).writes.length > 0
+      const hasWrites = init.method === 'POST' && JSON.parse(init.body).writes.length > 0
       if (hasWrites && onUpload?.()) throw new Error('the answer is lost')
       if (init.method === 'POST' && state.losesAnswers-- > 0) throw new Error('the answer is lost')
       return answer
     },
   })
+  const replicate = () => replicateRaftCluster({
+    client, collection: todos, table, prefix, retryTime: 50,
+    onRefused: (refusal, doc) => state.refused.push(`${refusal.code}:${doc.title}`),
+  })
   state.start = () => {
     state.replication = replicate()
     state.replication.error$.subscribe(error => {
-      if (!state.isOffline) console.error(name, error.parameters?.errors ?? error)
+      const cause = error.parameters?.errors?.[0] ?? error
+      if (!state.isOffline && !/no longer knows/.test(cause.message)) console.error(name, cause)
     })
   }
   state.patch = async (id, change) => (await todos.findOne(id).exec()).incrementalPatch(change)

@@ -2,9 +2,10 @@
 // Each device has columns of its own, so nobody contradicts anybody. No edit may be lost, and none is a conflict.
 import assert from 'node:assert/strict'
 import { isDeepStrictEqual } from 'node:util'
+import { RaftCluster } from 'raftcluster'
+import { replicateRaftCluster } from 'raftcluster/rxdb'
 import { createRxDatabase } from 'rxdb'
 import { getRxStorageMemory } from 'rxdb/plugins/storage-memory'
-import { replicateRaftCluster } from './raftcluster.js'
 
 const [url, firstSeed = 1, runs = 4] = process.argv.slice(2)
 const names = ['a', 'b']
@@ -90,21 +91,26 @@ async function openDevice(name, table) {
   const device = { name, todos, held: [], refused: [] }
   const sending = new Set()
   let isHolding = false
-  const hold = () => isHolding && new Promise((resolve, reject) =>
-    device.held.push(isLost => isLost ? reject(new Error('the connection broke')) : resolve()))
+  const isLost = () => isHolding && new Promise(resolve => device.held.push(resolve))
+
+  // The client retries after a broken connection. RxDB retries after a failure that the client takes for final.
+  let losses = 0
+  const lose = () => losses++ % 2 ? Promise.reject(new Error('it broke')) : new Response('', { status: 403 })
+  const client = new RaftCluster({
+    nodes: url,
+    async fetch(target, { signal, ...init }) {
+      if (target.includes('wait=20000ms')) return fetch(target, { ...init, signal })
+      if (await isLost()) return lose()
+      const sent = fetch(target, init)
+      sending.add(sent)
+      const response = await sent.finally(() => sending.delete(sent))
+      return await isLost() ? lose() : response
+    },
+  })
 
   function start() {
     device.replication = replicateRaftCluster({
-      collection: todos, url, table, retryTime: 1, onRefused: ({ code }) => device.refused.push(code),
-      async fetch(target, init) {
-        if (init.signal) return fetch(target, init)
-        await hold()
-        const sent = fetch(target, init)
-        sending.add(sent)
-        const response = await sent.finally(() => sending.delete(sent))
-        await hold()
-        return response
-      },
+      client, collection: todos, table, retryTime: 1, onRefused: ({ code }) => device.refused.push(code),
     })
   }
 

@@ -29,8 +29,8 @@ async function freePorts (count) {
   return [...ports]
 }
 
-export async function startCluster ({ origin, tls }) {
-  const folder = mkdtempSync(join(tmpdir(), 'raftcluster-editor-'))
+export async function startCluster ({ origin, tls, options = [] }) {
+  const folder = mkdtempSync(join(tmpdir(), 'raftcluster-sample-'))
   const admin = randomBytes(32).toString('hex')
   writeFileSync(join(folder, 'admin-token'), admin, { mode: 0o600 })
   const ports = await freePorts(6)
@@ -51,7 +51,7 @@ export async function startCluster ({ origin, tls }) {
     node.process = spawn(program, [
       ...before, '--node', node.id, '--data', node.id, '--http', node.url, '--peer', node.peer,
       '--members', nodes.map(({ id, url, peer }) => `${id}=${url}/${peer}`).join(),
-      '--admin-token-file', 'admin-token', '--allow-origin', origin, '--exit-with-parent',
+      '--admin-token-file', 'admin-token', '--allow-origin', origin, '--exit-with-parent', ...options,
       ...(tls ? [...certificates, '--tls-ca', 'certs/ca.crt'] : [])
     ], { cwd: folder, stdio: ['pipe', log, log] })
     node.ended = once(node.process, 'exit').catch(() => {
@@ -69,9 +69,12 @@ export async function startCluster ({ origin, tls }) {
         const [answer] = await once(sent.on('error', () => {}).end(body && JSON.stringify(body)), 'response')
         const read = await json(answer)
         if (answer.statusCode < 300) return read
-        throw new Error(read.detail)
+        throw Object.assign(new Error(read.detail), { isFinal: read.status === 400 })
       } catch (failure) {
-        if (Date.now() > giveUp) throw new Error(`${method} ${path}: ${failure.message}; the logs are in ${folder}`)
+        const isDown = nodes.every(node => node.process.exitCode !== null)
+        if (failure.isFinal || isDown || Date.now() > giveUp) {
+          throw new Error(`${method} ${path}: ${failure.message}; the logs are in ${folder}`)
+        }
         await setTimeout(200)
       }
     }
@@ -82,20 +85,34 @@ export async function startCluster ({ origin, tls }) {
     await node.ended
   }
 
+  async function findLeader () {
+    for (;;) {
+      const view = await request('GET', '/v1/cluster')
+      const leader = nodes.find(node => node.id === view.leader?.id)
+      if (leader) return leader
+      await setTimeout(200)
+    }
+  }
+
   nodes.forEach(launch)
   return {
     urls: nodes.map(node => node.url),
+    ca,
     request,
+    leaderUrl: async () => (await findLeader()).url,
 
     /** Kills the leader, and tells how to start it again. */
     async killLeader () {
-      let leader
-      while (!leader) {
-        const view = await request('GET', '/v1/cluster')
-        leader = nodes.find(node => node.id === view.leader?.id) ?? await setTimeout(200)
-      }
+      const leader = await findLeader()
       await kill(leader)
       return { id: leader.id, restart: () => launch(leader) }
+    },
+
+    /** Stops the leader's process, which then closes no connection. */
+    async freezeLeader () {
+      const leader = await findLeader()
+      leader.process.kill('SIGSTOP')
+      return { id: leader.id, restart: () => leader.process.kill('SIGCONT') }
     },
 
     async stop () {

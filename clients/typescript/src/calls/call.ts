@@ -1,0 +1,73 @@
+import { RaftClusterError } from '../errors.js'
+import type { Problem } from '../schemas.js'
+
+export type Query = Record<string, string | number | boolean | readonly string[] | undefined>
+
+/** One request as its caller means it, on any node and in any number of attempts. Every call is safe to retry. */
+export interface Call {
+  method: string
+  path: string
+  /** A function is called for each attempt. */
+  query?: Query | (() => Query)
+  headers?: Record<string, string | undefined>
+  body?: string | Uint8Array
+  timeout?: number
+  signal?: AbortSignal
+  /** For how many milliseconds a healthy node may send nothing, if the call asks it to wait. */
+  waits?: number
+  /** It sends the client's session token, and takes the new one of a restored cluster. */
+  followsSession?: boolean
+  /** Another call may have used its idempotency key. */
+  hasCallersKey?: boolean
+  /** It runs in the background, so the time that it waits for a rate limit does not count for its timeout. */
+  outlastsLimits?: boolean
+}
+
+export interface Reply {
+  status: number
+  headers: Headers
+  /** It is empty while `stream` has the body. */
+  body: Uint8Array
+  stream?: { read(): Promise<Uint8Array | undefined>, close(): void }
+  problem?: Problem
+}
+
+/** What came of one attempt. */
+export type Attempt
+  = | { kind: 'reply', reply: Reply }
+    | { kind: 'not-sent', cause: unknown }
+    | { kind: 'lost', cause: unknown }
+
+export const isWrite = (call: Call) => call.method !== 'GET' && call.method !== 'HEAD'
+
+/** A byte-order mark is a part of a value. */
+const decoder = new TextDecoder('utf-8', { ignoreBOM: true })
+
+export const textOf = (reply: Reply) => decoder.decode(reply.body)
+
+/** The body of a successful response. */
+export function jsonOf(reply: Reply, call: Call): unknown {
+  try {
+    return JSON.parse(textOf(reply))
+  } catch (cause) {
+    const outcome = isWrite(call) ? 'unknown' : 'not-applied'
+    throw new RaftClusterError('bad-response', outcome, `the response to ${call.path} is not JSON`, { cause })
+  }
+}
+
+/** A key or name as one segment of a path. */
+export function segment(name: string): string {
+  // A URL resolves these, also when they are percent-encoded. A delete of the row ".." would delete its table.
+  if (name === '' || name === '.' || name === '..') throw new RangeError(`No URL can name "${name}".`)
+  return encodeURIComponent(name)
+}
+
+export function targetOf({ path, query }: Call): string {
+  const pairs = Object.entries(typeof query === 'function' ? query() : query ?? {})
+    .flatMap(([name, values]) => [values ?? []].flat().map(value => `${name}=${encodeURIComponent(value)}`))
+  return pairs.length === 0 ? path : `${path}${path.includes('?') ? '&' : '?'}${pairs.join('&')}`
+}
+
+/** `crypto.randomUUID` is missing on pages without TLS. */
+export const randomId = () =>
+  Array.from(crypto.getRandomValues(new Uint8Array(16)), byte => byte.toString(16).padStart(2, '0')).join('')

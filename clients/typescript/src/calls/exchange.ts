@@ -1,0 +1,87 @@
+import type { Problem } from '../schemas.js'
+import { type Attempt, type Reply, textOf } from './call.js'
+import type { Nodes } from './nodes.js'
+import { after, onAbort } from './time.js'
+
+/** Only Node.js says that a request never left. A browser reports every network failure alike. */
+const NOT_SENT = ['ECONNREFUSED', 'ENOTFOUND', 'EAI_AGAIN', 'UND_ERR_CONNECT_TIMEOUT']
+
+/** One request to one node. Its timeout measures silence, so a transfer continues while bytes flow. */
+export class Exchange {
+  readonly #end = new AbortController()
+  readonly #nodes: Nodes
+  readonly #node: string
+  readonly #idleTimeout: number
+  readonly #unlink: () => void
+
+  constructor(nodes: Nodes, node: string, idleTimeout: number, signal: AbortSignal | undefined) {
+    this.#nodes = nodes
+    this.#node = node
+    this.#idleTimeout = idleTimeout
+    this.#unlink = onAbort(signal, () => this.#end.abort(signal?.reason))
+  }
+
+  /** With `streams`, the body of a 200 is left to the caller, who must close it. */
+  async run(send: (signal: AbortSignal) => Promise<Response>, streams: boolean): Promise<Attempt> {
+    try {
+      const { status, headers, body } = await this.#receive(send(this.#end.signal))
+      const reader = body?.getReader()
+      const read = async () => reader && (await this.#receive(reader.read())).value
+      if (streams && status === 200) {
+        const stream = { read, close: () => this.#close() }
+        return { kind: 'reply', reply: { status, headers, body: new Uint8Array(), stream } }
+      }
+
+      const chunks = []
+      for (let chunk; (chunk = await read());) chunks.push(chunk)
+      this.#unlink()
+      const reply = { status, headers, body: concat(chunks) }
+      return { kind: 'reply', reply: { ...reply, problem: problemOf(reply) } }
+    } catch (cause) {
+      this.#close()
+      const code = (cause as { cause?: { code?: string } } | null)?.cause?.code
+      return { kind: NOT_SENT.includes(code ?? '') ? 'not-sent' : 'lost', cause }
+    }
+  }
+
+  #close(): void {
+    this.#unlink()
+    this.#end.abort()
+  }
+
+  /** Timers run only during a read, so a caller may take its time between two chunks. */
+  async #receive<T>(bytes: Promise<T>): Promise<T> {
+    const timers = [
+      after(this.#idleTimeout, () => this.#end.abort(new Error('no response came in time'))),
+      this.#nodes.watch(this.#node, () => this.#end.abort(new Error('the node is silent, or has lost the others'))),
+    ]
+    try {
+      const received = await bytes
+      this.#nodes.heard(this.#node)
+      return received
+    } finally {
+      for (const cancel of timers) cancel()
+    }
+  }
+}
+
+function concat(chunks: Uint8Array[]): Uint8Array {
+  const all = new Uint8Array(chunks.reduce((length, chunk) => length + chunk.length, 0))
+  let offset = 0
+  for (const chunk of chunks) {
+    all.set(chunk, offset)
+    offset += chunk.length
+  }
+  return all
+}
+
+/** A proxy's error page is no problem of a node. */
+function problemOf(reply: Reply): Problem | undefined {
+  if (reply.status < 400) return undefined
+  try {
+    const problem = JSON.parse(textOf(reply)) as Partial<Problem>
+    return problem.code && problem.outcome ? problem as Problem : undefined
+  } catch {
+    return undefined
+  }
+}

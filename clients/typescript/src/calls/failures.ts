@@ -1,0 +1,70 @@
+import { type ErrorCode, RaftClusterError } from '../errors.js'
+import type { Outcome, Problem } from '../schemas.js'
+import type { Attempt, Call, Reply } from './call.js'
+import { leavesOpen, settles } from './policy.js'
+
+/** The failed attempts of one call. It alone decides the outcome that the caller gets. */
+export class Failures {
+  readonly #call: Call
+  readonly #reasons = new Map<string, string>()
+  #reply: Reply | undefined
+  #applied: Problem | undefined
+  #cause: unknown
+
+  /** Whether an attempt may have been applied. */
+  isOpen = false
+
+  constructor(call: Call) {
+    this.#call = call
+  }
+
+  add(node: string, attempt: Attempt): void {
+    this.isOpen ||= leavesOpen(this.#call, attempt)
+    if (attempt.kind !== 'reply') {
+      this.#cause = attempt.cause
+      this.#reasons.set(node, reasonOf(attempt.cause))
+      return
+    }
+    const { problem } = attempt.reply
+    this.#reply = attempt.reply
+    this.#reasons.set(node, describe(attempt.reply))
+    if (problem?.outcome === 'applied') this.#applied = problem
+  }
+
+  /** The error for a final rejection, which was added before. */
+  rejected(reply: Reply): RaftClusterError {
+    const outcome = settles(reply) ? 'not-applied' : undefined
+    return this.#error(reply.problem?.code ?? 'bad-response', describe(reply), this.#cause, outcome)
+  }
+
+  timedOut(): RaftClusterError {
+    const reasons = [...this.#reasons].map(([node, reason]) => `; ${node}: ${reason}`).join('')
+    const code = this.#reply?.problem?.code ?? 'unavailable'
+    return this.#error(code, `no attempt succeeded in time${reasons}`, this.#cause)
+  }
+
+  aborted(): RaftClusterError {
+    return this.#error('aborted', 'the call was aborted', this.#call.signal?.reason)
+  }
+
+  withoutToken(cause: unknown): RaftClusterError {
+    return this.#error('no-token', `the token callback failed: ${reasonOf(cause)}`, cause)
+  }
+
+  #error(code: ErrorCode, message: string, cause: unknown, settled?: Outcome): RaftClusterError {
+    // No later failure changes that a write is applied.
+    const applied = this.#applied
+    if (applied) return new RaftClusterError(applied.code, 'applied', applied.detail, { problem: applied })
+    const outcome = settled ?? (this.isOpen ? 'unknown' : 'not-applied')
+    const { problem, status } = this.#reply ?? {}
+    return new RaftClusterError(code, outcome, message, { problem, status, cause })
+  }
+}
+
+const describe = ({ status, problem }: Reply) => problem ? `${problem.code}: ${problem.detail}` : `status ${status}`
+
+/** The innermost message: "connect ECONNREFUSED" says more than "fetch failed". */
+function reasonOf(failure: unknown): string {
+  if (!(failure instanceof Error)) return String(failure)
+  return (failure.cause instanceof Error && reasonOf(failure.cause)) || failure.message
+}

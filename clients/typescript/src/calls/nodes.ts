@@ -1,0 +1,120 @@
+import { after, now, within } from './time.js'
+
+/** `cut-off` is a node that responds, but knows no leader. */
+type Health = 'ready' | 'cut-off' | 'silent'
+
+const PROBE_TIMEOUT = 5000
+
+/**
+ * Chooses the node for all calls of a client, and tells a silent node from a slow one. A node is silent when it leaves
+ * a probe without a response while another node responds. So a slow link makes no node silent. Only waiting attempts
+ * cause probes.
+ */
+export class Nodes {
+  readonly all: readonly string[]
+  readonly #fetch: typeof fetch
+  readonly #interval: number
+  readonly #heardAt = new Map<string, number>()
+  readonly #checks = new Map<string, Promise<boolean>>()
+  #current: string
+
+  constructor(urls: readonly string[], silenceTimeout: number, send: typeof fetch) {
+    this.all = [...new Set(urls.map(baseOf))]
+    if (this.all[0] === undefined) throw new RangeError('A client needs the URL of at least one node.')
+    this.#current = this.all[0]
+    this.#interval = silenceTimeout / 2
+    this.#fetch = send
+  }
+
+  /** The client stays with a node until that fails. Any node forwards to the leader. */
+  get current(): string {
+    return this.#current
+  }
+
+  /** Many calls may fail at one node, and only the first of them moves the client on. */
+  leave(node: string): void {
+    if (node === this.#current) this.#current = this.all[(this.all.indexOf(node) + 1) % this.all.length] ?? node
+  }
+
+  heard(node: string): void {
+    this.#heardAt.set(node, now())
+  }
+
+  /** Calls an action if a node falls silent. Returns the function that ends the watch. */
+  watch(node: string, onSilent: () => void): () => void {
+    if (this.all.length === 1) return () => undefined
+    let isOver = false
+    const next = (isSilent: boolean) => {
+      if (isOver) return
+      if (isSilent) onSilent()
+      else cancel = after(this.#interval, tick)
+    }
+    const tick = () => {
+      const left = this.#interval - this.#quietFor(node)
+      if (left > 0) cancel = after(left, tick)
+      else void this.#check(node).then(next)
+    }
+    let cancel = after(this.#interval, tick)
+    return () => {
+      isOver = true
+      cancel()
+    }
+  }
+
+  #quietFor(node: string): number {
+    return now() - (this.#heardAt.get(node) ?? -Infinity)
+  }
+
+  /** All attempts that wait at a node share one check. */
+  #check(node: string): Promise<boolean> {
+    const check = this.#checks.get(node) ?? this.#isSilent(node).finally(() => this.#checks.delete(node))
+    this.#checks.set(node, check)
+    return check
+  }
+
+  async #isSilent(node: string): Promise<boolean> {
+    const startedAt = now()
+    const end = new AbortController()
+    const cancel = after(this.#interval + PROBE_TIMEOUT, () => end.abort())
+    try {
+      const probe = this.#probe(node, end.signal)
+      const health = await within(probe, this.#interval)
+      if (health === 'ready') return false
+
+      const askedAt = now()
+      const witnesses = this.all.filter(other => other !== node).map(async other => {
+        const witness = await this.#probe(other, end.signal)
+        if (witness === 'silent' || witness === health) throw new Error(`${other} is no better`)
+      })
+      if (!await Promise.any(witnesses).then(() => true, () => false)) return false
+      if (health === 'cut-off') return true
+
+      // The slower the witness was, the longer the suspect gets.
+      await within(probe, (now() - askedAt) * 2)
+      return this.#quietFor(node) > now() - startedAt
+    } finally {
+      cancel()
+      end.abort()
+    }
+  }
+
+  async #probe(node: string, signal: AbortSignal): Promise<Health> {
+    try {
+      const response = await this.#fetch(`${node}/readyz?exclude=store`, { signal, cache: 'no-store' })
+      const checks = await response.text()
+
+      // A proxy sends these for a node that it can't reach.
+      if (response.status === 502 || response.status === 504) return 'silent'
+      this.heard(node)
+      return checks.includes('[-]leader:') ? 'cut-off' : 'ready'
+    } catch {
+      return 'silent'
+    }
+  }
+}
+
+function baseOf(url: string): string {
+  if (!/^https?:\/\//i.test(url)) throw new RangeError(`A node's URL begins with http:// or https://: ${url}`)
+  const { origin, pathname } = new URL(url)
+  return origin + pathname.replace(/\/+$/, '')
+}

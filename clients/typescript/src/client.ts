@@ -1,0 +1,73 @@
+import { type ClientOptions, Dispatcher } from './calls/dispatcher.js'
+import { type FeedEvent, type FeedOptions, follow } from './feed.js'
+import { acquire, type Lock, type LockOptions } from './locks.js'
+import { read, type ReadOptions, write, type WriteOptions } from './options.js'
+import { JSON_TYPE, KeyValues, Table } from './rows.js'
+import type { Schemas } from './schemas.js'
+
+export type { ClientOptions }
+
+export interface RequestOptions extends ReadOptions, WriteOptions {
+  /** It is sent as JSON. */
+  body?: unknown
+  headers?: Record<string, string>
+}
+
+/** A client of one cluster. Share it among all parts of a program. It needs no closing. */
+export class RaftCluster {
+  /** @internal */
+  readonly dispatcher: Dispatcher
+
+  /** The table `kv`, whose values are text or bytes. */
+  readonly kv: KeyValues
+
+  constructor(options: ClientOptions) {
+    this.dispatcher = new Dispatcher(options)
+    this.kv = new KeyValues(this.dispatcher)
+  }
+
+  /** The session token. Give it to another client, whose `session` reads then see what this one has seen. */
+  get session(): string | undefined {
+    return this.dispatcher.session.token
+  }
+
+  set session(token: string | undefined) {
+    this.dispatcher.session.token = token
+  }
+
+  /** The current token, as for a document's WebSocket. Pass a token that a node has rejected to get a new one. */
+  token(rejected?: string): Promise<string | undefined> {
+    return this.dispatcher.tokens.get(rejected)
+  }
+
+  /** A table whose rows are JSON objects. The client does not check that they are of the type `T`. */
+  table<T extends object = Record<string, unknown>>(name: string): Table<T> {
+    return new Table(this.dispatcher, name)
+  }
+
+  /** Runs `then` if all conditions hold, and `else` otherwise, in one revision. */
+  async transact(transaction: Schemas['Transaction'], options: WriteOptions = {}): Promise<Schemas['Transacted']> {
+    const content = { headers: JSON_TYPE, body: JSON.stringify(transaction) }
+    return this.dispatcher.json(write('POST', '/v1/txn', options, content))
+  }
+
+  /** The change feed: each transaction once and in order, across failures of nodes. It starts with the first `next`. */
+  follow<T = Record<string, unknown>>(options: FeedOptions = {}): AsyncGenerator<FeedEvent<T>, void> {
+    return follow(this.dispatcher, options)
+  }
+
+  /** Waits for a lock, and renews it until `release`. It fails with the code `held` if the wait ends first. */
+  lock(name: string, options: LockOptions = {}): Promise<Lock> {
+    return acquire(this.dispatcher, name, options)
+  }
+
+  /** Calls any route that responds with JSON. A write is retried under one idempotency key. */
+  async request<T = unknown>(method: string, path: `/${string}`, options: RequestOptions = {}): Promise<T> {
+    // Another beginning would change the host that gets the token.
+    if (!path.startsWith('/')) throw new RangeError(`A path begins with a slash: ${path}`)
+    const body = options.body === undefined ? undefined : JSON.stringify(options.body)
+    const verb = method.toUpperCase()
+    const call = verb === 'GET' ? read(path, options) : write(verb, path, options, { body })
+    return this.dispatcher.json({ ...call, headers: { ...call.headers, ...(body && JSON_TYPE), ...options.headers } })
+  }
+}

@@ -1,0 +1,124 @@
+import type { Call, Reply } from './calls/call.js'
+import type { Dispatcher } from './calls/dispatcher.js'
+import { backoff, sleep } from './calls/time.js'
+import { hasCode, RaftClusterError } from './errors.js'
+import type { Problem, Schemas } from './schemas.js'
+
+export interface FeedOptions {
+  table?: string
+  prefix?: string
+  /** A stored `cursor`, or the first revision. 0 starts with all rows. By default it starts with the next change. */
+  from?: string | number
+  /** Also yields events without changes, whose cursors keep an idle reader ahead of compaction. */
+  progress?: boolean
+  /** Ends the feed without an error. */
+  signal?: AbortSignal
+}
+
+export type Change<T> = Omit<Schemas['Change'], 'before' | 'after'> & { before: T | null, after: T | null }
+
+export interface FeedEvent<T> {
+  revision: number
+  /** One transaction, or some of the rows that a feed from 0 starts with. An event without changes ends those rows. */
+  changes: Change<T>[]
+  /** Where to resume after this event. It is undefined among the rows that a feed from 0 starts with. */
+  cursor: string | undefined
+  /** All rows follow, from this event on: discard those that you have. It recurs if a node fails among them. */
+  isReset: boolean
+}
+
+type Line
+  = | Schemas['ChangeEvent'] & { event?: undefined }
+    | { event: 'progress', revision: number }
+    | { event: 'closed', reason: string, next: number }
+    | Problem & { event: 'error' }
+
+/** A node reports its progress at least this often, in milliseconds. */
+const HEARTBEAT = 20_000
+
+export async function* follow<T>(dispatcher: Dispatcher, options: FeedOptions): AsyncGenerator<FeedEvent<T>, void> {
+  const { table, prefix, signal } = options
+  let { next, history } = parseCursor(options.from)
+  for (let failures = 0; !signal?.aborted; failures++) {
+    if (failures > 0) await sleep(backoff(failures - 1), signal)
+
+    // The session token names the history. A restored cluster rejects it, because its revisions mean other changes.
+    const reply = await connect(dispatcher, {
+      method: 'GET', path: '/v1/changes', query: { table, prefix, from: next }, signal,
+      headers: { Accept: 'application/x-ndjson', 'Raft-Session': next ? history : undefined },
+      timeout: Infinity, waits: HEARTBEAT,
+    })
+    if (!reply) continue
+    history = reply.headers.get('Raft-Session') ?? history
+    let isReset = next === 0
+    let isNodeFine = false
+    for await (const line of linesOf(reply)) {
+      if (signal?.aborted) return
+      if (line.event === 'error') {
+        // A renewed token may be accepted. If it is not, the next request is rejected.
+        isNodeFine = line.status === 401 || line.status === 403
+        if (isNodeFine || line.retryable) break
+        throw new RaftClusterError(line.code, 'not-applied', `${line.code}: ${line.detail}`, { problem: line })
+      }
+      if (line.event === 'closed') {
+        if (line.next > 0 && next !== 0) next = Math.max(next ?? 0, line.next)
+        isNodeFine = line.reason === 'slow' || line.reason === 'unauthenticated'
+        break
+      }
+
+      // A newer node may send other notices.
+      if (!('revision' in line) || (line.event ?? 'progress') as string !== 'progress') continue
+      failures = 0
+      const changes = (line.event ? [] : line.changes) as Change<T>[]
+      const wasInSnapshot = next === 0
+      const isSnapshot = changes[0]?.op === 'snapshot'
+      if (isSnapshot ? !wasInSnapshot : line.revision < (next ?? 0)) continue
+      if (!isSnapshot) next = line.revision + 1
+      if (changes.length === 0 && !wasInSnapshot && !options.progress) continue
+      yield { revision: line.revision, changes, cursor: next ? `${next}@${history ?? ''}` : undefined, isReset }
+      isReset = false
+    }
+    if (!isNodeFine && !signal?.aborted) dispatcher.nodes.leave(reply.node)
+  }
+}
+
+/** Returns nothing if the feed was aborted, or has to wait for its token's provider. */
+async function connect(dispatcher: Dispatcher, call: Call) {
+  try {
+    return await dispatcher.send(call, true)
+  } catch (error) {
+    if (hasCode(error, 'aborted', 'no-token')) return undefined
+    throw error
+  }
+}
+
+function parseCursor(from: string | number | undefined): { next?: number, history?: string } {
+  if (typeof from !== 'string') return { next: from }
+  const [, next, history] = /^([1-9]\d*)@([\w-]+)$/.exec(from) ?? []
+  if (!history) throw new RangeError(`A feed's cursor is a revision, an @ and the mark of its history: ${from}`)
+  return { next: Number(next), history }
+}
+
+/** The complete lines of a response. They end without an error when the connection breaks. */
+async function* linesOf({ stream }: Reply): AsyncGenerator<Line, void> {
+  const decoder = new TextDecoder()
+  let pending = ''
+  try {
+    for (let chunk; (chunk = await stream?.read().catch(() => undefined));) {
+      const [first = '', ...others] = decoder.decode(chunk, { stream: true }).split('\n')
+      const lines = [pending + first, ...others]
+      pending = lines.pop() ?? ''
+      for (const line of lines) yield parseLine(line)
+    }
+  } finally {
+    stream?.close()
+  }
+}
+
+function parseLine(line: string): Line {
+  try {
+    return JSON.parse(line) as Line
+  } catch (cause) {
+    throw new RaftClusterError('bad-response', 'not-applied', 'a line of the feed is not JSON', { cause })
+  }
+}

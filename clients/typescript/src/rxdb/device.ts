@@ -1,0 +1,28 @@
+import type { RxCollection } from 'rxdb'
+import type { RxReplicationState } from 'rxdb/plugins/replication'
+import type { Remote } from './remote.js'
+import type { State, Store } from './store.js'
+import type { Checkpoint, Doc, Note, Refusal, Row } from './types.js'
+
+/** What the pulling and the pushing half of one replication share. */
+export interface Device {
+  collection: RxCollection<Row>
+  remote: Remote
+  notes: Store<Note>
+  replication(): RxReplicationState<Row, Checkpoint>
+  state(): State
+  /** Has RxDB pull. */
+  resync(): void
+  onRefused(refusal: Refusal, doc: Doc): unknown
+}
+
+export const idOf = ({ collection }: Device, doc: Row) => doc[collection.schema.primaryPath] as string
+
+export function rowOf({ collection }: Device, doc: Row | undefined): Row | null {
+  if (!doc || doc._deleted) return null
+  const { [collection.schema.primaryPath]: id, _deleted, ...row } = doc
+  return row
+}
+
+export const docOf = ({ collection }: Device, id: string, row: Row | null, _deleted: boolean): Doc =>
+  ({ ...row, [collection.schema.primaryPath]: id, _deleted })

@@ -1,0 +1,131 @@
+import { deepEqual, getAssumedMasterState, type RxReplicationWriteToMasterRow } from 'rxdb'
+import { type Device, docOf, idOf, rowOf } from './device.js'
+import { Store } from './store.js'
+import type { Doc, Note, Refusal, Row } from './types.js'
+import { Uploads } from './uploads.js'
+import { Writer } from './writer.js'
+
+type Pushed = RxReplicationWriteToMasterRow<Row>[]
+
+/** Sends the device's changes, and keeps a note on each document until a pull has brought its merged row. */
+export class Pusher {
+  readonly #device: Device
+  readonly #uploads: Uploads
+  readonly #writer: Writer
+  #turn: Promise<unknown> = Promise.resolve()
+
+  constructor(device: Device) {
+    this.#device = device
+    this.#uploads = new Uploads(device.remote, new Store('s', () => device.state()), {
+      isStopped: () => device.replication().isStopped(),
+      onApplied: ids =>
+        this.#amend(ids, ({ doc, assumed }) => ({ doc, assumed, base: rowOf(device, doc), isSent: true })),
+      onDoubt: ids => this.#amend(ids, note => ({ ...note, isInDoubt: true })),
+    })
+    this.#writer = new Writer(device.remote, this.#uploads, device.collection.schema.primaryPath)
+  }
+
+  /** Finishes the upload that an earlier run or attempt has left without a response. */
+  async finishPending(): Promise<void> {
+    if (await this.#uploads.isPending()) await this.#inTurn(() => Promise.resolve())
+  }
+
+  /** RxDB's rule: a returned document was not written, and all others were. */
+  async push(select: () => Pushed | Promise<Pushed>): Promise<Doc[]> {
+    const device = this.#device
+    const { notes } = device
+
+    // The app is called after the turn, because it may wait for a retry.
+    const refused = await this.#inTurn(async () => this.#noteAndWrite(await select()))
+    const conflicts = []
+    for (const { id, note, refusal: { row, ...refusal } } of refused) {
+      await device.onRefused(refusal, note.doc)
+      const isConflict = refusal.code === 'conflict'
+      if (isConflict) conflicts.push(docOf(device, id, row ?? note.doc, !row))
+      if (notes.get(id) === note) notes.set(id, { ...note, isSent: false, ...(!isConflict && { refusal }) })
+    }
+    await notes.save()
+    device.resync()
+    return conflicts
+  }
+
+  /** A document that was changed back after an interrupted push looks unchanged to RxDB, which then pushes nothing. */
+  async pushReverted(settled: [string, Note][]): Promise<void> {
+    const device = this.#device
+    const synced = await getAssumedMasterState(device.state(), settled.map(([id]) => id))
+    const unnoted = settled.flatMap(([id, note]) => {
+      const state = synced[id]?.docData
+      const isUnnoted = note.isSent && state && deepEqual(rowOf(device, state), note.assumed)
+      return isUnnoted && !deepEqual(rowOf(device, note.doc), note.assumed) ? [{ id, note, state }] : []
+    })
+    if (unnoted.length === 0) return
+    await this.push(async () => {
+      const shown = await device.collection.findByIds(unnoted.map(({ id }) => id)).exec()
+      return unnoted
+        .filter(({ id, note }) => device.notes.get(id) === note)
+        .filter(({ id, note }) => deepEqual(rowOf(device, shown.get(id)?.toJSON()), note.assumed))
+        .map(({ state }) => ({ assumedMasterState: state, newDocumentState: state }))
+    })
+  }
+
+  /** Sends a refused document again. */
+  async retry(id: string): Promise<void> {
+    const device = this.#device
+    const { notes } = device
+    const refused = await this.#inTurn(async () => {
+      const note = notes.get(id)
+      if (!note?.refusal) return undefined
+      const refusals = await this.#writer.write([{ id, base: note.base ?? null, value: rowOf(device, note.doc) }])
+      const refusal = withoutRow(refusals.get(id))
+      if (notes.get(id) === note) notes.set(id, refusal ? { ...note, refusal } : { doc: note.doc })
+      await notes.save()
+      return refusal && { refusal, doc: note.doc }
+    })
+    if (refused) await device.onRefused(refused.refusal, refused.doc)
+    device.resync()
+  }
+
+  /** Notes and bases are only right while no upload is undecided. So writers take turns, and finish the last first. */
+  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+    const result = this.#turn.then(() => this.#device.notes.load()).then(() => this.#uploads.finish()).then(work)
+    this.#turn = result.catch(() => undefined)
+    return result
+  }
+
+  async #amend(ids: string[], change: (note: Note) => Note): Promise<void> {
+    const { notes } = this.#device
+    for (const id of ids) {
+      const note = notes.get(id)
+      if (note) notes.set(id, change(note))
+    }
+    await notes.save()
+  }
+
+  async #noteAndWrite(pushed: Pushed) {
+    const device = this.#device
+    const { notes } = device
+    const changes = pushed.map(({ assumedMasterState, newDocumentState: doc }) => {
+      const id = idOf(device, doc)
+      const assumed = rowOf(device, assumedMasterState)
+
+      // RxDB has the wrong base after a refusal, and after an upload whose response it never got.
+      const note = notes.get(id)
+      const isUnnoted = note?.isSent && deepEqual(note.assumed, assumed)
+      const base = note?.refusal || isUnnoted ? note.base ?? null : assumed
+      return { id, doc, assumed, base, value: rowOf(device, doc), isInDoubt: isUnnoted && note.isInDoubt }
+    })
+    for (const { id, value, ...note } of changes) notes.set(id, { ...note, isSent: true })
+    await notes.save()
+    if (device.replication().isStopped()) return []
+    return [...await this.#writer.write(changes)].flatMap(([id, refusal]) => {
+      const note = notes.get(id)
+      return note ? [{ id, note, refusal }] : []
+    })
+  }
+}
+
+function withoutRow(refusal: (Refusal & { row?: unknown }) | undefined): Refusal | undefined {
+  if (!refusal) return undefined
+  const { row, ...rest } = refusal
+  return rest
+}

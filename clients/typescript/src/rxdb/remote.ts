@@ -1,0 +1,163 @@
+import { type Call, jsonOf, type Reply, segment, textOf } from '../calls/call.js'
+import type { Dispatcher } from '../calls/dispatcher.js'
+import { hasCode, RaftClusterError } from '../errors.js'
+import { JSON_TYPE } from '../rows.js'
+import type { Schemas } from '../schemas.js'
+import { membersOf, stringifyWith } from './json.js'
+import type { Checkpoint, Row, Write } from './types.js'
+
+const MAXIMUM_KEY = 1024
+const POLL = 20_000
+
+export type UploadOutcome
+  = | { kind: 'applied', refused: Schemas['UploadResult']['refused'] }
+    | { kind: 'rejected', code: 'malformed' | 'too-large', detail: string }
+    | { kind: 'out-of-step', number: number, mayBeApplied: boolean }
+
+export interface Batch {
+  events: Schemas['ChangeEvent'][]
+  next: number
+  session: string | null
+}
+
+export interface Definition {
+  /** It changes whenever the table's definition does. */
+  tag: string | null
+  /** The columns that have a merge rule. */
+  merging: Schemas['Column'][]
+}
+
+/** The requests for the rows of one table and prefix. */
+export class Remote {
+  readonly #dispatcher: Dispatcher
+  readonly #table: string
+  readonly #path: string
+  readonly #signal: AbortSignal
+  readonly prefix: string
+
+  /** The definition that was read last. */
+  definition: Definition | undefined
+
+  constructor(dispatcher: Dispatcher, table: string, prefix: string, signal: AbortSignal) {
+    this.#dispatcher = dispatcher
+    this.#table = table
+    this.#path = `/v1/tables/${segment(table)}`
+    this.#signal = signal
+    this.prefix = prefix
+  }
+
+  locate(id: string): { table: string, key: string } {
+    return { table: this.#table, key: this.prefix + id }
+  }
+
+  /** The items of an upload's `writes`, each with its index as its id. */
+  serialize(writes: Write[]): string {
+    return writes.map(({ id, base, value, exact }, at) => {
+      const row = JSON.stringify({ ...this.locate(id), value }).slice(0, -1)
+      return `{"id":"${at}","rows":[${row},"base":${exact ? stringifyWith(base, exact) : JSON.stringify(base)}}]}`
+    }).join()
+  }
+
+  /** The device's id and the number make a retry safe, so an upload has no idempotency key. */
+  async upload(writes: string, device: string, number: number): Promise<UploadOutcome> {
+    const body = `{"device":"${device}","number":${number},"writes":[${writes}]}`
+    const call = this.#call('/v1/uploads', { method: 'POST', headers: JSON_TYPE, body })
+    try {
+      return { kind: 'applied', refused: (await this.#dispatcher.json<Schemas['UploadResult']>(call)).refused }
+    } catch (error) {
+      if (!(error instanceof RaftClusterError)) throw error
+      const { problem, outcome, status, message } = error
+      if (problem?.code === 'out-of-step') {
+        return { kind: 'out-of-step', number: problem.number ?? 0, mayBeApplied: outcome !== 'not-applied' }
+      }
+
+      // These depend on the bytes alone, so an earlier attempt was rejected too.
+      if (status !== 400 && status !== 413) throw error
+      return { kind: 'rejected', code: status === 400 ? 'malformed' : 'too-large', detail: problem?.detail ?? message }
+    }
+  }
+
+  /** One batch of the feed, or why the cluster can't continue from that position. */
+  async changes(position: Checkpoint): Promise<Batch | 'compacted' | 'restored'> {
+    try {
+      return await this.#batch(position)
+    } catch (error) {
+      if (!position.next || !hasCode(error, 'compacted', 'malformed')) throw error
+      return error.code === 'compacted' ? 'compacted' : 'restored'
+    }
+  }
+
+  allRows(): Promise<Batch> {
+    return this.#batch({ next: 0 })
+  }
+
+  /** Returns how far the feed has come without a change, or nothing if there is something to pull. */
+  async wait(position: Checkpoint): Promise<number | undefined> {
+    const call = { ...this.#feed(position, POLL), waits: POLL, timeout: POLL + this.#dispatcher.timeout }
+    try {
+      const { status, headers, stream } = await this.#dispatcher.send(call, true)
+      stream?.close()
+      return status === 204 ? Number(headers.get('Raft-Next')) : undefined
+    } catch (error) {
+      if (hasCode(error, 'compacted', 'malformed')) return undefined
+      throw error
+    }
+  }
+
+  /** An id that the cluster rejects has no row. */
+  async read(id: string): Promise<{ row: Row | null, text: string, revision: number }> {
+    const key = this.prefix + id
+    const absent = (revision = 0) => ({ row: null, text: '', revision })
+    if (!key || /\p{Surrogate}/u.test(key) || new Blob([key]).size > MAXIMUM_KEY) return absent()
+
+    // No URL's path can end in these keys.
+    const isListed = key === '.' || key === '..'
+    const call = this.#call(`${this.#path}/rows${isListed ? `?prefix=${key}&limit=1` : `/${segment(key)}`}`)
+    let reply: Reply
+    try {
+      reply = await this.#dispatcher.send(call)
+    } catch (error) {
+      if (hasCode(error, 'absent', 'table-absent')) return absent(error.problem?.revision)
+      if (error instanceof RaftClusterError && error.status === 400) return absent()
+      throw error
+    }
+    const revision = Number(reply.headers.get('Raft-Revision'))
+    let text = textOf(reply)
+    if (isListed) {
+      if ((jsonOf(reply, call) as Schemas['JsonRows']).items[0]?.key !== key) return absent(revision)
+      text = membersOf(membersOf(text).get('items')?.slice(1, -1) ?? '').get('value') ?? ''
+    }
+    return { row: JSON.parse(text) as Row, text, revision }
+  }
+
+  async readDefinition(): Promise<Definition> {
+    const call = this.#call(this.#path)
+    try {
+      const reply = await this.#dispatcher.send(call)
+      const { columns = [] } = jsonOf(reply, call) as Schemas['Definition']
+      const merging = columns.filter(({ merge }) => merge === 'sum' || merge === 'set' || merge === 'map')
+      return this.definition = { tag: reply.headers.get('ETag'), merging }
+    } catch (error) {
+      if (!hasCode(error, 'table-absent')) throw error
+      return this.definition = { tag: 'absent', merging: [] }
+    }
+  }
+
+  async #batch(position: Checkpoint): Promise<Batch> {
+    const call = this.#feed(position, 1)
+    const reply = await this.#dispatcher.send(call)
+    const session = reply.headers.get('Raft-Session')
+    if (reply.status === 204) return { events: [], next: Number(reply.headers.get('Raft-Next')), session }
+    return { ...jsonOf(reply, call) as Batch, session }
+  }
+
+  #feed({ next, session }: Checkpoint, wait: number): Call {
+    const query = { table: this.#table, prefix: this.prefix, from: next, wait: `${wait}ms` }
+    const headers = { Accept: 'application/json', 'Raft-Session': session ?? undefined }
+    return this.#call('/v1/changes', { query, headers, waits: wait + this.#dispatcher.timeout })
+  }
+
+  #call(path: string, rest: Partial<Call> = {}): Call {
+    return { method: 'GET', path, signal: this.#signal, outlastsLimits: true, ...rest }
+  }
+}

@@ -1,0 +1,81 @@
+import { deepEqual } from 'rxdb'
+import type { Schemas } from '../schemas.js'
+import { membersOf } from './json.js'
+import type { Remote } from './remote.js'
+import type { Refusals, Row, Write } from './types.js'
+import type { Uploads } from './uploads.js'
+
+/** Turns changed documents into uploads, and sorts out the conflicts that are none. */
+export class Writer {
+  readonly #remote: Remote
+  readonly #uploads: Uploads
+  readonly #primary: string
+
+  constructor(remote: Remote, uploads: Uploads, primary: string) {
+    this.#remote = remote
+    this.#uploads = uploads
+    this.#primary = primary
+  }
+
+  async write(changes: Write[]): Promise<Refusals> {
+    const remote = this.#remote
+    const refusals = await this.#upload(changes.filter(({ base, value, isInDoubt }) =>
+      !isInDoubt && !deepEqual(base, value)))
+
+    // A second upload of these could undo what another writer has done since the first, so the app decides.
+    for (const { id, value } of changes.filter(({ isInDoubt }) => isInDoubt)) {
+      if (deepEqual((await remote.read(id)).row, value)) continue
+      const detail = 'the response was lost, and the cluster no longer knows whether it has applied this document'
+      refusals.set(id, { code: 'unknown-outcome', ...remote.locate(id), columns: [], detail })
+    }
+
+    const again: Write[] = []
+    await Promise.all(changes.map(async change => {
+      const { id, base } = change
+      const refusal = refusals.get(id)
+      if (refusal?.code !== 'conflict') return
+      const { row, text } = await remote.read(id)
+      const { columns } = refusal
+      refusal.row = row
+      if (!row || !base || columns.length === 0) return
+
+      // A document hides two members of its row, and rounds numbers beyond 2^53. Neither is another's change.
+      const isSame = (name: string) => name === this.#primary || name === '_deleted' || deepEqual(row[name], base[name])
+      if (!columns.every(isSame)) return
+      again.push({ ...change, exact: new Map([...membersOf(text)].filter(([name]) => columns.includes(name))) })
+    }))
+    const left = await this.#upload(again)
+    for (const { id } of again) {
+      const refusal = left.get(id)
+      if (refusal) refusals.set(id, { ...refusal, row: (await remote.read(id)).row })
+      else refusals.delete(id)
+    }
+    return refusals
+  }
+
+  /**
+   * A device's id turns merge rules on, and RxDB pushes states: all documents again, if it has lost its checkpoints.
+   * That would double each sum. So a change that meets another in such a column is decided here, as a plain one is.
+   */
+  async #upload(changes: Write[]): Promise<Refusals> {
+    const remote = this.#remote
+    const { merging } = remote.definition ?? await remote.readDefinition()
+    const conflicts: Refusals = new Map()
+    const rebased = await Promise.all(changes.map(async change => {
+      const { id, base, value } = change
+      const changed = value ? merging.filter(differsIn(base, value)) : []
+      const row = changed.length > 0 && (await remote.read(id)).row
+      const met = row ? changed.filter(differsIn(base, row)) : []
+      if (!row || !value || met.length === 0) return change
+      const columns = met.filter(differsIn(value, row)).map(({ name }) => name)
+      if (columns.length > 0) conflicts.set(id, { code: 'conflict', ...remote.locate(id), columns })
+      return { ...change, base: { ...base, ...Object.fromEntries(met.map(({ name }) => [name, value[name]])) } }
+    }))
+    return new Map([...conflicts, ...await this.#uploads.send(rebased.filter(({ id }) => !conflicts.has(id)))])
+  }
+}
+
+const differsIn = (one: Row | null, other: Row | null) => ({ name, default: byDefault = null }: Schemas['Column']) => {
+  const valueIn = (row: Row | null) => row?.[name] === undefined ? byDefault : row[name]
+  return !deepEqual(valueIn(one), valueIn(other))
+}

@@ -1,0 +1,163 @@
+// The rules of retries, against scripted nodes.
+import assert from 'node:assert/strict'
+import { test } from 'node:test'
+import { RaftCluster } from 'raftcluster'
+
+const ok = (body = {}, headers = {}) => () => Response.json(body, { headers })
+const problem = (status, code, more = {}, headers = {}) => () =>
+  Response.json({ status, code, detail: code, outcome: 'not-applied', retryable: false, ...more }, { status, headers })
+const limited = seconds => problem(429, 'rate-limited', { retryable: true }, { 'Retry-After': `${seconds}` })
+const lost = () => Promise.reject(new TypeError('fetch failed'))
+const refused = () => Promise.reject(new TypeError('fetch failed', { cause: { code: 'ECONNREFUSED' } }))
+const silent = ({ signal }) => new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)))
+const lines = (...all) => () =>
+  new Response(all.map(line => `${JSON.stringify(line)}\n`).join(''), { headers: { 'Raft-Session': 'S' } })
+const event = (revision, op) => ({ revision, changes: [{ op, key: `k${revision}` }] })
+const jwt = (id, lifetime) => `h.${btoa(JSON.stringify({ id, iat: 1000, exp: 1000 + lifetime }))}.s`
+
+/** A client of the nodes a and b, whose requests get these responses in turn. */
+function scripted(script, { probe = ok(), ...options } = {}) {
+  const sent = []
+  async function fetch(target, init) {
+    const { hostname: node, pathname, search } = new URL(target)
+    if (pathname === '/readyz') return probe({ ...init, node })
+    sent.push({ node, search, signal: init.signal, at: performance.now(), ...Object.fromEntries(init.headers) })
+    return script[sent.length - 1](init)
+  }
+  const client = new RaftCluster({ nodes: ['http://a', 'http://b'], timeout: 100_000, fetch, ...options })
+  return { client, sent, each: name => sent.map(request => request[name]) }
+}
+
+const commitTimeout = problem(504, 'commit-timeout', { outcome: 'unknown' })
+const proxyError = () => new Response('<h1>Bad Gateway</h1>', { status: 502 })
+const applied = problem(504, 'durability-timeout', { outcome: 'applied', retryable: true })
+for (const [name, script, code, outcome] of [
+  ['a rejection', [problem(403, 'forbidden')], 'forbidden', 'not-applied'],
+  ['a refused connection and a rejection', [refused, problem(403, 'forbidden')], 'forbidden', 'not-applied'],
+  ['a 429 beyond the timeout', [limited(1000)], 'rate-limited', 'not-applied'],
+  ['a full disk', [problem(507, 'disk-full', { retryable: true })], 'disk-full', 'not-applied'],
+  ['a loss and a 403', [lost, problem(403, 'forbidden')], 'outcome-unknown', 'unknown'],
+  ['a loss and a 401', [lost, problem(401, 'unauthenticated')], 'outcome-unknown', 'unknown'],
+  ['a loss and a 429', [lost, limited(1000)], 'outcome-unknown', 'unknown'],
+  ['a commit timeout and a 429', [commitTimeout, limited(0), limited(1000)], 'outcome-unknown', 'unknown'],
+  ['a proxy\'s error and a 404', [proxyError, problem(404, 'table-absent')], 'outcome-unknown', 'unknown'],
+  ['a loss and the log\'s decision', [lost, problem(412, 'precondition-failed')], 'precondition-failed', 'not-applied'],
+  ['a leaderless timeout', [problem(504, 'copies-timeout', { outcome: 'unknown' })], 'outcome-unknown', 'unknown'],
+  ['an applied write and a 403', [applied, problem(403, 'forbidden')], 'durability-timeout', 'applied'],
+]) {
+  test(`the outcome after ${name} is ${outcome}`, async () => {
+    const { client, sent } = scripted(script)
+    await assert.rejects(client.kv.put('k', 'v'), { code, outcome })
+    assert.equal(sent.length, script.length)
+  })
+}
+
+test('a retry goes to the next node with the same key, and is marked', async () => {
+  const { client, each } = scripted([lost, ok(), ok()])
+  await client.transact({ then: [] })
+  await client.transact({ then: [] })
+  const [first, second, third] = each('idempotency-key')
+  assert.deepEqual([each('node'), first === second, second === third], [['a', 'b', 'b'], true, false])
+  assert.match(each('idempotency-repeat').join(), /^false,true; age=\d+; same-key,false$/)
+})
+
+test('a limited call waits for Retry-After at its node', async () => {
+  const { client, sent, each } = scripted([limited(1), ok()])
+  await client.kv.put('k', 'v')
+  assert.deepEqual(each('node'), ['a', 'a'])
+  assert.ok(sent[1].at - sent[0].at >= 1000)
+})
+
+test('an abort leaves a write unknown only if it has left', async () => {
+  const end = new AbortController()
+  const { client } = scripted([init => (queueMicrotask(() => end.abort()), silent(init))])
+  await assert.rejects(client.kv.put('k', 'v', { signal: end.signal }), { outcome: 'unknown' })
+  await assert.rejects(client.kv.put('k', 'v', { signal: end.signal }), { code: 'aborted', outcome: 'not-applied' })
+})
+
+for (const [name, probe] of [
+  ['silent', init => init.node === 'a' ? silent(init) : ok()()],
+  ['cut-off', ({ node }) => new Response(node === 'a' ? '[-]leader: none' : 'ok')],
+]) {
+  test(`a ${name} node is left`, async () => {
+    const { client, sent } = scripted([silent, ok()], { probe, silenceTimeout: 20 })
+    await client.kv.put('k', 'v')
+    assert.match(sent[0].signal.reason.message, /silent/)
+  })
+}
+
+for (const [name, response] of [['its node responds to probes', ok()], ['no node responds to probes', lost]]) {
+  test(`a slow call continues while ${name}`, async () => {
+    let [probes, finish] = [0]
+    function probe() {
+      if (++probes === 6) finish(ok()())
+      return response()
+    }
+    const { client, sent } = scripted([() => new Promise(resolve => finish = resolve)], { probe, silenceTimeout: 20 })
+    await client.kv.put('k', 'v')
+    assert.equal(sent[0].signal.aborted, false)
+  })
+}
+
+test('calls share one renewal of a rejected token', async () => {
+  const asked = []
+  const respond = ({ headers }) => (headers.get('Authorization') === 'Bearer t1' ? problem(401, 'x') : ok())()
+  const { client } = scripted(Array(6).fill(respond), { token: ({ rejected }) => `t${asked.push(rejected)}` })
+  await Promise.all(['a', 'b', 'c'].map(key => client.kv.put(key, 'v')))
+  assert.deepEqual(asked, [undefined, 't1'])
+})
+
+test('a new token that is rejected too ends the call', async () => {
+  let tokens = 0
+  const { client } = scripted(Array(2).fill(problem(401, 'unauthenticated')), { token: () => `t${++tokens}` })
+  await assert.rejects(client.kv.get('k'), { code: 'unauthenticated' })
+})
+
+test('a JWT is renewed early, and serves while its provider is down', async t => {
+  let [time, calls] = [0, 0]
+  t.mock.method(Date, 'now', () => time)
+  const token = () => [2, 3].includes(++calls) ? Promise.reject(new Error('down')) : jwt(calls, 60)
+  const { client } = scripted([], { token })
+  const tokenAt = async seconds => (time = seconds * 1000, [await client.token(), await new Promise(setImmediate)][0])
+  assert.deepEqual([await tokenAt(0), await tokenAt(39), calls], [jwt(1, 60), jwt(1, 60), 1])
+  assert.deepEqual([await tokenAt(41), calls], [jwt(1, 60), 2])
+  time = 61_000
+  await assert.rejects(client.kv.put('k', 'v'), { code: 'no-token', outcome: 'not-applied' })
+  assert.equal(await tokenAt(62), jwt(4, 60))
+})
+
+test('a session never goes back, and starts again after a restore', async () => {
+  const at = (history, revision) => ({ 'Raft-Session': history.repeat(17) + revision, 'Raft-Revision': revision })
+  const restored = problem(400, 'malformed', { field: 'Raft-Session' }, at('B', 2))
+  const { client, each } = scripted([ok({}, at('A', 9)), ok({}, at('A', 5)), restored, ok({}, at('B', 2))])
+  await client.kv.put('k', 'v')
+  await client.kv.get('k', { consistency: 'local' })
+  await client.kv.get('k', { consistency: 'session' })
+  assert.deepEqual(each('raft-session').slice(2), [at('A', 9), at('B', 2)].map(headers => headers['Raft-Session']))
+})
+
+test('a feed restarts its rows, and resumes its changes', async () => {
+  const { client, each } = scripted([
+    lines(event(5, 'snapshot')),
+    lines(event(6, 'snapshot'), { event: 'progress', revision: 6 }, { event: 'news' }, event(7, 'insert')),
+    lines(event(7, 'insert'), event(8, 'update'), { event: 'error', status: 401 }),
+    problem(410, 'compacted'),
+  ])
+  const seen = []
+  await assert.rejects(async () => {
+    for await (const { changes, cursor, isReset } of client.follow({ from: 0 })) {
+      seen.push([changes[0]?.key, cursor, isReset])
+    }
+  }, { code: 'compacted' })
+  assert.deepEqual(seen, [
+    ['k5', undefined, true], ['k6', undefined, true], [undefined, '7@S', false], ['k7', '8@S', false],
+    ['k8', '9@S', false],
+  ])
+  assert.deepEqual(each('search'), ['?from=0', '?from=0', '?from=8', '?from=9'])
+})
+
+test('a key that a URL would resolve is never sent', async () => {
+  const { client, sent } = scripted([])
+  for (const key of ['', '.', '..']) await assert.rejects(client.table('t').delete(key), RangeError)
+  assert.deepEqual(sent, [])
+})

@@ -1,0 +1,142 @@
+// It runs in Node.js and in a page, so it imports nothing else. `control` acts on the cluster.
+import { RaftCluster } from 'raftcluster'
+
+const TIMEOUT = 120_000
+
+function equal(actual, expected) {
+  const [one, other] = [JSON.stringify(actual), JSON.stringify(expected)]
+  if (one !== other) throw new Error(`expected ${other}, but got ${one}`)
+}
+
+const codeOf = call => call.then(() => 'no error', error => error.code ?? error.message)
+
+async function all(items) {
+  const list = []
+  for await (const item of items) list.push(item)
+  return list
+}
+
+async function until(isMet) {
+  for (const startedAt = Date.now(); !await isMet();) {
+    if (Date.now() - startedAt > TIMEOUT) throw new Error(`never true: ${isMet}`)
+    await new Promise(resolve => setTimeout(resolve, 20))
+  }
+}
+
+async function rows({ client, name }) {
+  const table = client.table(name)
+  await table.define({ columns: [{ name: 'title', type: 'string' }, { name: 'count', type: 'number', default: 0 }] })
+  const odd = 'a/../b ?#%+é😀'
+  const { revision } = await table.put(odd, { title: 'tea' }, { ifRevision: 0 })
+  equal(await table.get(odd), { key: odd, value: { title: 'tea', count: 0 }, revision })
+  equal(await codeOf(table.put(odd, { title: 'jam' }, { ifRevision: 0 })), 'precondition-failed')
+  await table.patch(odd, { count: 2 }, { ifRevision: revision })
+  equal((await table.get(odd, { consistency: 'session' })).value.count, 2)
+  equal(await codeOf(table.patch('none', { count: 1 })), 'absent')
+  equal(await codeOf(table.put('k', { tilte: 'tea' })), 'malformed')
+  equal(await codeOf(client.table('none').get('k')), 'table-absent')
+  for (const count of [1, 2, 3]) await table.insert({ title: 'new', count })
+  equal((await all(table.list({ pageSize: 1, where: ['count:ge:2', 'title:eq:new'] }))).length, 2)
+  equal([await table.count(), await table.delete(odd), await table.delete(odd)], [4, true, false])
+  equal(await table.get(odd), undefined)
+
+  await client.kv.put(name, Uint8Array.of(0, 255), { ttl: 600_000 })
+  equal([...(await client.kv.getBytes(name)).value], [0, 255])
+  const swap = { if: [{ key: name, exists: true }], then: [{ op: 'put', key: name, value: 'é' }] }
+  equal([(await client.transact(swap)).succeeded, (await client.kv.get(name)).value], [true, 'é'])
+  equal((await client.request('GET', `/v1/tables/${name}`)).name, name)
+
+  const carts = client.table(`${name}_carts`)
+  await carts.define({ leaderless: {} })
+  await carts.put('a', { title: 'tea' })
+  equal([(await carts.get('a')).value, await carts.delete('a')], [{ title: 'tea' }, true])
+}
+
+async function locks({ client, name }) {
+  const job = `${name}/a job;é`
+  const lock = await client.lock(job, { ttl: TIMEOUT, guard: [`${name}/`] })
+  equal(await codeOf(client.lock(job, { wait: 0 })), 'held')
+  equal(await codeOf(client.lock(job, { wait: 200 })), 'held')
+  equal(await codeOf(client.kv.put(`${name}/k`, 'v')), 'fenced')
+  await client.kv.put(`${name}/k`, 'v', { lock })
+
+  const waiters = async () => (await client.request('GET', `/v1/locks/${encodeURIComponent(job)}`)).waiters.length
+  const end = new AbortController()
+  const aborted = codeOf(client.lock(job, { signal: end.signal }))
+  await until(async () => await waiters() === 1)
+  end.abort()
+  equal(await aborted, 'aborted')
+  await until(async () => await waiters() === 0)
+
+  const waiting = client.lock(job, { ttl: 1500 })
+  await lock.release()
+  const next = await waiting
+  equal([next.fence > lock.fence, lock.lost.aborted], [true, false])
+  equal(await codeOf(client.kv.put(`${name}/k`, 'v', { lock })), 'fenced')
+  await client.request('DELETE', `/v1/locks/${encodeURIComponent(job)}?force=true`)
+  await until(() => next.lost.aborted)
+  await next.release()
+}
+
+async function revokedToken({ nodes, control, name }) {
+  const tokens = []
+  const token = async () => tokens[tokens.push(await control('token', { role: 'write', on: [`kv/${name}/`] })) - 1]
+  const client = new RaftCluster({ nodes, token, timeout: TIMEOUT })
+  await client.kv.put(`${name}/a`, 'v')
+  await control('request', 'DELETE', `/v1/tokens/${tokens[0].split('.')[0]}`)
+  await until(async () => await client.kv.put(`${name}/a`, 'v') && tokens.length === 2)
+  equal(await codeOf(client.kv.put('other', 'v')), 'forbidden')
+}
+
+/** The client starts at the leader, with a feed, a lock, a waiter for that lock, and four writers. */
+const failover = fault => async ({ client, control, name }) => {
+  const end = new AbortController()
+  const seen = []
+  let isFollowing = false
+  const following = (async () => {
+    for await (const { changes, cursor } of client.follow({ table: 'kv', prefix: name, from: 0, signal: end.signal })) {
+      isFollowing ||= cursor !== undefined
+      seen.push(...changes.map(({ after }) => Number(after.value)))
+    }
+  })()
+  await until(() => isFollowing)
+  const lock = await client.lock(name, { ttl: TIMEOUT })
+  const waiting = client.lock(name, { ttl: TIMEOUT })
+
+  let [added, goal, slowest] = [0, Infinity, 0]
+  const writers = Promise.all([1, 2, 3, 4].map(async () => {
+    while (added < goal) {
+      const startedAt = Date.now()
+      await client.transact({ then: [{ op: 'add', key: name }] }, { lock })
+      slowest = Math.max(slowest, Date.now() - startedAt)
+      added++
+    }
+  }))
+  await Promise.race([writers, until(() => added >= 20)])
+  await control(fault)
+  goal = added + 20
+  await writers
+
+  // Each write counted once, and the feed has each once and in order.
+  equal(Number((await client.kv.get(name)).value), added)
+  await Promise.race([following, until(() => seen.length >= added)])
+  equal(seen, Array.from({ length: added }, (_, at) => at + 1))
+  equal(lock.lost.aborted, false)
+  await lock.release()
+  await (await waiting).release()
+  end.abort()
+  await following
+  await control('heal')
+  return `the slowest of ${added} writes took ${slowest} ms`
+}
+
+export async function runAll(platform, control) {
+  const scenarios = { rows, locks, revokedToken, killedLeader: failover('kill'), frozenLeader: failover('freeze') }
+  const token = await control('token', { role: 'admin' })
+  for (const [title, scenario] of Object.entries(scenarios)) {
+    const nodes = await control('nodes')
+    const client = new RaftCluster({ nodes, token, timeout: TIMEOUT })
+    const remark = await scenario({ client, nodes, control, name: `${platform}_${title.toLowerCase()}` })
+    await control('log', `ok: ${title} in ${platform}${remark ? `: ${remark}` : ''}`)
+  }
+}

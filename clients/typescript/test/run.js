@@ -1,0 +1,89 @@
+// Tests the package as its users get it: packed, and installed outside the repository. The same scenarios then run on
+// three real nodes in Node.js and in Chromium.
+import { execFileSync } from 'node:child_process'
+import { once } from 'node:events'
+import { cpSync, existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { createServer } from 'node:http'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { fileURLToPath, pathToFileURL } from 'node:url'
+import { chromium } from 'playwright-core'
+import { startCluster } from '../../../samples/local/cluster.js'
+
+const here = path => fileURLToPath(new URL(path, import.meta.url))
+const app = mkdtempSync(join(tmpdir(), 'raftcluster-package-'))
+const run = (program, args, cwd = app) => execFileSync(program, args, { cwd, stdio: 'inherit' })
+const usual = ['/usr/bin/chromium', '/usr/bin/chromium-browser', '/usr/bin/google-chrome']
+const executablePath = process.env.CHROMIUM ?? usual.find(path => existsSync(path))
+
+function install() {
+  run('npm', ['pack', '--silent', '--pack-destination', app], here('..'))
+  const [tarball] = readdirSync(app)
+  writeFileSync(join(app, 'package.json'), '{"type":"module"}')
+  run('npm', ['install', '--silent', '--offline', '--no-audit', `./${tarball}`])
+  cpSync(here('app'), app, { recursive: true })
+}
+
+/** The page needs no bundler. */
+function serve({ url }, response) {
+  const file = join(app, new URL(url, 'http://localhost').pathname)
+  const page = '<script type="importmap">{"imports":{"raftcluster":"/node_modules/raftcluster/dist/index.js"}}</script>'
+  const isScript = file.endsWith('.js') && existsSync(file)
+  response.writeHead(200, { 'Content-Type': isScript ? 'text/javascript' : 'text/html' })
+  response.end(isScript ? readFileSync(file) : page)
+}
+
+/** What the scenarios may do to the cluster. */
+function controlOf(cluster) {
+  let [fault, tokens] = [undefined, 0]
+  const actions = {
+    async nodes() {
+      const leader = await cluster.leaderUrl()
+      return [leader, ...cluster.urls.filter(url => url !== leader)]
+    },
+    token: async rights => (await cluster.request('PUT', `/v1/tokens/t${++tokens}`, rights)).token,
+    request: cluster.request,
+    kill: async () => void (fault = await cluster.killLeader()),
+    freeze: async () => void (fault = await cluster.freezeLeader()),
+    async heal() {
+      fault.restart()
+      const isReady = url => fetch(`${url}/readyz`).then(response => response.ok, () => false)
+      while ((await Promise.all(cluster.urls.map(isReady))).includes(false)) {
+        await new Promise(resolve => setTimeout(resolve, 100))
+      }
+    },
+    log: console.log,
+  }
+  return (action, ...args) => actions[action](...args)
+}
+
+const server = createServer(serve).listen(0, '127.0.0.1')
+await once(server, 'listening')
+const origin = `http://127.0.0.1:${server.address().port}`
+let cluster, browser
+try {
+  install()
+  const strict = ['--noEmit', '--strict', '--target', 'es2022', '--module', 'nodenext', '--skipDefaultLibCheck']
+  run('node', [here('../node_modules/typescript/bin/tsc'), ...strict, 'types.ts'])
+  run('node', ['--test', '--test-reporter', 'spec', '--test-timeout', '300000', 'calls.test.js'])
+
+  cluster = await startCluster({ origin })
+  const control = controlOf(cluster)
+  const { runAll } = await import(pathToFileURL(join(app, 'scenarios.js')))
+  await runAll('node', control)
+
+  if (executablePath) {
+    browser = await chromium.launch({ executablePath })
+    const page = await browser.newPage()
+    await page.exposeFunction('control', control)
+    await page.goto(origin)
+    await page.evaluate('import("/scenarios.js").then(({ runAll }) => runAll("chromium", control))')
+  } else {
+    console.log('skipped: no Chromium was found; install it, or name its program in CHROMIUM')
+  }
+} finally {
+  await browser?.close()
+  await cluster?.stop()
+  server.close()
+  rmSync(app, { recursive: true, force: true })
+}
