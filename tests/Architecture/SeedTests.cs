@@ -14,6 +14,6 @@ public sealed partial class SeedTests
                 .Select(file => $"{file.Path} lacks .Seeded()")
         );
 
-    [GeneratedRegex(@"(?<!\.Seeded\(\)\s*)\.Sample(Async)?\((?!.*\.Seeded\(\))")]
+    [GeneratedRegex(@"(?<!\.Seeded\(\)\s*)\.Sample(Async)?\((?!\s*.*\.Seeded\(\))")]
     private static partial Regex Unseeded();
 }

@@ -4,27 +4,22 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Tests.Client.Examples;
 
-/// <summary>
-/// Every example of the client's documentation, compiled: a region each, which <see cref="ExampleTests"/> compares.
-/// </summary>
+/// <summary>Every example of the client's documentation, compiled: a region each, which <see cref="ExampleTests"/> compares.</summary>
 internal static class ClientExamples
 {
     internal static async Task DefineAsync(RaftClusterClient client)
     {
         #region define
-        await client.Tables.DefineAsync(
-            "users",
-            new TableDefinition
-            {
-                Columns =
-                [
-                    new Column("name", ColumnType.Text),
-                    new Column("email", ColumnType.Text).OrNull(),
-                    new Column("logins", ColumnType.Number).WithDefault("0"),
-                    new Column("since", ColumnType.Text).WithDefault("\"now\""),
-                ],
-            }
-        );
+        await client.Tables.DefineAsync("users", new TableDefinition
+        {
+            Columns =
+            [
+                new Column("name", ColumnType.Text),
+                new Column("email", ColumnType.Text).OrNull(),
+                new Column("logins", ColumnType.Number).WithDefault("0"),
+                new Column("since", ColumnType.Text).WithDefault("\"now\""),
+            ],
+        });
         #endregion
     }
 
@@ -33,20 +28,13 @@ internal static class ClientExamples
         #region start
         using var client = new RaftClusterClient(new Uri("http://127.0.0.1:8001"), new Uri("http://127.0.0.1:8002"));
         await client.PutAsync("config/web", """{"port":80}"""u8.ToArray());
-        await client.Tables.DefineAsync(
-            "users",
-            new TableDefinition
-            {
-                Columns = [new Column("name", ColumnType.Text), new Column("logins", ColumnType.Number)],
-            }
-        );
+        await client.Tables.DefineAsync("users", new TableDefinition
+        {
+            Columns = [new Column("name", ColumnType.Text), new Column("logins", ColumnType.Number)],
+        });
         var users = client.Table("users", ExampleJson.Default.User);
         var made = await users.InsertAsync(new User("Ada", Logins: 0));
-        await client
-            .Transaction()
-            .If(users.Rows[made.Key].Exists())
-            .Then(RowAddress.Kv("users/count").Add(1))
-            .CommitAsync();
+        await client.Transaction().If(users.Rows[made.Key].Exists()).Then(RowAddress.Kv("users/count").Add(1)).CommitAsync();
         #endregion
     }
 
@@ -55,14 +43,7 @@ internal static class ClientExamples
         #region change
         if ((await users.GetAsync(made.Key)).Row is { } ada)
         {
-            await users.PatchAsync(
-                ada,
-                ada.Value with
-                {
-                    Logins = ada.Value.Logins + 1,
-                },
-                new() { When = Precondition.AtRevision(ada.Revision) }
-            );
+            await users.PatchAsync(ada, ada.Value with { Logins = ada.Value.Logins + 1 }, new() { When = Precondition.AtRevision(ada.Revision) });
         }
         #endregion
     }
@@ -72,9 +53,7 @@ internal static class ClientExamples
         #region rows
         var users = client.Table("users", ExampleJson.Default.User);
         var made = await users.InsertAsync(new User("Ada", Logins: 0));
-        await foreach (
-            var row in users.ListAsync(new RangeQuery { Where = [Filter.Number("logins", Comparison.Less, 10)] })
-        )
+        await foreach (var row in users.ListAsync(new RangeQuery { Where = [Filter.Number("logins", Comparison.Less, 10)] }))
         {
             Console.WriteLine($"{row.Key}: {row.Value.Name}");
         }
@@ -86,18 +65,10 @@ internal static class ClientExamples
         RaftClusterClient client,
         FeedCursor? saved,
         Func<ChangeEvent, FeedCursor?, Task> ApplyAsync,
-        CancellationToken stopping
-    )
+        CancellationToken stopping)
     {
         #region follow
-        var feed = client.Follow(
-            new FeedQuery
-            {
-                Cursor = saved,
-                Prefix = "config/",
-                WithProgress = true,
-            }
-        );
+        var feed = client.Follow(new FeedQuery { Cursor = saved, Prefix = "config/", WithProgress = true });
         await foreach (var change in feed.WithCancellation(stopping))
         {
             await ApplyAsync(change, feed.Cursor); // Store its text, which FeedCursor.Parse reads.
@@ -111,8 +82,7 @@ internal static class ClientExamples
         var from = RowAddress.In("accounts", "ada");
         var to = RowAddress.In("accounts", "ben");
         var taken = from.Add(-5, "balance");
-        var result = await client
-            .Transaction()
+        var result = await client.Transaction()
             .If(from.Column("balance", Comparison.GreaterOrEqual, 5))
             .Then(taken, to.Add(5, "balance"))
             .CommitAsync();
@@ -133,8 +103,7 @@ internal static class ClientExamples
     {
         #region lock
         await using var held = await client.Locks.AcquireAsync("jobs/nightly");
-        // Only who holds the lock gets through with its fence, even if this process is paused for longer than the lock
-        // lives.
+        // Only who holds the lock gets through with its fence, even if this process is paused for longer than the lock lives.
         await client.PutAsync("jobs/nightly/state", "running"u8.ToArray(), new() { Fences = [held.Fence] }, held.Lost);
         #endregion
     }
@@ -145,11 +114,7 @@ internal static class ClientExamples
         await foreach (var conflict in client.Conflicts.ListAsync("carts"))
         {
             await client.Conflicts.ResolveAsync(
-                "carts",
-                conflict.Key,
-                ExampleJson.Default.Cart,
-                carts => new Cart([.. carts.SelectMany(cart => cart.Items).Distinct()])
-            );
+                "carts", conflict.Key, ExampleJson.Default.Cart, carts => new Cart([.. carts.SelectMany(cart => cart.Items).Distinct()]));
         }
         #endregion
     }
@@ -165,14 +130,7 @@ internal static class ClientExamples
     internal static async Task SecureAsync(Uri node)
     {
         #region secure
-        using var client = new RaftClusterClient(
-            new RaftClusterOptions
-            {
-                Endpoints = [node],
-                AuthoritiesFile = "ca.crt",
-                TokenFile = "billing.token",
-            }
-        );
+        using var client = new RaftClusterClient(new RaftClusterOptions { Endpoints = [node], AuthoritiesFile = "ca.crt", TokenFile = "billing.token" });
         #endregion
         await client.GetAsync("config/web");
     }
@@ -182,11 +140,7 @@ internal static class ClientExamples
         #region election
         while (!stopping.IsCancellationRequested)
         {
-            await using var lead = await client.Elections.CampaignAsync(
-                "scheduler",
-                "10.0.0.7:80",
-                cancellation: stopping
-            );
+            await using var lead = await client.Elections.CampaignAsync("scheduler", "10.0.0.7:80", cancellation: stopping);
             await ScheduleAsync(lead.Fence, lead.Lost);
         }
         #endregion

@@ -15,10 +15,10 @@ internal static class ServiceExamples
     {
         #region all
         var builder = WebApplication.CreateBuilder(args);
-        builder.Configuration.AddRaftCluster("config/app"); // RaftCluster.Extensions.Configuration
-        builder.Services.AddRaftClusterCache(); // RaftCluster.Extensions.Caching
-        builder.Services.AddRaftClusterLocks(); // DistributedLock.RaftCluster
-        builder.Services.AddHostedService<Cleaner>(); // runs on one instance at a time
+        builder.Configuration.AddRaftCluster("config/app");     // RaftCluster.Extensions.Configuration
+        builder.Services.AddRaftClusterCache();                 // RaftCluster.Extensions.Caching
+        builder.Services.AddRaftClusterLocks();                 // DistributedLock.RaftCluster
+        builder.Services.AddHostedService<Cleaner>();           // runs on one instance at a time
         builder.Services.AddHealthChecks().AddRaftCluster();
         #endregion
     }
@@ -40,15 +40,12 @@ internal static class ServiceExamples
         var builder = WebApplication.CreateBuilder(args);
         builder.Services.AddRaftClusterCache();
         var app = builder.Build();
-        app.MapGet(
-            "/",
-            async (IDistributedCache cache) =>
-            {
-                var whileInUse = new DistributedCacheEntryOptions { SlidingExpiration = TimeSpan.FromMinutes(20) };
-                await cache.SetStringAsync("greeting", "hello", whileInUse);
-                return await cache.GetStringAsync("greeting");
-            }
-        );
+        app.MapGet("/", async (IDistributedCache cache) =>
+        {
+            var whileInUse = new DistributedCacheEntryOptions { SlidingExpiration = TimeSpan.FromMinutes(20) };
+            await cache.SetStringAsync("greeting", "hello", whileInUse);
+            return await cache.GetStringAsync("greeting");
+        });
         app.Run();
         #endregion
     }
@@ -59,15 +56,12 @@ internal static class ServiceExamples
         var builder = WebApplication.CreateBuilder(args);
         builder.Services.AddRaftClusterLocks();
         var app = builder.Build();
-        app.MapGet(
-            "/",
-            async (IDistributedLockProvider locks, RaftClusterClient client) =>
-            {
-                await using var held = await locks.AcquireLockAsync("jobs/nightly", TimeSpan.FromSeconds(30));
-                await client.PutAsync("jobs/nightly/state", "done"u8.ToArray(), new() { Fences = [held.GetFence()] });
-                return held.GetFence().Number;
-            }
-        );
+        app.MapGet("/", async (IDistributedLockProvider locks, RaftClusterClient client) =>
+        {
+            await using var held = await locks.AcquireLockAsync("jobs/nightly", TimeSpan.FromSeconds(30));
+            await client.PutAsync("jobs/nightly/state", "done"u8.ToArray(), new() { Fences = [held.GetFence()] });
+            return held.GetFence().Number;
+        });
         app.Run();
         #endregion
     }
@@ -111,9 +105,7 @@ internal sealed class Cleaner(RaftClusterClient client) : SingleInstanceService(
 internal sealed class EmptyCluster : RaftClusterClient
 {
     public override Task<GetResult> GetAsync(
-        string key,
-        ReadOptions? options = null,
-        CancellationToken cancellation = default
-    ) => Task.FromResult(new GetResult(Row: null, new Source("n1", "n1", Revision: 1, Term: 1, Staleness: null)));
+        string key, ReadOptions? options = null, CancellationToken cancellation = default) =>
+        Task.FromResult(new GetResult(Row: null, new Source("n1", "n1", Revision: 1, Term: 1, Staleness: null)));
 }
 #endregion
