@@ -55,6 +55,7 @@ public sealed class ArrowTests
         };
 
     [Theory]
+    [InlineData("BouncyCastle", "src/Node/Core/Backups/Age/")]
     [InlineData("DotNext", "src/Consensus/")]
     [InlineData("RocksApi", "src/StateMachine/Storage/")]
     [InlineData("Prometheus", "src/Node/(Operations|Features/Etcd)/Metrics/")]

@@ -47,7 +47,7 @@ internal static class BackupFormat
 /// <summary>A file is damaged, is not a backup, or is an increment whose base is missing.</summary>
 /// <param name="message">What is wrong, and where, in one line.</param>
 /// <param name="exitCode">One of <see cref="ExitCode"/>: <see cref="ExitCode.Usage"/> when nothing is damaged.</param>
-internal sealed class BackupException(string message, int exitCode = ExitCode.Corrupt) : Exception(message)
+internal class BackupException(string message, int exitCode = ExitCode.Corrupt) : Exception(message)
 {
     /// <summary>The exit code for this error.</summary>
     public int ExitCode => exitCode;
