@@ -36,6 +36,9 @@ public sealed partial class ServiceTests
     }
 
     [Fact]
+    public void Unit_leaves_other_disks_writable_for_backups() => Assert.Equal("full", Value("ProtectSystem"));
+
+    [Fact]
     public void Node_takes_the_settings_with_and_without_the_commented_ones()
     {
         var unit = Environment().Matches(Unit).Select(match => match.Groups[1].Value);
