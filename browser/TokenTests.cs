@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using System.Text.Json;
 
 namespace RaftCluster.Browser;
 
@@ -77,6 +78,38 @@ public sealed class TokenTests : IDisposable
         await Assertions.Expect(stage.Page.Locator(".node.leader")).ToBeVisibleAsync();
         await Assertions.Expect(dialog).ToHaveCountAsync(0);
 
+        stage.NothingIsWrong();
+    }
+
+    [Fact]
+    public async Task Busy_token_is_shown_and_gets_a_limit()
+    {
+        await ReadyAsync();
+        using var http = new HttpClient { BaseAddress = new Uri(_url) };
+        http.DefaultRequestHeaders.Authorization = new("Bearer", Token);
+        using var role = new StringContent("""{"role":"read"}""", null, "application/json");
+        using var made = await http.PutAsync("/v1/tokens/web", role, Stage.Cancellation);
+        using var body = JsonDocument.Parse(await made.Content.ReadAsStringAsync(Stage.Cancellation));
+        http.DefaultRequestHeaders.Authorization = new("Bearer", body.RootElement.GetProperty("token").GetString());
+        await http.GetStringAsync("/v1/kv", Stage.Cancellation);
+        await using var stage = await Stage.BrowserAsync(
+            new()
+            {
+                ViewportSize = new() { Width = 1280, Height = 900 },
+            }
+        );
+        var page = stage.Page;
+        await page.AddInitScriptAsync($"sessionStorage.setItem('token', '{Token}')");
+        await page.GotoAsync($"{_url}/ui#/tokens");
+
+        await Assertions.Expect(page.Locator("#usage tbody")).ToContainTextAsync("web");
+        await page.GetByRole(AriaRole.Button, new() { Name = "Limit" }).ClickAsync();
+        await page.Locator("#limit-requests").FillAsync("20");
+        await page.Keyboard.PressAsync("Enter");
+
+        await Assertions
+            .Expect(page.GetByRole(AriaRole.Region, new() { Name = "Tokens" }))
+            .ToContainTextAsync("20 requests/s");
         stage.NothingIsWrong();
     }
 

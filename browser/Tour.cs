@@ -72,7 +72,7 @@ internal static class Tour
             ("tables/carts/rows/ada", """{"customer":"Ada","items":["tea"],"express":false}"""),
             ("tables/carts/rows/ada", """{"customer":"Ada","items":["tea","jam"],"express":true,"coupon":"TEA10"}"""),
             ("locks/jobs/nightly?owner=worker-2&ttl=1h&guard=reports/", ""),
-            ("tokens/web", """{"role":"write","on":["kv/web/","users"]}"""),
+            ("tokens/web", """{"role":"write","on":["kv/web/","users"],"limits":{"requests":200}}"""),
             ("tokens/prometheus", """{"role":"monitor"}"""),
             ("subscriptions/mails", """{"table":"users"}"""),
             ("sites/eu", """{"own":true}"""),

@@ -51,7 +51,7 @@ public sealed class UpkeepTests
         await Expect(page.Locator("td[data-name='Limited to']")).ToHaveTextAsync("kv/web/, orders");
         await stage.PressAsync("Revoke: web");
         await stage.PressAsync("Revoke it");
-        await Expect(page.Locator(".empty")).ToBeVisibleAsync();
+        await Expect(page.GetByText("There is no token yet.")).ToBeVisibleAsync();
         await stage.SaysAsync("Revoked web.");
 
         await page.GetByRole(AriaRole.Link, new() { Name = "Log" }).ClickAsync();

@@ -16,6 +16,10 @@ internal static partial class BenchCommand
             Description = "The etcd program.",
             DefaultValueFactory = _ => "etcd",
         };
+        var token = new Option<bool>("--token")
+        {
+            Description = "This product's requests show a token without limits.",
+        };
         var (folder, program) = RecoveryOptions();
         var command = new Command("cost", "Compares processor time with etcd's, request by request.")
         {
@@ -23,6 +27,7 @@ internal static partial class BenchCommand
             rows,
             scale,
             etcd,
+            token,
             folder,
             program,
         };
@@ -35,7 +40,10 @@ internal static partial class BenchCommand
                         Path.Combine(parsed.GetRequiredValue(folder), $"raftcluster-bench-{Environment.ProcessId}"),
                         parsed.GetValue(rows) / CostClient.Batch * CostClient.Batch,
                         parsed.GetValue(scale) / 100.0
-                    ).MeasureAsync(parsed.GetRequiredValue(only), stop)
+                    )
+                    {
+                        UsesToken = parsed.GetValue(token),
+                    }.MeasureAsync(parsed.GetRequiredValue(only), stop)
                 )
         );
         return command;

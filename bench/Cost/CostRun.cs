@@ -17,6 +17,9 @@ internal sealed class CostRun(string program, string etcd, string folder, int ro
     private static readonly TimeSpan _reading = TimeSpan.FromSeconds(3);
     private static readonly TimeSpan _idling = TimeSpan.FromSeconds(20);
 
+    /// <summary>Whether this product's requests show a token. Those of etcd never do.</summary>
+    public bool UsesToken { get; init; }
+
     /// <summary>Measures.</summary>
     /// <returns>The process's exit code.</returns>
     /// <exception cref="IOException">A server did not start, or gave a wrong answer.</exception>
@@ -29,11 +32,15 @@ internal sealed class CostRun(string program, string etcd, string folder, int ro
 
         try
         {
-            await using var own = new RaftServers(program, Path.Combine(folder, "raftcluster"));
+            await using var own = new RaftServers(program, Path.Combine(folder, "raftcluster"))
+            {
+                RequiresTokens = UsesToken,
+            };
             await using var other = new EtcdServers(etcd, Path.Combine(folder, "etcd"), Dialects.EtcdGrpc);
             await own.StartAsync(stop);
             await other.StartAsync(stop);
-            var (ours, theirs) = (new CostSide(own, rows), new CostSide(other, rows));
+            var ours = new CostSide(own, rows) { Token = UsesToken ? await own.MakeTokenAsync(stop) : null };
+            var theirs = new CostSide(other, rows);
             Console.WriteLine(
                 $"{rows:N0} rows, etcd {EtcdServers.VersionOf(etcd)}, {Environment.ProcessorCount} processors"
             );

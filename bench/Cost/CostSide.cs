@@ -17,6 +17,9 @@ internal sealed class CostSide(IFailoverServers servers, int rows)
 
     public IFailoverServers Servers => servers;
 
+    /// <summary>The token that its clients show; null for none.</summary>
+    public string? Token { get; init; }
+
     /// <summary>The seconds of processor time that all servers have used.</summary>
     public double Used => Processor.Read(servers.ProcessIds, []).Servers;
 
@@ -29,7 +32,7 @@ internal sealed class CostSide(IFailoverServers servers, int rows)
     public async Task RunAsync(CostRow row, int writes, TimeSpan duration, CostTotal total, CancellationToken stop)
     {
         var node = await servers.NodeAsync(Via.Leader, stop);
-        var channels = Enumerable.Range(0, Connections).Select(_ => new GrpcChannel(node)).ToList();
+        var channels = Enumerable.Range(0, Connections).Select(_ => new GrpcChannel(node, Token)).ToList();
         try
         {
             var (before, begun, next) = (Used, Stopwatch.GetTimestamp(), -1);

@@ -6,7 +6,7 @@ using RaftCluster.Bench.Wire;
 namespace RaftCluster.Bench.Cost;
 
 /// <summary>One HTTP/2 connection for calls of etcd's services, any number at a time.</summary>
-internal sealed class GrpcChannel(IPEndPoint node) : IDisposable
+internal sealed class GrpcChannel(IPEndPoint node, string? token = null) : IDisposable
 {
     // A window that never fills, so that the client sends no pings to measure the line.
     private readonly HttpClient _http = new(
@@ -70,6 +70,11 @@ internal sealed class GrpcChannel(IPEndPoint node) : IDisposable
         };
         request.Content.Headers.ContentType = new MediaTypeHeaderValue("application/grpc");
         request.Headers.TE.Add(new TransferCodingWithQualityHeaderValue("trailers"));
+        if (token is not null)
+        {
+            request.Headers.TryAddWithoutValidation("token", token);
+        }
+
         try
         {
             return await _http.SendAsync(request, completion, stop);

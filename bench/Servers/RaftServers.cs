@@ -35,6 +35,9 @@ internal sealed class RaftServers(string program, string folder, params string[]
     /// <summary>Further options of the nodes that join.</summary>
     public string[] JoinOptions { get; set; } = [];
 
+    /// <summary>Whether the nodes require tokens.</summary>
+    public bool RequiresTokens { get; init; }
+
     /// <summary>Whether the runtime runs a node.</summary>
     public static bool IsAssembly(string program) => program.EndsWith(".dll", StringComparison.Ordinal);
 
@@ -54,6 +57,13 @@ internal sealed class RaftServers(string program, string folder, params string[]
             Enumerable.Range(0, Count).Select(i => $"n{i + 1}=http://127.0.0.1:{ports[i]}/127.0.0.1:{ports[Count + i]}")
         );
         Directory.CreateDirectory(folder);
+        if (RequiresTokens)
+        {
+            var secret = Guid.NewGuid().ToString("N");
+            File.WriteAllText(TokenFile, secret);
+            _http.DefaultRequestHeaders.Authorization = new("Bearer", secret);
+        }
+
         for (var i = 0; i < Count; i++)
         {
             _nodes.Add(new IPEndPoint(IPAddress.Loopback, ports[i]));
@@ -127,6 +137,21 @@ internal sealed class RaftServers(string program, string folder, params string[]
                 );
                 using var answer = await _http.PostAsync(new Uri($"http://{_nodes[0]}/v1/txn"), body, stop);
                 return answer.IsSuccessStatusCode || answer.StatusCode == HttpStatusCode.BadRequest ? "raised" : null;
+            },
+            stop
+        );
+
+    /// <summary>Makes a token that may write all rows, and has no limits.</summary>
+    public Task<string> MakeTokenAsync(CancellationToken stop) =>
+        Until.AnsweredAsync(
+            "a token is made",
+            _processes,
+            async () =>
+            {
+                using var body = new StringContent("""{"role":"write"}""", null, "application/json");
+                using var answer = await _http.PutAsync(new Uri($"http://{_nodes[0]}/v1/tokens/bench"), body, stop);
+                using var made = JsonDocument.Parse(await answer.Content.ReadAsStringAsync(stop));
+                return answer.IsSuccessStatusCode ? made.RootElement.GetProperty("token").GetString() : null;
             },
             stop
         );
@@ -249,6 +274,8 @@ internal sealed class RaftServers(string program, string folder, params string[]
         }
     }
 
+    private string TokenFile => Path.Combine(folder, "admin-token");
+
     private string[] Arguments(string name, int clients, int peers) =>
         [
             "--node",
@@ -261,6 +288,7 @@ internal sealed class RaftServers(string program, string folder, params string[]
             $"127.0.0.1:{peers}",
             "--cluster",
             "bench",
+            .. RequiresTokens ? (string[])["--admin-token-file", TokenFile] : [],
             .. options,
         ];
 

@@ -58,6 +58,9 @@ public sealed record Problem
     /// <summary>With <c>out-of-step</c>: the hash of that upload; null if there is none.</summary>
     public string? Hash { get; init; }
 
+    /// <summary>With <c>rate-limited</c>: the limit that was reached, one of <see cref="LimitNames"/>.</summary>
+    public string? Limit { get; init; }
+
     /// <summary>For a held lock: its holder.</summary>
     public string? Holder { get; init; }
 

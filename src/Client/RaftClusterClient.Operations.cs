@@ -81,6 +81,22 @@ public partial class RaftClusterClient
         return Requests.Body(response, ClientJson.Default.NodeReport, expected: "a node's report");
     }
 
+    /// <summary>Returns the callers that cause the most load on one node, the busiest first, without retries.</summary>
+    /// <param name="endpoint">The node.</param>
+    /// <param name="patience">The timeout.</param>
+    /// <param name="cancellation">Cancels the call.</param>
+    public async Task<IReadOnlyList<CallerUsage>> GetNodeCallersAsync(
+        Uri endpoint,
+        TimeSpan patience,
+        CancellationToken cancellation = default
+    )
+    {
+        var call = new Call(HttpMethod.Get, "/v1/node/callers");
+        var response = await SendOnceAsync(call, endpoint, patience, cancellation);
+        return Requests.Body(response, ClientJson.Default.CallersBody).Items
+            ?? throw Requests.Malformed("a list of callers");
+    }
+
     /// <summary>Returns one node's newest log lines, without retries.</summary>
     /// <param name="endpoint">The node.</param>
     /// <param name="lines">The maximum number of lines, up to 2,000.</param>

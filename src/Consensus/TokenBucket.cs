@@ -21,6 +21,12 @@ public sealed class TokenBucket(long rate, TimeSpan period, long capacity, TimeP
     public static TokenBucket PerSecond(long rate, long capacity, TimeProvider time) =>
         new(rate, TimeSpan.FromSeconds(1), capacity, time);
 
+    /// <summary>Whether the balance is above zero.</summary>
+    public bool HasBalance => TimeUntilFull() < TimeToRefill(capacity);
+
+    /// <summary>Whether the balance is at its maximum.</summary>
+    public bool IsFull => TimeUntilFull() <= TimeSpan.Zero;
+
     /// <summary>Takes tokens if the balance covers them, and otherwise takes none.</summary>
     public bool TryTake(long tokens)
     {
@@ -67,6 +73,14 @@ public sealed class TokenBucket(long rate, TimeSpan period, long capacity, TimeP
     }
 
     private static TimeSpan Max(TimeSpan left, TimeSpan right) => left > right ? left : right;
+
+    private TimeSpan TimeUntilFull()
+    {
+        lock (_gate)
+        {
+            return _fullAt - time.GetElapsedTime(_createdAt);
+        }
+    }
 
     private TimeSpan TimeToRefill(long tokens) => period * ((double)tokens / rate);
 }

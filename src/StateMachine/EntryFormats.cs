@@ -56,6 +56,9 @@ public static class EntryFormats
     /// <summary>The oldest format whose readers know that a token may have an end date.</summary>
     public const byte OfTokenExpiry = 5;
 
+    /// <summary>The oldest format whose readers know a token's <c>limits</c> and <c>without</c>.</summary>
+    public const byte OfCallerLimits = 6;
+
     /// <summary>The oldest format whose readers accept <c>:</c> and <c>@</c> in the names of tokens.</summary>
     public const byte OfTokenNames = 6;
 

@@ -44,6 +44,7 @@ public sealed class LimitsPageTests
         ["name of a table"] = FieldLimits.MaximumTableLength,
         ["columns of a table"] = TableDefinition.MaxColumns,
         ["`--on` scopes of a token"] = TokenPut.MaxScopes,
+        ["callers that a node keeps balances for"] = CallerAccounts.MaxCapacity,
         ["roles of an etcd user"] = RoleGrant.MaxPerToken,
         ["sites of a shared table"] = SitesDefinition.MaxSites,
         ["concurrent versions of a row"] = LeaderlessRows.MaxVersions,

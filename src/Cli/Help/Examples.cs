@@ -141,8 +141,11 @@ internal static class Examples
         [
             "raftctl token create web --role write --on kv/web/ --on orders",
             "raftctl token create prometheus --role monitor",
+            "raftctl token create app --role write --limit requests=200 --without monitor",
         ],
         ["token list"] = ["raftctl token list"],
+        ["token set"] = ["raftctl token set web --limit requests=20", "raftctl token set web --limit requests=none"],
+        ["token usage"] = ["raftctl token usage"],
         ["token revoke"] = ["raftctl token revoke web"],
         ["cert"] = ["raftctl cert ca"],
         ["cert ca"] = ["raftctl cert ca", "raftctl cert ca --folder ./certs --days 3650"],

@@ -208,6 +208,7 @@ internal sealed record LayoutNode(string Id, string Http, string Peer);
 [JsonSerializable(typeof(TokenLine))]
 [JsonSerializable(typeof(SiteList))]
 [JsonSerializable(typeof(TokenInfo))]
+[JsonSerializable(typeof(UsageLine))]
 [JsonSerializable(typeof(StatusLine))]
 [JsonSerializable(typeof(UpgradeLine))]
 [JsonSerializable(typeof(UpLine))]

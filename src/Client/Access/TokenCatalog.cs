@@ -38,7 +38,7 @@ public enum TokenRole
 /// <param name="On">
 /// The rows that it is limited to: <c>orders</c> for a table, <c>kv/app/</c> for a key prefix; null for all.
 /// </param>
-/// <param name="Revision">The revision that made it.</param>
+/// <param name="Revision">The revision that made it, or last changed it.</param>
 public sealed record TokenInfo(string Name, TokenRole Role, IReadOnlyList<string>? On, long Revision)
 {
     /// <summary>The roles with key ranges that etcd's API granted it, which add to its rights; null for none.</summary>
@@ -48,6 +48,14 @@ public sealed record TokenInfo(string Name, TokenRole Role, IReadOnlyList<string
     /// <summary>When the token expires; null for never.</summary>
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
     public DateTimeOffset? Expires { get; init; }
+
+    /// <summary>What it may use of each node, by the names of <see cref="LimitNames"/>; null for no limits.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public IReadOnlyDictionary<string, long>? Limits { get; init; }
+
+    /// <summary>The parts of the API that are taken away from it; null for none.</summary>
+    [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingNull)]
+    public IReadOnlyList<string>? Without { get; init; }
 }
 
 /// <summary>
@@ -111,11 +119,54 @@ public sealed class TokenCatalog
         TimeSpan ttl,
         IEnumerable<string>? on = null,
         CancellationToken cancellation = default
-    )
+    ) => CreateAsync(name, new NewToken(role) { Ttl = Format(ttl) }, on, cancellation);
+
+    /// <summary>Creates a token, which may have limits.</summary>
+    /// <param name="name">Its name. A token that has this name stops working.</param>
+    /// <param name="definition">What it may do, how much, and for how long.</param>
+    /// <param name="cancellation">Cancels the call.</param>
+    /// <returns>The token, as <see cref="RaftClusterOptions.Token"/> takes it.</returns>
+    public Task<string> CreateAsync(string name, TokenDefinition definition, CancellationToken cancellation = default)
     {
-        var token = new NewToken(role) { Ttl = FormattableString.Invariant($"{(long)ttl.TotalMilliseconds}ms") };
-        return CreateAsync(name, token, on, cancellation);
+        ArgumentNullException.ThrowIfNull(definition);
+        var token = new NewToken(definition.Role)
+        {
+            Ttl = definition.Ttl is { } ttl ? Format(ttl) : null,
+            Expires = definition.Expires,
+
+            // Nodes before 0.4.0 reject these members, also when they are empty.
+            Limits = definition.Limits is { Count: > 0 } ? definition.Limits : null,
+            Without = definition.Without is { Count: > 0 } ? definition.Without : null,
+        };
+        return CreateAsync(name, token, definition.On, cancellation);
     }
+
+    /// <summary>Changes a token's limits, or what is taken away from it. Its secret stays.</summary>
+    /// <param name="name">Its name.</param>
+    /// <param name="change">What changes.</param>
+    /// <param name="cancellation">Cancels the call.</param>
+    /// <returns>The token after the change; null if there is no such token.</returns>
+    public async Task<TokenInfo?> ChangeAsync(string name, TokenChange change, CancellationToken cancellation = default)
+    {
+        var response = await _dispatcher.SendAsync(
+            _requests.Write(
+                "token.change",
+                HttpMethod.Patch,
+                $"{Path}/{KeyPath.Encode(name)}",
+                JsonSerializer.SerializeToUtf8Bytes(change, ClientJson.Default.TokenChange),
+                WriteOptions.Default with
+                {
+                    ContentType = "application/json",
+                }
+            ),
+            cancellation
+        );
+        return response.Status is HttpStatusCode.NotFound
+            ? null
+            : Requests.Body(response, ClientJson.Default.TokenInfo, Outcome.Applied);
+    }
+
+    private static string Format(TimeSpan ttl) => FormattableString.Invariant($"{(long)ttl.TotalMilliseconds}ms");
 
     private async Task<string> CreateAsync(
         string name,
@@ -186,7 +237,9 @@ internal sealed record NewToken(
     IReadOnlyList<string>? On = null,
     string? Sha256 = null,
     DateTimeOffset? Expires = null,
-    string? Ttl = null
+    string? Ttl = null,
+    IReadOnlyDictionary<string, long>? Limits = null,
+    IReadOnlyList<string>? Without = null
 );
 
 internal sealed record TokensBody(IReadOnlyList<TokenInfo>? Items);

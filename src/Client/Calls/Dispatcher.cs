@@ -158,8 +158,12 @@ internal sealed class Dispatcher(
 
             failures.Record(endpoint, attempt, RetryPolicy.MayHaveApplied(call.Kind, attempt));
             call = failures.MayBeApplied && call.IsRepeat != true ? call with { IsRepeat = true } : call;
-            _selector.Avoid(endpoint);
-            Learn(call, attempt);
+            if (!RetryPolicy.IsRateLimited(attempt))
+            {
+                _selector.Avoid(endpoint);
+                Learn(call, attempt);
+            }
+
             remaining = timeout - options.Time.GetElapsedTime(started);
             // Another node may be healthy, so back off only after a response, or after every endpoint has failed.
             var pause =
@@ -227,6 +231,10 @@ internal sealed class Dispatcher(
         )
         {
             _selector.LearnMembers(status);
+        }
+        else if (attempt is Attempt.Answered { Status: HttpStatusCode.Forbidden })
+        {
+            _selector.StopResolvingLeaders();
         }
     }
 

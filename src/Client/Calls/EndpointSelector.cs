@@ -12,6 +12,7 @@ internal sealed class EndpointSelector(ImmutableArray<Uri> endpoints, bool follo
     private volatile Uri? _leader;
     private volatile ImmutableDictionary<string, Uri> _urls = ImmutableDictionary<string, Uri>.Empty;
     private string? _unresolved;
+    private volatile bool _mayResolve = true;
 
     internal ImmutableArray<Uri> Endpoints => endpoints;
 
@@ -79,7 +80,12 @@ internal sealed class EndpointSelector(ImmutableArray<Uri> endpoints, bool follo
     /// Whether a leader was named whose address is unknown. Returns true to only one caller, which then looks it up.
     /// </summary>
     internal bool TakeUnresolvedLeader() =>
-        Volatile.Read(ref _unresolved) is not null && Interlocked.Exchange(ref _unresolved, null) is not null;
+        _mayResolve
+        && Volatile.Read(ref _unresolved) is not null
+        && Interlocked.Exchange(ref _unresolved, null) is not null;
+
+    /// <summary>Lets nodes forward from now on, because the token may not read the members' addresses.</summary>
+    internal void StopResolvingLeaders() => _mayResolve = false;
 
     /// <summary>Records the members' addresses.</summary>
     internal void LearnMembers(ClusterStatus status)

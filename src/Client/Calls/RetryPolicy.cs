@@ -67,6 +67,11 @@ internal static class RetryPolicy
                 or HttpStatusCode.ServiceUnavailable
                 or HttpStatusCode.GatewayTimeout;
 
+    /// <summary>
+    /// Whether the caller has reached a limit. The node is healthy, so the client waits and stays with it.
+    /// </summary>
+    internal static bool IsRateLimited(Attempt attempt) => attempt is Attempt.Answered { Problem.Code: "rate-limited" };
+
     /// <summary>Whether the attempt may have applied the write, or may still do so.</summary>
     internal static bool MayHaveApplied(CallKind kind, Attempt attempt) =>
         kind is not CallKind.Read

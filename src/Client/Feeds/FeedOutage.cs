@@ -26,7 +26,8 @@ internal sealed class FeedOutage(Dispatcher dispatcher, TimeSpan? timeout)
     }
 
     /// <summary>
-    /// Records a failed attempt and moves on to the next node. Backs off after every endpoint has been tried.
+    /// Records a failed attempt and moves on to the next node. Backs off after every endpoint has been tried. At a
+    /// limit of the caller it waits, and stays with the node.
     /// </summary>
     /// <exception cref="RaftClusterException">The failure is permanent, or the timeout has expired.</exception>
     internal async Task HandleFailureAsync(Uri endpoint, Attempt failed, CancellationToken cancellation)
@@ -38,13 +39,22 @@ internal sealed class FeedOutage(Dispatcher dispatcher, TimeSpan? timeout)
 
         _attempts++;
         _failures.Record(endpoint, failed, mayBeApplied: false);
-        dispatcher.Selector.Avoid(endpoint);
-        if (_attempts % dispatcher.Selector.Endpoints.Length != 0)
+        var isLimited = RetryPolicy.IsRateLimited(failed);
+        if (!isLimited)
         {
-            return;
+            dispatcher.Selector.Avoid(endpoint);
+            if (_attempts % dispatcher.Selector.Endpoints.Length != 0)
+            {
+                return;
+            }
         }
 
         var pause = Backoff.Of(_pauses++, _options.FirstBackoff, _options.LongestBackoff, _options.Jitter.NextDouble());
+        if (isLimited && failed is Attempt.Answered { RetryAfter: { } asked } && asked > pause)
+        {
+            pause = asked;
+        }
+
         if (timeout is { } longest && _options.Time.GetElapsedTime(_startedAt) + pause >= Timeouts.Of(longest))
         {
             throw _failures.AsException();

@@ -23,6 +23,8 @@ namespace RaftCluster.Client;
 [JsonSerializable(typeof(ComparedCopies))]
 [JsonSerializable(typeof(NewToken))]
 [JsonSerializable(typeof(TokensBody))]
+[JsonSerializable(typeof(TokenChange))]
+[JsonSerializable(typeof(CallersBody))]
 [JsonSerializable(typeof(SiteList))]
 [JsonSerializable(typeof(SiteBody))]
 [JsonSerializable(typeof(ConflictsBody))]

@@ -74,6 +74,9 @@ internal class NodeServices
     /// <summary>Identifies callers; null when no tokens are required.</summary>
     public Authenticator? Authenticator { get; init; }
 
+    /// <summary>What each caller uses of this node, and may still use.</summary>
+    public required CallerAccounts Accounts { get; set; }
+
     /// <summary>Serves tables without a leader; null where there can be none.</summary>
     public LeaderlessNode? Leaderless { get; init; }
 

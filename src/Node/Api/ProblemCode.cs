@@ -72,6 +72,9 @@ internal enum ProblemCode
     /// <summary>Too much work is already waiting.</summary>
     Overloaded,
 
+    /// <summary>The caller has reached one of its limits.</summary>
+    RateLimited,
+
     /// <summary>
     /// The disk of the leader, or of too many voters, has less free space than its reserve. Writes that free space are
     /// still accepted.
@@ -187,6 +190,12 @@ internal sealed record Problem(ProblemCode Code, string Detail, string? Field = 
 
     /// <summary>The context of a merged row that was not found; null otherwise.</summary>
     public string? Context { get; init; }
+
+    /// <summary>The name of the caller's limit that a 429 is about; null otherwise.</summary>
+    public string? Limit { get; init; }
+
+    /// <summary>After how many seconds a request that got a 429 may pass; null otherwise.</summary>
+    public long? RetryAfterSeconds { get; init; }
 
     /// <summary>The verbs that a 405 names; null otherwise.</summary>
     public string? Allow { get; init; }

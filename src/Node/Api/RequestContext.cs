@@ -31,6 +31,14 @@ internal abstract class RequestContext
     public string? BudgetOwner => Caller?.Name ?? (Node.Authenticator is null ? null : MemoryBudget.Anonymous);
 
     /// <summary>
+    /// The account that the request is charged to; null without a token, or if another node has charged it.
+    /// </summary>
+    public virtual CallerAccount? Account => null;
+
+    /// <summary>The caller with its present rights and limits; null if its token is no longer valid.</summary>
+    protected virtual Caller? CurrentCaller => Caller;
+
+    /// <summary>
     /// A lease that the caller was already found to have access to; 0 for none. It is cached because the check may read
     /// all of the lease's rows.
     /// </summary>
@@ -94,6 +102,41 @@ internal abstract class RequestContext
     /// <summary>Starts a read that may take long, in its caller's lane.</summary>
     public Pace BeginRead(bool checksWrite = false) => new(Node.LongReads, new ReadLane(Caller?.Name, checksWrite));
 
+    /// <summary>
+    /// Slows a long request: if its caller's balance of a rate is negative, it waits for a second at most. So a feed
+    /// can check its token and send notices between the pauses. The request must hold no view of the rows.
+    /// </summary>
+    /// <returns>Whether it has waited, and should ask again before it goes on.</returns>
+    public ValueTask<bool> PauseAsync(Limit rate)
+    {
+        if (Account is not { } account)
+        {
+            return new(false);
+        }
+
+        if (account.TryBeginRefresh() && CurrentCaller is { } caller)
+        {
+            account.Apply(caller.Limits);
+        }
+
+        // A node that stops lets its requests finish at full speed.
+        var debt = account.DebtOf(rate);
+        return debt > TimeSpan.Zero && !Node.Health.Ending.IsCancellationRequested ? DelayAsync(debt) : new(false);
+    }
+
+    /// <summary>Pauses until the caller's balance of a rate is no longer negative.</summary>
+    /// <returns>Whether it has waited.</returns>
+    public async ValueTask<bool> WaitForBalanceAsync(Limit rate)
+    {
+        var hasWaited = false;
+        while (await PauseAsync(rate))
+        {
+            hasWaited = true;
+        }
+
+        return hasWaited;
+    }
+
     /// <summary>Sends an error to the caller.</summary>
     public virtual ValueTask RejectAsync(Problem problem) => RespondAsync(new Result.Refused(problem));
 
@@ -113,4 +156,15 @@ internal abstract class RequestContext
     /// <summary>Captures the time and the state version that a write through the log is built with.</summary>
     public Moment CaptureMoment() =>
         new(Node.Consensus.Clock.GetUtcNow()) { StateVersion = Node.Consensus.StateVersion };
+
+    private async ValueTask<bool> DelayAsync(TimeSpan debt)
+    {
+        // A timer takes less than a millisecond for no time at all.
+        var milliseconds = Math.Min(
+            Math.Ceiling(debt.TotalMilliseconds),
+            CallerAccount.RefreshInterval.TotalMilliseconds
+        );
+        await Task.Delay(TimeSpan.FromMilliseconds(milliseconds), Node.Time, Aborted);
+        return true;
+    }
 }

@@ -104,6 +104,7 @@ internal sealed partial class NodeHost
             Authenticator = options.Security.Admins is { } admins
                 ? new Authenticator(admins, store, gate, time, consensus)
                 : null,
+            Accounts = new CallerAccounts(CallerAccounts.CapacityFor(budgets.Plan.Heap), time),
             Browsers = BrowserGuard.Of(options, () => consensus.Status.Members.Select(member => member.Member.Url)),
             Origins = AllowedOrigins.Of(options),
             Diagnosis = diagnosis ?? new NodeDiagnosis(time),
@@ -167,6 +168,7 @@ internal sealed partial class NodeHost
             new ConsensusCollector(options, api.History, api.Consensus, metrics.Consensus),
             new StoreCollector(options, api.Store),
             new ConnectionsCollector(connections),
+            api.Accounts,
             new LeaderlessCollector(api.Leaderless, api.Consensus, options.Node),
             new SitesCollector(() => api.Sites, api.Store, api.Leaderless, api.Time),
             new ServingCollector(options, api.Health, api.Freshness, api.Feeds, api.Backups)

@@ -271,6 +271,7 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
             headers.RetryAfter = "10";
         }
 
+        SetRetryAfter(problem);
         if (problem.Allow is not null)
         {
             headers.Allow = problem.Allow;
@@ -345,6 +346,11 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
         if (problem.Field is not null)
         {
             json.WriteString("field", problem.Field);
+        }
+
+        if (problem.Limit is not null)
+        {
+            json.WriteString("limit", problem.Limit);
         }
 
         json.WritePropertyName("leader");

@@ -115,6 +115,7 @@ internal sealed partial class Dispatcher(HttpServices api)
 
     private void End(Call call, Activity? span, long started, bool countsAsLoad)
     {
+        call.LeaveAccount();
         RequestSpan.End(call, span);
         var elapsed = api.Time.GetElapsedTime(started);
         _meters.End(call, elapsed);

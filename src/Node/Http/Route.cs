@@ -18,6 +18,9 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
     /// <summary>The maximum number of verbs of a route.</summary>
     public const int MaxVerbs = 6;
 
+    /// <summary>The longest body of a transaction that is parsed to see whether it writes.</summary>
+    public const int MaxShortTransaction = 8 << 10;
+
     /// <summary>Its verbs, with HEAD added after a GET that supports it.</summary>
     public RouteVerb[] Verbs { get; } =
         Verbs is [{ HasHead: true } get, .. var rest] ? [get, get with { Verb = "HEAD" }, .. rest] : Verbs;
@@ -30,6 +33,9 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
 
     /// <summary>The right that all other methods need.</summary>
     public Right RightToWrite { get; init; } = Right.Admin;
+
+    /// <summary>The part of the API that it belongs to, if <c>without</c> can take that away.</summary>
+    public Capability Capability { get; init; }
 
     /// <summary>
     /// Checks that a request stays within a limited token's scopes. If null, limited tokens are rejected for anything
@@ -101,8 +107,22 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
         }
 
         call.Caller = caller;
+        if (call.EnterAccount(caller, KindOf(call)) is { } limited)
+        {
+            return call.RejectAsync(limited);
+        }
+
         return CheckAccess(call, caller, right) is { } problem ? RejectAsync(call, problem) : ServeAsync(call);
     }
+
+    /// <summary>A long transaction counts as a write, so that its body is not read only to be rejected.</summary>
+    private RequestKind KindOf(Call call) =>
+        Verbs[call.Verb].Kind switch
+        {
+            RequestKind.Transaction when call.Request.ContentLength is null or > MaxShortTransaction =>
+                RequestKind.Write,
+            var kind => kind,
+        };
 
     private ValueTask RejectAsync(Call call, Problem problem) =>
         Audited.NameOf(Verbs[call.Verb].Handler) is { } action
@@ -121,9 +141,9 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
         );
 
     private Problem? CheckAccess(Call call, Caller caller, Right right) =>
-        caller.Require(right) ?? CheckLimits(call, caller, right);
+        caller.Require(right) ?? caller.Require(Capability) ?? CheckScopes(call, caller, right);
 
-    private Problem? CheckLimits(Call call, Caller caller, Right right)
+    private Problem? CheckScopes(Call call, Caller caller, Right right)
     {
         if (!caller.IsLimited || right <= Right.Monitor)
         {

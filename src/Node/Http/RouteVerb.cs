@@ -1,3 +1,4 @@
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Http.OpenApi;
 
 namespace RaftCluster.Node.Http;
@@ -18,6 +19,18 @@ internal sealed record RouteVerb(string Verb, Handler Handler, Func<EndpointSpec
 
     /// <summary>Marks a verb whose requests may stay open. It needs a case in <c>chaos flood</c>.</summary>
     public static RouteVerb Open(RouteVerb verb) => verb with { StaysOpen = true };
+
+    /// <summary>Which of its caller's limits can reject a request.</summary>
+    public RequestKind Kind { get; init; } =
+        Verb switch
+        {
+            "GET" => RequestKind.Read,
+            "DELETE" => RequestKind.Plain,
+            _ => RequestKind.Write,
+        };
+
+    /// <summary>Marks a verb that renews or releases what the caller holds, and that no rate rejects.</summary>
+    public static RouteVerb Exempt(RouteVerb verb) => verb with { Kind = RequestKind.Exempt };
 
     public static RouteVerb Get(Handler handler, Func<EndpointSpec> describe) =>
         new("GET", handler, describe, HasHead: true);

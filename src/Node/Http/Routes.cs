@@ -124,10 +124,11 @@ internal static class Routes
     private static readonly Route _lease = new(
         "/v1/leases/{id}",
         Get(ReadLease.RespondAsync, LeaseSpec.Get),
-        Put(RenewLease.RespondAsync, LeaseSpec.Keep),
-        Delete(EndLease.RespondAsync, LeaseSpec.End)
+        Exempt(Put(RenewLease.RespondAsync, LeaseSpec.Keep)),
+        Exempt(Delete(EndLease.RespondAsync, LeaseSpec.End))
     )
     {
+        Capability = Capability.Leases,
         RightToRead = Permissions.Read,
         RightToWrite = Permissions.Write,
         CheckScope = EarlyRejection.NoCheck,
@@ -137,7 +138,7 @@ internal static class Routes
         "/v1/locks/{name}",
         Get(ReadLock.RespondAsync, LockSpec.Get),
         Open(Put(AcquireLock.RespondAsync, LockSpec.Acquire)),
-        Delete(ReleaseLock.RespondAsync, LockSpec.Release)
+        Exempt(Delete(ReleaseLock.RespondAsync, LockSpec.Release))
     )
     {
         RightToRead = Permissions.Read,
@@ -149,6 +150,7 @@ internal static class Routes
         "/v1/tokens/{name}",
         Get(ReadTokens.RespondWithOneAsync, TokenSpec.Get),
         Put(Audited.As("token.create", TokenPut.RespondAsync), TokenSpec.Put),
+        Patch(Audited.As("token.change", TokenPatch.RespondAsync), TokenSpec.Patch),
         Delete(Audited.As("token.revoke", TokenDelete.RespondAsync), TokenSpec.Delete)
     );
 
@@ -207,7 +209,7 @@ internal static class Routes
             CheckScope = ConflictList.CheckScope,
         },
         new("/v1/tables", Get(ReadTables.RespondAsync, TableSpec.List)) { RightToRead = Permissions.Read },
-        new("/v1/txn", Post(Transact.RespondAsync, TransactionSpec.Post))
+        new("/v1/txn", Post(Transact.RespondAsync, TransactionSpec.Post) with { Kind = RequestKind.Transaction })
         {
             ForSites = SiteAccess.OfTransactions,
             IsRowRequest = true,
@@ -221,10 +223,15 @@ internal static class Routes
             RightToWrite = Permissions.Write,
             CheckScope = EarlyRejection.NoCheck,
         },
-        new("/v1/sites", Get(SiteList.RespondAsync, SiteSpec.List)) { RightToRead = Permissions.SeeCluster },
+        new("/v1/sites", Get(SiteList.RespondAsync, SiteSpec.List))
+        {
+            RightToRead = Permissions.SeeCluster,
+            Capability = Capability.Monitor,
+        },
         new("/v1/tokens", Get(ReadTokens.RespondAsync, TokenSpec.List)),
         new("/v1/leases", Get(ReadLeases.RespondAsync, LeaseSpec.List), Post(GrantLease.RespondAsync, LeaseSpec.Grant))
         {
+            Capability = Capability.Leases,
             RightToRead = Permissions.Read,
             RightToWrite = Permissions.Write,
             CheckScope = EarlyRejection.NoCheck,
@@ -234,10 +241,15 @@ internal static class Routes
             RightToRead = Permissions.Read,
             CheckScope = EarlyRejection.CheckLocks,
         },
-        new("/v1/cluster", Get(ClusterView.RespondAsync, ClusterSpec.Get)) { RightToRead = Permissions.SeeCluster },
+        new("/v1/cluster", Get(ClusterView.RespondAsync, ClusterSpec.Get))
+        {
+            RightToRead = Permissions.SeeCluster,
+            Capability = Capability.Monitor,
+        },
         new("/v1/cluster/nodes", Get(ClusterSurvey.RespondAsync, ClusterSpec.Survey))
         {
             RightToRead = Permissions.SeeCluster,
+            Capability = Capability.Monitor,
         },
         new(
             "/v1/members",
@@ -246,6 +258,7 @@ internal static class Routes
         )
         {
             RightToRead = Permissions.SeeCluster,
+            Capability = Capability.Monitor,
         },
         new("/v1/placement", Put(Audited.As("placement.pause", TablePlacement.PutAsync), ReplicaSpec.Pause)),
         new("/v1/placement/rows", Post(Audited.As("backup.load", TablePlacement.LoadAsync), ReplicaSpec.Load)),
@@ -263,14 +276,24 @@ internal static class Routes
             "/v1/cluster/upgrade",
             Post(Audited.As("upgrade.finish", ChangeMembers.FinishUpgradeAsync), MemberSpec.FinishUpgrade)
         ),
-        new("/v1/node", Get(NodeView.RespondAsync, NodeSpec.Get)) { RightToRead = Permissions.SeeCluster },
+        new("/v1/node", Get(NodeView.RespondAsync, NodeSpec.Get))
+        {
+            RightToRead = Permissions.SeeCluster,
+            Capability = Capability.Monitor,
+        },
         new("/v1/node/log", Get(NodeView.RespondWithLogAsync, NodeSpec.GetLog))
         {
             RightToRead = Permissions.SeeCluster,
+            Capability = Capability.Monitor,
         },
+        new("/v1/node/callers", Get(ReadCallers.RespondAsync, LimitSpec.ListCallers)),
         new("/livez", Get(HealthPages.RespondWithLiveAsync, NodeSpec.GetLive)) { RightToRead = Permissions.Public },
         new("/readyz", Get(HealthPages.RespondWithReadyAsync, NodeSpec.GetReady)) { RightToRead = Permissions.Public },
-        new("/metrics", Get(MetricsPage.RespondAsync, NodeSpec.GetMetrics)) { RightToRead = Permissions.SeeCluster },
+        new("/metrics", Get(MetricsPage.RespondAsync, NodeSpec.GetMetrics))
+        {
+            RightToRead = Permissions.SeeCluster,
+            Capability = Capability.Monitor,
+        },
         new("/ui", Get(ConsoleFile.RespondAsync, ConsoleSpec.GetPage)) { RightToRead = Permissions.Public },
         new("/openapi.json", Get(OpenApiPage.RespondAsync, OpenApiPage.Describe)) { RightToRead = Permissions.Public },
     ];

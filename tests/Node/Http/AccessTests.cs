@@ -110,6 +110,8 @@ public sealed partial class AccessTests : IDisposable
                 "GET /v1/tokens",
                 "GET /v1/tokens/{name}",
                 "PUT /v1/tokens/{name}",
+                "PATCH /v1/tokens/{name}",
+                "GET /v1/node/callers",
                 "DELETE /v1/tokens/{name}",
                 "POST /v1/tables/{table}/copies",
                 "PUT /v1/placement",

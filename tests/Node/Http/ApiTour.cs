@@ -70,8 +70,9 @@ internal static class ApiTour
         200 GET /v1/locks/l
         200 GET /v1/locks
         200 DELETE /v1/locks/l?owner=me
-        201 PUT /v1/tokens/app {"role":"read","on":["kv/app/"],"ttl":"1h"}
+        201 PUT /v1/tokens/app {"role":"read","on":["kv/app/"],"ttl":"1h","limits":{"requests":9,"writeBytes":9,"readBytes":9,"open":9},"without":["leases"]}
         200 GET /v1/tokens/app
+        200 PATCH /v1/tokens/app {"limits":{"requests":5},"without":["monitor"]}
         400 GET /v1/documents/t/plan
         200 GET /v1/tokens/ann
         200 GET /v1/tokens
@@ -155,6 +156,7 @@ internal static class ApiTour
         200 GET /v1/cluster/nodes?reports=true
         200 GET /v1/node
         200 GET /v1/node/log
+        200 GET /v1/node/callers
         200 GET /livez
         200 GET /readyz
         200 GET /metrics

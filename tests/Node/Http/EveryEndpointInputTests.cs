@@ -214,6 +214,18 @@ public sealed partial class EveryEndpointInputTests
             ("""{"role":"read","on":["0t"]}""", "on[0]"),
             ("""{"role":"read","sha256":"x"}""", "sha256"),
             ("""{"role":"read","ttl":"1x"}""", "ttl"),
+            ("""{"role":"read","limits":{"open":0}}""", "limits.open"),
+            ("""{"role":"read","without":"leases"}""", "without"),
+        ],
+        ["PATCH /v1/tokens/{name}"] =
+        [
+            ("", "body"),
+            ("[]", "body"),
+            ("""{"role":"admin"}""", "role"),
+            ("""{"limits":1}""", "limits"),
+            ("""{"limits":{"request":1}}""", "limits.request"),
+            ("""{"limits":{"requests":1.5}}""", "limits.requests"),
+            ("""{"without":["locks"]}""", "without"),
         ],
         ["PUT /v1/sites/{name}"] =
         [

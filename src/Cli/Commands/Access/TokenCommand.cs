@@ -7,14 +7,16 @@ using RaftCluster.Shared;
 
 namespace RaftCluster.Cli;
 
-/// <summary><c>raftctl token</c>: creates, lists and revokes the tokens that clients authenticate with.</summary>
+/// <summary><c>raftctl token</c>: manages the tokens that clients authenticate with.</summary>
 internal static class TokenCommand
 {
     internal static Command Create(Terminal terminal, GlobalOptions globals) =>
-        new("token", "Makes, shows and revokes the tokens of clients.")
+        new("token", "Makes, shows, limits and revokes the tokens of clients.")
         {
             Make(terminal, globals),
             List(terminal, globals),
+            Set(terminal, globals),
+            TokenUsageCommand.Create(terminal, globals),
             Revoke(terminal, globals),
         };
 
@@ -47,6 +49,8 @@ internal static class TokenCommand
             HelpName = "date",
             CustomParser = ParseEnd,
         };
+        var limit = LimitOptions.Limit();
+        var without = LimitOptions.Without();
         var command = new Command(
             "create",
             "Makes a token and prints it, this once. An existing token of that name stops working."
@@ -57,6 +61,8 @@ internal static class TokenCommand
             on,
             ttl,
             expires,
+            limit,
+            without,
         };
         command.Validators.Add(result =>
         {
@@ -86,23 +92,25 @@ internal static class TokenCommand
                 async (context, client) =>
                 {
                     var called = context.Parsed.GetRequiredValue(name);
-                    var limits = context.Parsed.GetValue(on);
-                    var right = context.Parsed.GetRequiredValue(role);
-                    var rows = limits is { Length: > 0 } ? limits : null;
-                    var token = await (
-                        (context.Parsed.GetValue(ttl), context.Parsed.GetValue(expires)) switch
-                        {
-                            ({ } time, _) => client.Tokens.CreateAsync(called, right, time, rows, context.Cancellation),
-                            (_, { } end) => client.Tokens.CreateAsync(called, right, end, rows, context.Cancellation),
-                            _ => client.Tokens.CreateAsync(called, right, rows, context.Cancellation),
-                        }
-                    );
+                    var scopes = context.Parsed.GetValue(on);
+                    var definition = new TokenDefinition(context.Parsed.GetRequiredValue(role))
+                    {
+                        On = scopes is { Length: > 0 } ? scopes : null,
+                        Ttl = context.Parsed.GetValue(ttl),
+                        Expires = context.Parsed.GetValue(expires),
+                        Limits = context
+                            .Parsed.GetValue(limit)
+                            ?.Where(static pair => pair.Value is not null)
+                            .ToDictionary(static pair => pair.Key, static pair => pair.Value!.Value),
+                        Without = context.Parsed.GetValue(without),
+                    };
+                    var token = await client.Tokens.CreateAsync(called, definition, context.Cancellation);
                     await terminal.Out.WriteLineAsync(
                         context.Json
                             ? JsonSerializer.Serialize(new TokenLine(called, token), CliJson.Default.TokenLine)
                             : token
                     );
-                    await ScopeAdvice.OfLimitsAsync(context, client, limits ?? []);
+                    await ScopeAdvice.OfLimitsAsync(context, client, scopes ?? []);
                     return ExitCodes.Ok;
                 }
             )
@@ -159,6 +167,7 @@ internal static class TokenCommand
                             rights.Add(string.Create(CultureInfo.InvariantCulture, $"{word}: {end.UtcDateTime:s}Z"));
                         }
 
+                        rights.AddRange(LimitOptions.Describe(token));
                         list.Add(
                             [token.Name, role, string.Join("; ", rights)],
                             string.Join('\t', [token.Name, role, .. rights])
@@ -166,6 +175,53 @@ internal static class TokenCommand
                     }
 
                     list.End();
+                    return ExitCodes.Ok;
+                }
+            )
+        );
+        return command;
+    }
+
+    private static Command Set(Terminal terminal, GlobalOptions globals)
+    {
+        var name = Name();
+        var limit = LimitOptions.Limit();
+        var without = LimitOptions.Without();
+        var command = new Command("set", "Changes a token's limits, or what is taken away from it. Its secret stays.")
+        {
+            name,
+            limit,
+            without,
+        };
+        command.Validators.Add(result =>
+        {
+            if (result.GetResult(limit) is null && result.GetResult(without) is null)
+            {
+                result.AddError("Nothing would change: state --limit or --without.");
+            }
+        });
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
+                {
+                    var called = context.Parsed.GetRequiredValue(name);
+                    var change = new TokenChange
+                    {
+                        Limits = context.Parsed.GetValue(limit),
+                        Without = context.Parsed.GetResult(without) is null ? null : context.Parsed.GetValue(without),
+                    };
+                    if (await client.Tokens.ChangeAsync(called, change, context.Cancellation) is not { } token)
+                    {
+                        return context.Fail(ExitCodes.NotFound, "not-found", $"there is no token '{called}'");
+                    }
+
+                    await terminal.Out.WriteLineAsync(
+                        context.Json
+                            ? JsonSerializer.Serialize(token, CliJson.Readable.TokenInfo)
+                            : string.Join("; ", LimitOptions.Describe(token).DefaultIfEmpty("no limits"))
+                    );
                     return ExitCodes.Ok;
                 }
             )

@@ -256,6 +256,8 @@ internal sealed class Authenticator(
             )
             {
                 Expires = token.Expires,
+                Limits = token.Limits,
+                Without = token.Without,
             };
             var roles = token.Roles.Select(role => role.Find(rows)).ToList();
             if (roles.Count > 0)

@@ -25,6 +25,9 @@ internal sealed record Caller(string Name, Right Right, ImmutableArray<Scope> On
     /// <summary>When its token expires; null for never.</summary>
     public DateTimeOffset? Expires { get; init; }
 
+    /// <summary>The name of the issuer that signed it in; null for a token.</summary>
+    public string? Issuer { get; init; }
+
     /// <summary>How much it may use of each node.</summary>
     public CallerLimits Limits { get; init; } = CallerLimits.None;
 
@@ -92,6 +95,15 @@ internal sealed record Caller(string Name, Right Right, ImmutableArray<Scope> On
             $"the token '{Name}' may {Rights.Text(Right)}, and this needs one that may {Rights.Text(right)}"
         );
     }
+
+    /// <summary>Requires that a part of the API was not taken away from it.</summary>
+    public Problem? Require(Capability capability) =>
+        (Without & capability) == Capability.None
+            ? null
+            : new Problem(
+                ProblemCode.Forbidden,
+                $"the token '{Name}' is without {Capabilities.NamesOf(capability).First()}, and this needs that"
+            );
 
     /// <summary>
     /// Requires that a token which this caller creates or extends expires no later than the caller's own.

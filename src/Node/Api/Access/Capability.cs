@@ -14,7 +14,7 @@ internal enum Capability : byte
     /// <summary>The state of the nodes and the cluster, metrics and logs.</summary>
     Monitor = 1,
 
-    /// <summary>Leases, and the locks that are held by them.</summary>
+    /// <summary>Making, reading, renewing and ending leases.</summary>
     Leases = 2,
 
     /// <summary>Subscriptions.</summary>

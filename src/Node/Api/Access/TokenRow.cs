@@ -2,6 +2,7 @@ using System.Collections.Immutable;
 using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
+using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Api;
@@ -23,6 +24,12 @@ internal sealed record TokenRow(Right Right, ImmutableArray<Scope> On, Immutable
     /// <summary>When it expires; null for never.</summary>
     public DateTimeOffset? Expires { get; init; }
 
+    /// <summary>How much it may use of each node.</summary>
+    public CallerLimits Limits { get; init; } = CallerLimits.None;
+
+    /// <summary>The parts of the API that are taken away from it.</summary>
+    public Capability Without { get; init; }
+
     /// <summary>How its secret is derived from a password; null when the secret is the password.</summary>
     public PasswordSalt? Password { get; init; }
 
@@ -33,6 +40,7 @@ internal sealed record TokenRow(Right Right, ImmutableArray<Scope> On, Immutable
     public byte Format =>
         this switch
         {
+            { Limits.IsEmpty: false } or { Without: not Capability.None } => EntryFormats.OfCallerLimits,
             { Expires: not null } => EntryFormats.OfTokenExpiry,
             { Roles.IsEmpty: false } or { Password: not null } => EntryFormats.OfRoles,
             { Right: Right.Site } => EntryFormats.OfLeaderless,
@@ -78,6 +86,7 @@ internal sealed record TokenRow(Right Right, ImmutableArray<Scope> On, Immutable
                         : throw new InvariantException("a stored token is for tables")
                 )
             : [];
+        var reader = new ObjectReader(root);
         return new TokenRow(
             Rights.Read(root.GetProperty("role").GetString())
                 ?? throw new InvariantException("a stored token has a role"),
@@ -89,6 +98,8 @@ internal sealed record TokenRow(Right Right, ImmutableArray<Scope> On, Immutable
                 ? [.. roles.EnumerateObject().Select(static role => new RoleGrant(role.Name, role.Value.GetInt64()))]
                 : [],
             Expires = root.TryGetProperty("expires", out var expires) ? expires.GetDateTimeOffset() : null,
+            Limits = CallerLimits.Read(reader),
+            Without = Capabilities.ReadWithout(reader),
             Password = root.TryGetProperty("salt", out var salt)
                 ? new(salt.GetString()!, root.GetProperty("rounds").GetInt32())
                 : null,
@@ -97,7 +108,7 @@ internal sealed record TokenRow(Right Right, ImmutableArray<Scope> On, Immutable
 
     /// <summary>Serializes the token for its row.</summary>
     public byte[] ToJson() =>
-        Core.Tables.JsonText.Write(json =>
+        JsonText.Write(json =>
         {
             json.WriteStartObject();
             WriteMembers(json);
@@ -131,6 +142,8 @@ internal sealed record TokenRow(Right Right, ImmutableArray<Scope> On, Immutable
             json.WriteString("expires", expires.UtcDateTime);
         }
 
+        Limits.Write(json);
+        Capabilities.WriteWithout(json, Without);
         if (On.IsEmpty)
         {
             return;

@@ -67,6 +67,7 @@ internal sealed class ReplicaScan(
             options,
             deadline.Token
         );
+        request.Account?.Charge(Limit.ReadBytes, rejection is null ? BytesOf(_page!) : 0);
         return rejection is null ? null : ReplicaRejections.Of(rejection);
     }
 
@@ -119,6 +120,17 @@ internal sealed class ReplicaScan(
         }
 
         return _page.Rest is not null;
+    }
+
+    private static long BytesOf(RowPage page)
+    {
+        var bytes = (long)page.Skipped * ReadMeter.BytesPerKey;
+        foreach (var (key, row) in page.Rows)
+        {
+            bytes += key.Length + row.Value.Length;
+        }
+
+        return bytes;
     }
 
     private static Problem? Bind(RangeQuery query, Table table, out RowFilter? filter)

@@ -55,6 +55,7 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
     {
         var pace = request.BeginRead();
         var count = 0L;
+        using var meter = new ReadMeter(request);
         using (view)
         {
             if (_filter is null && view.CountFromIndex(_query.Table, _query.Range, revision) is { } all)
@@ -74,6 +75,7 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
 
                     step = view.Count(_query.Table, ref rest, revision, RowsPerStep);
                     count += step;
+                    meter.Bytes += step * ReadMeter.BytesPerKey;
                 } while (step == RowsPerStep);
             }
             else
@@ -85,6 +87,7 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
                         await pace.YieldAsync(row.Key.Length + row.Value.Length, request.Aborted);
                     }
 
+                    meter.Add(row);
                     count += Matches(row) ? 1 : 0;
                 }
             }
@@ -107,6 +110,7 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
     )
     {
         var last = ReadOnlyMemory<byte>.Empty;
+        using var meter = new ReadMeter(request);
         foreach (var row in view.Range(_query.Table, _query.Rest, revision, _query.Descending))
         {
             if (pace.ShouldYield)
@@ -114,6 +118,7 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
                 await pace.YieldAsync(row.Key.Length + row.Value.Length, request.Aborted);
             }
 
+            meter.Add(row);
             if (!Matches(row))
             {
                 continue;
@@ -143,7 +148,7 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
         var end = rows.Written + SliceBytes;
         var left = slice.Left;
         var last = slice.LastKey;
-        var read = 0L;
+        using var meter = new ReadMeter(request);
         foreach (var row in view.Range(_query.Table, slice.Range, revision, _query.Descending))
         {
             if (pace.ShouldYield)
@@ -151,7 +156,7 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
                 await pace.YieldAsync(row.Key.Length + row.Value.Length, request.Aborted);
             }
 
-            read += row.Key.Length + row.Value.Length;
+            meter.Add(row);
             var matches = Matches(row);
             if (matches && left == 0)
             {
@@ -178,7 +183,7 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
                 left--;
             }
 
-            if (rows.Written >= end || read >= SliceBytesRead)
+            if (rows.Written >= end || meter.Bytes >= SliceBytesRead)
             {
                 return new Slice(
                     _query.Continue(row.Key.ToArray()),

@@ -67,6 +67,9 @@ internal sealed record TransactionInput(
     /// <summary>Whether neither branch changes anything.</summary>
     public bool OnlyReads => Then.All(operation => operation.IsRead) && Else.All(operation => operation.IsRead);
 
+    /// <summary>How many operations it runs at most.</summary>
+    public int OperationCount => Math.Max(Then.Length, Else.Length);
+
     /// <summary>Whether its response may hold rows.</summary>
     public bool HasReads => Then.Any(static read => read.IsRead) || Else.Any(static read => read.IsRead);
 

@@ -50,18 +50,24 @@ internal static class TransactionQuery
         }
 
         var read = new ReadTransaction(transaction, request.Options.Fences, view);
+        using var meter = new ReadMeter(request);
         foreach (var _ in read.Steps())
         {
+            meter.Bytes = BytesRead(read);
             if (pace.IsLate)
             {
                 await pace.YieldAsync(read.Bytes, request.Aborted);
             }
         }
 
+        meter.Bytes = BytesRead(read);
         return read.Outcome is Outcome.Transacted transacted
             ? new Result.Transacted(input, transacted)
             : new Result.Refused(
                 Rejections.Of(read.Outcome, new TransactionWrite(input), request.Options, request.Caller)!
             );
     }
+
+    private static long BytesRead(ReadTransaction read) =>
+        Math.Max(read.Bytes, read.BytesFound + (read.RowsScanned * ReadMeter.BytesPerKey));
 }

@@ -1,9 +1,10 @@
-// The tokens of clients: who may do what. A secret is shown once, when it is made.
+// The tokens of clients: who may do what, and how much. A secret is shown once, when it is made.
 
-import { absent, exact, newKey, pathOf } from './api.js';
+import { absent, exact, get, newKey, pathOf } from './api.js';
 import { confirm } from './dialog.js';
 import { field, h, notice } from './dom.js';
 import { moment } from './format.js';
+import { limitInputs, limitsOf, usagePanel } from './limits.js';
 import { action, badge, button, form, grid, head, input, lifetime, muted, named, select } from './parts.js';
 import { raftctl, visible } from './shell.js';
 import { shown } from './token.js';
@@ -16,6 +17,7 @@ const ROLES = [
   ['site', 'site: the link of another site'],
 ];
 const TONES = { admin: 'bad', write: 'warn', read: 'accent', site: 'violet' };
+const USAGE_PERIOD = 5000;
 
 export const title = 'Tokens';
 
@@ -41,15 +43,47 @@ export function mount(root) {
         class: 'wraps',
         cell: token => (token.on ? named(token.on.join(', ')) : muted('all rows')),
       },
+      { name: 'Limits', class: 'wraps', cell: limitsOf },
       { name: 'Expires', cell: endOf },
-      { name: 'Actions', class: 'acts', cell: token => action('Revoke …', token.name, () => revoke(token.name), true) },
+      {
+        name: 'Actions',
+        class: 'acts',
+        cell: token => [
+          token.role !== 'site' && action('Limit …', token.name, () => editLimits(token.name)),
+          action('Revoke …', token.name, () => revoke(token.name), true),
+        ],
+      },
     ],
     token => token.name,
   );
+  const usage = usagePanel();
+  const rates = limitInputs();
+  const limitsTitle = h('h2');
+  const limitsPanel = h(
+    'section',
+    { class: 'panel', id: 'limits', hidden: true },
+    limitsTitle,
+    form(
+      'controls',
+      saveLimits,
+      ...rates.labelled.map(([label, control]) => field(label, control)),
+      h(
+        'div',
+        { class: 'buttons' },
+        button('Cancel', () => {
+          limitsPanel.hidden = true;
+        }),
+        h('button', { type: 'submit', class: 'primary' }, 'Set limits'),
+      ),
+    ),
+  );
+  let edited = null;
   root.append(
     head(title, 'Who may do what. Nodes require tokens once they have a file of administrators’ tokens.'),
     ...page.said,
     list,
+    limitsPanel,
+    usage.element,
     h(
       'section',
       { class: 'panel' },
@@ -65,13 +99,33 @@ export function mount(root) {
       ),
     ),
   );
-  show();
+  page.repeat(show, USAGE_PERIOD);
   return page.end;
 
   function show() {
-    return page.read(async signal =>
-      list.show((await exact('GET', '/v1/tokens', { signal })).items, 'There is no token yet.'),
-    );
+    return page.read(async signal => {
+      list.show((await exact('GET', '/v1/tokens', { signal })).items, 'There is no token yet.');
+      usage.show((await get('/v1/node/callers', { signal })).items);
+    });
+  }
+
+  function editLimits(called) {
+    return page.write(async () => {
+      rates.fill((await get(pathOf('/v1/tokens', called))).limits);
+      edited = called;
+      limitsTitle.textContent = `Limits of ${visible(called)} on each node`;
+      limitsPanel.hidden = false;
+      limitsPanel.querySelector('input').focus();
+    });
+  }
+
+  async function saveLimits() {
+    await page.write(async () => {
+      await exact('PATCH', pathOf('/v1/tokens', edited), { body: JSON.stringify({ limits: rates.read() }) });
+      limitsPanel.hidden = true;
+      return `Set the limits of ${edited}.`;
+    });
+    await show();
   }
 
   async function make() {

@@ -11,7 +11,10 @@ internal sealed class DocumentsFeature : IFeature, IWebSocketEndpoint
 {
     private static readonly Route _document = new(
         "/v1/documents/{table}/{name}",
-        Open(GetWithoutHead(OpenDocument.RespondAsync, DocumentSpec.Open))
+        Open(GetWithoutHead(OpenDocument.RespondAsync, DocumentSpec.Open)) with
+        {
+            Kind = RequestKind.Plain,
+        }
     )
     {
         RightToRead = Permissions.Read,

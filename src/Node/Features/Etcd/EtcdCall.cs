@@ -37,6 +37,12 @@ internal sealed class EtcdCall(Http.Call http, Deadline deadline, CancellationTo
     /// <inheritdoc/>
     public override bool MayChange => Method?.IsRepeatable == false;
 
+    /// <inheritdoc/>
+    public override CallerAccount? Account => http.Account;
+
+    /// <inheritdoc/>
+    protected override Caller? CurrentCaller => Node.Authenticator?.Find(Credentials);
+
     /// <summary>How long it may take.</summary>
     public Deadline Deadline => deadline;
 
@@ -116,8 +122,21 @@ internal sealed class EtcdCall(Http.Call http, Deadline deadline, CancellationTo
     /// <summary>Looks up the caller's current rights; false if its token was revoked.</summary>
     public bool TryRefreshCaller(out Caller? caller)
     {
-        caller = Caller is null ? null : Node.Authenticator!.Find(Credentials);
+        caller = Caller is null ? null : CurrentCaller;
         return Caller is null || caller is not null;
+    }
+
+    /// <summary>Admits a parsed transaction under its caller's limits.</summary>
+    /// <inheritdoc cref="CallerAccount.AdmitTransaction"/>
+    public EtcdStatus? AdmitTransaction(int operations, long writeBytes, bool reads)
+    {
+        if (Account?.AdmitTransaction(operations, writeBytes, reads) is not { } limited)
+        {
+            return null;
+        }
+
+        http.SetRetryAfter(limited);
+        return EtcdRejections.Of(limited);
     }
 
     /// <summary>Why the caller may not read these keys; null when it may.</summary>

@@ -66,7 +66,7 @@ internal sealed class EtcdMethods
         Add("KV/RangeStream", null, new StreamMethod(ranges.StreamAsync));
         AddWrite(new("KV/Put", PutResponse.Parser), "kv/put", PutRequest.Parser, rows.PutAsync);
         AddWrite(KeyValueService.Delete, "kv/deleterange", DeleteRangeRequest.Parser, rows.DeleteRangeAsync);
-        AddWrite(TransactionService.Method, "kv/txn", TxnRequest.Parser, transactions.TransactAsync);
+        AddWrite(TransactionService.Method, "kv/txn", TxnRequest.Parser, transactions.AdmitAndTransactAsync);
         AddWrite(
             new("KV/Compact", CompactionResponse.Parser),
             "kv/compaction",
@@ -351,6 +351,8 @@ internal sealed class EtcdMethods
         method.Name = grpc[(grpc.LastIndexOf('.') + 1)..];
         method.Number = _byGrpc.Count + 1;
         method.RequiredRight = EtcdPermissions.Of(method.Name);
+        method.Capability = EtcdPermissions.CapabilityOf(method.Name);
+        method.Kind = EtcdPermissions.KindOf(method.Name);
         method.IndicatesUsage = EtcdUsageMarker.IsIndicatedBy(method.Name);
         _byGrpc.Add(grpc.Contains('.', StringComparison.Ordinal) ? $"/{grpc}" : $"/etcdserverpb.{grpc}", method);
         if (json is not null)

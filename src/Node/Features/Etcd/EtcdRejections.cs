@@ -48,7 +48,7 @@ internal static class EtcdRejections
             ProblemCode.DiskFull or ProblemCode.QuotaExceeded => EtcdStatus.NoSpace,
             ProblemCode.NoLeader => EtcdStatus.NoLeader,
             ProblemCode.CommitTimeout or ProblemCode.NotCaughtUp => EtcdStatus.TimedOut,
-            ProblemCode.Overloaded => EtcdStatus.TooManyRequests,
+            ProblemCode.Overloaded or ProblemCode.RateLimited => EtcdStatus.TooManyRequests,
             ProblemCode.NotSupported => EtcdStatus.NotCapable,
             ProblemCode.LeaseAbsent => EtcdStatus.LeaseNotFound,
             ProblemCode.TooLarge => TooLarge(problem.Detail),

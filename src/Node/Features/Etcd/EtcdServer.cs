@@ -216,8 +216,16 @@ internal sealed class EtcdServer(Http.HttpServices api)
         if (!method.IsPublic)
         {
             (http.Caller, var rejection) = await _access.AuthenticateAsync(credentials);
+            if (http.Caller is not null && http.EnterAccount(http.Caller, method.Kind) is { } limited)
+            {
+                http.SetRetryAfter(limited);
+                return EtcdRejections.Of(limited);
+            }
+
             rejection ??= http.Caller is { } caller
-                ? EtcdRejections.OfAny(Permissions.Check(caller, method.RequiredRight))
+                ? EtcdRejections.OfAny(
+                    Permissions.Check(caller, method.RequiredRight) ?? caller.Require(method.Capability)
+                )
                 : null;
             if (rejection is not null)
             {

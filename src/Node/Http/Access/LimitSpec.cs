@@ -17,6 +17,37 @@ internal static class LimitSpec
     public static Schema Without { get; } =
         ArrayOf(Words(Capabilities.Names)).Described("Parts of the API that are taken away from the caller.");
 
+    /// <summary>The body of a change to <c>limits</c> and <c>without</c>.</summary>
+    public static Schema Change { get; } =
+        Named(
+            "TokenChange",
+            ObjectOf(
+                    Optional("limits", LimitsOf(_value.OrNull()).OrNull(), "Merged: null removes a limit, or all."),
+                    Optional("without", Without.OrNull(), "Replaces the list.")
+                )
+                .Closed()
+        );
+
+    public static EndpointSpec ListCallers()
+    {
+        var caller = Named(
+            "CallerUsage",
+            ObjectOf(
+                Required("name", Text, "The token's name, or ISSUER:SUBJECT."),
+                Required("requests", Amount, "Requests and operations that were admitted in the last minute."),
+                Required("writeBytes", Amount, "Bytes that it sent in the last minute."),
+                Required("readBytes", Amount, "Bytes of rows that were read for it in the last minute."),
+                Required("open", Amount, "What it has open now."),
+                Required("refused", Amount, "Requests that a limit rejected in the last minute.")
+            )
+        );
+        return new("listCallers", $"The {CallerAccounts.MaxReported} callers that cause the most load on this node.")
+        {
+            Parameters = RequestHeaders.OfNode,
+            Responses = [new(200, "The busiest first.", Body.Json(ObjectOf(Required("items", ArrayOf(caller)))))],
+        };
+    }
+
     private static Schema LimitsOf(Schema value) =>
         ObjectOf(
                 Optional("requests", value, "Requests a second. Each operation of a transaction or batch is one."),

@@ -88,6 +88,13 @@ internal static class TokenPut
         }
 
         var expires = ReadExpiry(reader, now);
+        var limits = CallerLimits.Read(reader);
+        var without = Capabilities.ReadWithout(reader);
+        if (right == Right.Site && !limits.IsEmpty)
+        {
+            reader.Fail("limits", TokenChange.NotForSites);
+        }
+
         reader.End();
         if (reader.Fault is not null)
         {
@@ -98,6 +105,8 @@ internal static class TokenPut
         row = new TokenRow(right, on, [.. hash is null ? TokenRow.HashOf(secret) : Convert.FromHexString(hash)])
         {
             Expires = expires,
+            Limits = limits,
+            Without = without,
         };
         return null;
     }

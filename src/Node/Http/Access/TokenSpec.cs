@@ -34,12 +34,14 @@ internal static class TokenSpec
                 Required("role", _role),
                 Optional("on", _scopes),
                 Optional("expires", Timestamp, "When it expires. Absent for never."),
+                Optional("limits", LimitSpec.Limits),
+                Optional("without", LimitSpec.Without),
                 Optional(
                     "roles",
                     ArrayOf(Text),
                     "The roles with key ranges that etcd's API granted it. They add to its rights in kv."
                 ),
-                Required("revision", Long, "The revision that made it.")
+                Required("revision", Long, "The revision that made it, or last changed it.")
             )
             .Described("A token, without its secret.")
     );
@@ -51,6 +53,8 @@ internal static class TokenSpec
                 Optional("on", _scopes.Between(1, TokenPut.MaxScopes)),
                 Optional("expires", Timestamp, "When it expires."),
                 Optional("ttl", Text, "How long it holds, from 1s to 365d, as 8h. It stands instead of expires."),
+                Optional("limits", LimitSpec.Limits),
+                Optional("without", LimitSpec.Without),
                 Optional(
                     "sha256",
                     Hex(64),
@@ -109,6 +113,16 @@ internal static class TokenSpec
                 new(200, "It replaced another token.", Body.Json(_madeToken), ETag, WriteCount, Replayed),
             ],
             Problems = [NotSupported, DiskFull],
+        };
+
+    public static EndpointSpec Patch() =>
+        new("patchToken", "Changes a token's limits, or what it may not use. Its secret stays.")
+        {
+            Description = "It also holds for the token's open feeds, watches and sockets.",
+            Parameters = [_name, .. RequestHeaders.OfWrites],
+            Body = Body.Json(LimitSpec.Change),
+            Responses = [new(200, "The token after the change.", Body.Json(_token), Replayed)],
+            Problems = [Absent, NotSupported, DiskFull],
         };
 
     public static EndpointSpec Delete() =>

@@ -1,3 +1,4 @@
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Platform.Budgets;
 
 namespace RaftCluster.Node.Http;
@@ -13,7 +14,9 @@ internal static class SlicedResponse
     /// </summary>
     private static readonly TimeSpan _maxWait = TimeSpan.FromMinutes(1);
 
-    /// <summary>Sends what was written, and then waits for memory if the slice ended for lack of it.</summary>
+    /// <summary>
+    /// Sends what was written. Then it waits for its caller's limit, and for memory if the slice ended for lack of it.
+    /// </summary>
     /// <returns>Whether the response can continue.</returns>
     public static async ValueTask<bool> SendAsync(Call call, ResponseSlice share)
     {
@@ -24,6 +27,7 @@ internal static class SlicedResponse
         }
 
         share.ShrinkTo(0);
+        _ = await call.WaitForBalanceAsync(Limit.ReadBytes);
         if (await share.WaitAsync(_maxWait, call.Api.Time, call.Aborted))
         {
             return true;

@@ -29,6 +29,9 @@ internal static class PostBatch
                 problem = Rejections.OfInput(fault);
             }
 
+            call.Account?.ChargeOperations(
+                problem is null ? items.Sum(static item => Math.Max(1, item.Input.OperationCount)) : 0
+            );
             await (
                 problem is not null ? call.RejectAsync(problem) : HomeRequest.BatchAsync(call, items, request!.Body)
             );

@@ -26,7 +26,9 @@ internal sealed class FeedBatch(Call call, Feed feed, FeedWriter writer, string 
         var withRows = feed.Next == 0;
         while (!call.Aborted.IsCancellationRequested)
         {
+            var written = writer.Written;
             var step = await feed.ReadAsync(writer, call.Aborted);
+            call.Account?.Charge(Limit.ReadBytes, writer.Written - written);
             if (step == FeedStep.Compacted && writer.Written == 0)
             {
                 await call.RejectAsync(FeedQuery.Compacted(feed.Needed, feed.OldestRevision, fromField));
@@ -45,7 +47,8 @@ internal sealed class FeedBatch(Call call, Feed feed, FeedWriter writer, string 
                 withRows
                 || step is FeedStep.AtEnd or FeedStep.Compacted
                 || writer.Written >= MaxBatchBytes
-                || writer.LacksMemory;
+                || writer.LacksMemory
+                || call.Account?.DebtOf(Limit.ReadBytes) > TimeSpan.Zero;
             if (isAtEventBoundary && isFull && (withRows || writer.Events > 0))
             {
                 writer.EndBatch(feed.Next);
@@ -78,7 +81,7 @@ internal sealed class FeedBatch(Call call, Feed feed, FeedWriter writer, string 
         }
     }
 
-    /// <summary>Sends a part of a long batch, and waits for memory if the next event does not fit.</summary>
+    /// <summary>Sends a part of a long batch, and waits for its caller's limit and for memory.</summary>
     /// <returns>Whether the batch continues.</returns>
     private async ValueTask<bool> ContinueAsync(Deadline deadline)
     {
@@ -88,12 +91,13 @@ internal sealed class FeedBatch(Call call, Feed feed, FeedWriter writer, string 
         }
 
         writer.ReleaseMemory();
-        if (!writer.LacksMemory)
+        var hasWaited = await call.WaitForBalanceAsync(Limit.ReadBytes);
+        if (!writer.LacksMemory && !hasWaited)
         {
             return true;
         }
 
-        var hasMemory = await writer.WaitForMemoryAsync(_hub, call.Aborted);
+        var hasMemory = !writer.LacksMemory || await writer.WaitForMemoryAsync(_hub, call.Aborted);
         if (_hub.IsStopping || !call.Route!.IsStillAuthorized(call))
         {
             call.Abort();

@@ -49,7 +49,13 @@ internal sealed class FeedStream(Call call, Feed feed, FeedWriter writer)
                 return;
             }
 
-            var step = await feed.ReadAsync(writer, call.Aborted);
+            var isPaused = await call.PauseAsync(Limit.ReadBytes);
+            var written = writer.Written;
+            var step = isPaused ? FeedStep.More : await feed.ReadAsync(writer, call.Aborted);
+            call.Account?.Charge(Limit.ReadBytes, writer.Written - written);
+
+            // A reader that falls behind because of its limit is not slow.
+            _hadToWait &= !isPaused;
             if (step == FeedStep.Compacted)
             {
                 await FailAsync();

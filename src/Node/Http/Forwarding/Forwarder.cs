@@ -22,6 +22,8 @@ internal sealed class Forwarder : IDisposable
     /// <summary>Responses up to this length are buffered completely before the client sees any of them.</summary>
     private const int MaxBufferedBytes = 64 << 10;
 
+    private const int RelayChunkBytes = 32 << 10;
+
     private static readonly UriCreationOptions _verbatim = new()
     {
         DangerousDisablePathAndQueryCanonicalization = true,
@@ -210,6 +212,7 @@ internal sealed class Forwarder : IDisposable
         }
 
         AddCallerHeader(request, credentials);
+        _security.AuthorizeAsProxy(request);
         NodeTrace.Propagate(request, received: null);
         return request;
     }
@@ -374,14 +377,12 @@ internal sealed class Forwarder : IDisposable
 
         request.Headers.TryAddWithoutValidation(HeaderNames.Wait, Duration.Format(wait));
         request.Headers.TryAddWithoutValidation(HeaderNames.ForwardedBy, _node);
-        if (!call.IsRowRequest)
+
+        // With this proof the leader does not charge the caller again, and its audit log names this node.
+        _security.AuthorizeAsProxy(request);
+        if (!call.IsRowRequest && call.Request.Headers.UserAgent is { Count: > 0 } agent)
         {
-            // The audit log there names this node.
-            _security.AuthorizeAsProxy(request);
-            if (call.Request.Headers.UserAgent is { Count: > 0 } agent)
-            {
-                request.Headers.TryAddWithoutValidation("User-Agent", (IEnumerable<string?>)agent);
-            }
+            request.Headers.TryAddWithoutValidation("User-Agent", (IEnumerable<string?>)agent);
         }
     }
 
@@ -391,7 +392,6 @@ internal sealed class Forwarder : IDisposable
         if (credentials.Name is { } name && _security.Admins is not null)
         {
             request.Headers.TryAddWithoutValidation(HeaderNames.Caller, name);
-            _security.AuthorizeAsProxy(request);
         }
     }
 
@@ -430,7 +430,14 @@ internal sealed class Forwarder : IDisposable
         try
         {
             await using var stream = await response.Content.ReadAsStreamAsync(call.Aborted);
-            await stream.CopyToAsync(call.Response.Body, call.Aborted);
+            var buffer = new byte[RelayChunkBytes].AsMemory();
+            while (await stream.ReadAsync(buffer, call.Aborted) is > 0 and var length)
+            {
+                _ = await call.WaitForBalanceAsync(Limit.ReadBytes);
+                // A response of known length is charged when it ends.
+                call.Account?.Charge(Limit.ReadBytes, call.Response.ContentLength is null ? length : 0);
+                await call.Response.Body.WriteAsync(buffer[..length], call.Aborted);
+            }
         }
         catch (Exception broken) when (broken is HttpRequestException or IOException or OperationCanceledException)
         {

@@ -139,7 +139,7 @@ internal static class OpenApiDocument
         ];
         if (right != Right.None)
         {
-            problems.UnionWith([ProblemCode.Unauthenticated, ProblemCode.Forbidden]);
+            problems.UnionWith([ProblemCode.Unauthenticated, ProblemCode.Forbidden, ProblemCode.RateLimited]);
         }
 
         if (spec.Body is not null)

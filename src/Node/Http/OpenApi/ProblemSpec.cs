@@ -37,6 +37,7 @@ internal static class ProblemSpec
                     "The trace that the request belongs to: its own, when it came with "
                         + "a traceparent. The node's log lines about the request have it too."
                 ),
+                Optional("limit", Words(CallerLimits.Names), "With rate-limited: the limit that was reached."),
                 Optional("holder", Text, "With held: the lock's holder."),
                 Optional("fence", Long, "With held: the fence of that holding."),
                 Optional("since", Timestamp, "With held: since when."),
@@ -114,6 +115,7 @@ internal static class ProblemSpec
             Malformed => "field names the part that is wrong.",
             Unauthenticated => "The request shows none, or none that holds.",
             Forbidden => "The detail says which token it is, and what the request needs.",
+            RateLimited => "limit names it, and Retry-After says when to send the request again.",
             Compacted => "oldestRevision says what can still be read.",
             Fenced => "The write named that lock, or the lock guards its keys.",
             TooLarge => "A value may have 1 MiB by default.",
@@ -137,7 +139,7 @@ internal static class ProblemSpec
             StatusCodes.Status404NotFound or StatusCodes.Status409Conflict => [Replayed],
             StatusCodes.Status405MethodNotAllowed => [Allow],
             StatusCodes.Status412PreconditionFailed => [ETag, Replayed],
-            StatusCodes.Status503ServiceUnavailable => [RetryAfter],
+            StatusCodes.Status429TooManyRequests or StatusCodes.Status503ServiceUnavailable => [RetryAfter],
             StatusCodes.Status507InsufficientStorage => [RetryAfter, Replayed],
             _ => [],
         };

@@ -41,6 +41,7 @@ internal static class RequestBody
         }
 
         var (receipt, body) = await call.Api.Bodies.ReceiveAsync(call.Http, call.BudgetOwner, max, call.Aborted);
+        call.ChargeBody(receipt == ReceiveStatus.TooLong ? max : body.Length);
         return (
             receipt switch
             {

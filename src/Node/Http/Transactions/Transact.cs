@@ -41,6 +41,7 @@ internal static class Transact
                 problem = Rejections.OfInput(fault);
             }
 
+            problem ??= call.AdmitTransaction(input!, request!.Body.Length);
             problem ??= input!.HasReads ? Rejections.OfWaitingRows(call.Api) : null;
             if (problem is not null)
             {
@@ -65,10 +66,14 @@ internal static class Transact
     /// <param name="call">The request.</param>
     /// <param name="result">The result.</param>
     /// <param name="view">The view that it was read from; null when it went through the log.</param>
-    public static ValueTask WriteResponseAsync(Call call, Result.Transacted result, IRowReader? view) =>
-        view is null && call.Api.Budgets.Responses.IsFull && BytesOf(result) > MemoryBudget.MaxSmallSize
+    public static ValueTask WriteResponseAsync(Call call, Result.Transacted result, IRowReader? view)
+    {
+        // A read from a view has charged all that it scanned.
+        call.Account?.Charge(Limit.ReadBytes, view is null ? BytesOf(result) : 0);
+        return view is null && call.Api.Budgets.Responses.IsFull && BytesOf(result) > MemoryBudget.MaxSmallSize
             ? WriteWhenMemoryIsFreeAsync(call, result)
             : WriteNowAsync(call, result, view);
+    }
 
     private static long BytesOf(Result.Transacted result) => result.Outcome.Results.Sum(BytesOf);
 

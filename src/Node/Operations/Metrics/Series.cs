@@ -398,6 +398,12 @@ internal static class Series
         MemoryPools + FilePools,
         "pool"
     );
+    public static readonly SeriesDefinition LimitedRequests = Counter(
+        "raftcluster_limited_requests_total",
+        "Requests that were rejected because their caller had reached a limit.",
+        4,
+        "limit"
+    );
 
     // The runtime, in addition to the Prometheus library's own metrics.
     public static readonly SeriesDefinition GcPause = Counter(

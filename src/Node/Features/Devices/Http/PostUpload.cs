@@ -29,6 +29,7 @@ internal static class PostUpload
             }
             else
             {
+                call.Account?.ChargeOperations(input.Writes.Sum(static write => write.Rows.Length));
                 await WritePath.RunAsync(call, new UploadWrite(input), request.Body);
             }
         }

@@ -1,3 +1,4 @@
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Http;
 using RaftCluster.Node.Platform.Budgets;
 
@@ -42,8 +43,11 @@ internal sealed class EditorSession(Call call, EditorSocket socket, OpenRoom roo
             using (var reader = new MessageReader(socket.Socket, call))
             {
                 var longMessages = call.Api.Get<Rooms>().LongMessages;
+                var isClosed = () => editor.IsClosed;
                 while (!editor.IsClosed && await reader.ReadAsync(editor, longMessages) is { } message)
                 {
+                    await EditorPacing.AdmitAsync(call, message is EditorMessage.WhatIsNew, isClosed);
+                    call.Account?.Charge(Limit.WriteBytes, reader.Length);
                     if (message is EditorMessage.Edit)
                     {
                         // The room checks tokens only periodically, and a revoked token must not write.

@@ -1,4 +1,5 @@
 using System.Net.WebSockets;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Http;
 
@@ -80,11 +81,21 @@ internal sealed class LeaderPipe(Call call, EditorSocket editor, WebSocket toLea
         try
         {
             var buffer = new byte[ChunkSize].AsMemory();
+            var isClosed = () => toLeader.State != WebSocketState.Open;
+            var beginsMessage = true;
             while (
                 await editor.Socket.ReceiveAsync(buffer, CancellationToken.None)
                     is { MessageType: not WebSocketMessageType.Close } chunk
             )
             {
+                if (beginsMessage)
+                {
+                    var asksForState = buffer.Span[..chunk.Count] is [Messages.Sync, Messages.Step1, ..];
+                    await EditorPacing.AdmitAsync(call, asksForState, isClosed);
+                }
+
+                beginsMessage = chunk.EndOfMessage;
+                call.Account?.Charge(Limit.WriteBytes, chunk.Count);
                 await toLeader.SendAsync(
                     buffer[..chunk.Count],
                     chunk.MessageType,

@@ -22,6 +22,9 @@ internal sealed class MessageReader(WebSocket socket, Call call) : IDisposable
     private readonly byte[] _smallBuffer = new byte[2 << 10];
     private readonly Reservation _memory = call.Api.Bodies.Open(call.Http, call.BudgetOwner);
 
+    /// <summary>How many bytes were received for the last message.</summary>
+    public long Length { get; private set; }
+
     /// <summary>Reads the next message. Its memory stays reserved until the next call.</summary>
     /// <param name="editor">The editor, whose complete state may be longer than its other messages.</param>
     /// <param name="longMessages">Limits how many long messages are parsed at a time.</param>
@@ -42,6 +45,7 @@ internal sealed class MessageReader(WebSocket socket, Call call) : IDisposable
             }
 
             length += chunk.Count;
+            Length = length;
             var isState = editor.RowsToFold > 0 && buffer is [Messages.Sync, Messages.Step2, ..];
             var maxLength = DocumentLimits.MessageHeader + (isState ? DocumentLimits.State : DocumentLimits.Update);
             var lacksMemory =
@@ -117,6 +121,7 @@ internal sealed class MessageReader(WebSocket socket, Call call) : IDisposable
         for (var skipped = 0L; skipped < MaxSkippedBytes; )
         {
             var chunk = await ReceiveAsync(buffer);
+            Length += chunk.Count;
             if (chunk.EndOfMessage)
             {
                 return chunk.MessageType == WebSocketMessageType.Binary;

@@ -2,7 +2,7 @@ using RaftCluster.Node.Api;
 
 namespace RaftCluster.Node.Features.Etcd.Access;
 
-/// <summary>Maps each of etcd's methods to the right that it requires, from <see cref="Permissions"/>.</summary>
+/// <summary>Maps each of etcd's methods to what it requires of its caller: rights, and room in its limits.</summary>
 internal static class EtcdPermissions
 {
     /// <summary>The right that a method requires. Methods that are not listed are for administrators.</summary>
@@ -22,5 +22,25 @@ internal static class EtcdPermissions
             "Lease/LeaseGrant" or "Lease/LeaseRevoke" or "Lease/LeaseKeepAlive" => Permissions.Write,
             "Election/Campaign" or "Election/Proclaim" or "Election/Resign" => Permissions.Write,
             _ => Permissions.Administer,
+        };
+
+    /// <summary>The part of the API that a method belongs to, if <c>without</c> can take that away.</summary>
+    public static Capability CapabilityOf(string method) =>
+        method switch
+        {
+            "Cluster/MemberList" or "Maintenance/Status" or "Maintenance/Alarm" => Capability.Monitor,
+            _ when method.StartsWith("Lease/", StringComparison.Ordinal) => Capability.Leases,
+            _ => Capability.None,
+        };
+
+    /// <summary>Which of its caller's limits can reject a call of a method.</summary>
+    public static RequestKind KindOf(string method) =>
+        method switch
+        {
+            "KV/Range" or "KV/RangeStream" or "Election/Leader" or "Election/Observe" => RequestKind.Read,
+            "KV/Put" or "Lock/Lock" or "Election/Campaign" or "Election/Proclaim" => RequestKind.Write,
+            "KV/Txn" => RequestKind.Transaction,
+            "Lease/LeaseKeepAlive" or "Lease/LeaseRevoke" or "Lock/Unlock" or "Election/Resign" => RequestKind.Exempt,
+            _ => RequestKind.Plain,
         };
 }

@@ -166,6 +166,7 @@ internal sealed class LeaseService(NodeServices api, EtcdHeaders headers, EtcdPr
                 return error ?? EtcdStatus.Ok;
             }
 
+            call.Account?.Charge(Limit.Requests, 1);
             var reply = await RenewAsync(call, request);
             if (reply.Message is not { } response)
             {
@@ -185,6 +186,11 @@ internal sealed class LeaseService(NodeServices api, EtcdHeaders headers, EtcdPr
         }
 
         call.Caller = now;
+        if (now?.Require(Capability.Leases) is not null)
+        {
+            return new(EtcdStatus.PermissionDenied);
+        }
+
         return call.StepAsync(step => RenewOnLeaderAsync(step.ForwardAs(_keepAlive, request), request.ID));
     }
 

@@ -1,3 +1,4 @@
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Features.Etcd.Messages;
@@ -50,9 +51,11 @@ internal sealed class RangeChunkReader : IDisposable
     public async ValueTask<EtcdStatus?> ReadAsync(RangeResponse chunk, long maxBytes, EtcdCall call, Pace pace)
     {
         var bytes = 0L;
+        using var meter = new ReadMeter(call);
         while (!_request.CountOnly && _iterator.MoveNext())
         {
             _seen++;
+            meter.Add(_iterator.Current);
             if (RangeResponses.MatchesFilters(_request, _iterator.Current))
             {
                 if (_request.Limit > 0 && _returned == _request.Limit)
@@ -84,7 +87,7 @@ internal sealed class RangeChunkReader : IDisposable
             }
         }
 
-        chunk.Count = chunk.More || _request.CountOnly ? await CountAsync(pace, call.Aborted) : _seen;
+        chunk.Count = chunk.More || _request.CountOnly ? await CountAsync(pace, meter, call.Aborted) : _seen;
         IsDone = true;
         return null;
     }
@@ -92,7 +95,7 @@ internal sealed class RangeChunkReader : IDisposable
     /// <inheritdoc/>
     public void Dispose() => _iterator.Dispose();
 
-    private async ValueTask<long> CountAsync(Pace pace, CancellationToken aborted)
+    private async ValueTask<long> CountAsync(Pace pace, ReadMeter meter, CancellationToken aborted)
     {
         if (_rows.CountFromIndex(TableNames.KeyValue, _keys, _revision) is { } all)
         {
@@ -111,6 +114,7 @@ internal sealed class RangeChunkReader : IDisposable
 
             step = _rows.Count(TableNames.KeyValue, ref keys, _revision, CountBatchSize);
             count += step;
+            meter.Bytes += step * ReadMeter.BytesPerKey;
         } while (step == CountBatchSize);
 
         return count;

@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.Node.Features.Etcd.Messages;
@@ -51,7 +52,7 @@ internal static class RangeResponses
         request.Revision > 0 ? request.Revision : rows.Position.Revision;
 
     /// <summary>Reads the single key of a request without <c>range_end</c>.</summary>
-    public static void ReadOne(RangeResponse response, IRowReader rows, RangeRequest request)
+    public static void ReadOne(RangeResponse response, IRowReader rows, RangeRequest request, EtcdCall call)
     {
         if (rows.Get(TableNames.KeyValue, request.Key.Span, RevisionOf(rows, request)) is not { } row)
         {
@@ -59,6 +60,7 @@ internal static class RangeResponses
         }
 
         response.Count = 1;
+        call.Account?.Charge(Limit.ReadBytes, row.Key.Length + row.Value.Length);
         if (!request.CountOnly && MatchesFilters(request, row))
         {
             response.Kvs.Add(ToKeyValue(row, request.KeysOnly));
@@ -84,7 +86,7 @@ internal static class RangeResponses
 
         if (request.RangeEnd.IsEmpty)
         {
-            ReadOne(response, rows, request);
+            ReadOne(response, rows, request, call);
             return call.Budget.Charge(response.Kvs.Sum(ResponseMeter.SizeOf));
         }
 
@@ -112,9 +114,11 @@ internal static class RangeResponses
         var revision = RevisionOf(rows, request);
         var isByValue = request.SortTarget == RangeRequest.Types.SortTarget.Value;
         var found = new List<Row>();
+        using var meter = new ReadMeter(call);
         foreach (var row in rows.Range(TableNames.KeyValue, KeyRanges.Of(request.Key, request.RangeEnd), revision))
         {
             response.Count++;
+            meter.Add(row);
             if (MatchesFilters(request, row))
             {
                 if (

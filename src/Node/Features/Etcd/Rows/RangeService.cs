@@ -38,7 +38,7 @@ internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
         var response = new RangeResponse { Header = headers.At(rows.Position.Revision) };
         if (request.RangeEnd.IsEmpty)
         {
-            RangeResponses.ReadOne(response, rows, request);
+            RangeResponses.ReadOne(response, rows, request, call);
             var size = response.Kvs.Count == 0 ? 0 : ResponseMeter.SizeOf(response.Kvs[0]);
             return size > ResponseMeter.Small && call.Budget.Charge(size) is { } rejection
                 ? rejection

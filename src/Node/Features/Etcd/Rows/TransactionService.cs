@@ -25,6 +25,40 @@ internal sealed class TransactionService(
     /// <summary>The method for forwarding a transaction to the leader.</summary>
     public static readonly LeaderMethod Method = new("KV/Txn", TxnResponse.Parser);
 
+    /// <summary>Runs a client's own transaction, if its limits allow that.</summary>
+    public ValueTask<Reply> AdmitAndTransactAsync(EtcdCall call, TxnRequest request)
+    {
+        if (call.Account is null)
+        {
+            return TransactAsync(call, request);
+        }
+
+        var hasReads = TransactionPath.All(request).Any(static operation => operation.RequestRange is not null);
+        var writes = TransactionPath.All(request).Any(static operation => operation.RequestRange is null);
+        if (
+            call.AdmitTransaction(CountOperations(request), writes ? request.CalculateSize() : 0, hasReads) is
+            { } limited
+        )
+        {
+            return new(limited);
+        }
+
+        return writes && hasReads ? TransactAndChargeAsync() : TransactAsync(call, request);
+
+        // The state machine does the reads of a write, so only the response tells their size.
+        async ValueTask<Reply> TransactAndChargeAsync()
+        {
+            var reply = await TransactAsync(call, request);
+            call.Account?.Charge(Limit.ReadBytes, reply.Message?.CalculateSize() ?? 0);
+            return reply;
+        }
+
+        static int CountOperations(TxnRequest request) =>
+            Math.Max(request.Success.Sum(CountOf), request.Failure.Sum(CountOf));
+
+        static int CountOf(RequestOp operation) => operation.RequestTxn is { } inner ? CountOperations(inner) : 1;
+    }
+
     /// <summary>Validates and runs a transaction.</summary>
     public async ValueTask<Reply> TransactAsync(EtcdCall call, TxnRequest request)
     {

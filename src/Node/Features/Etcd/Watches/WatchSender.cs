@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using RaftCluster.Node.Api;
 using RaftCluster.Node.Features.Etcd.Messages;
 using RaftCluster.Node.Features.Etcd.Wire;
 
@@ -10,7 +11,8 @@ namespace RaftCluster.Node.Features.Etcd.Watches;
 /// <param name="headers">Creates response headers.</param>
 /// <param name="stream">The client.</param>
 /// <param name="budget">Counts the memory of what is not sent yet.</param>
-internal sealed class WatchSender(EtcdHeaders headers, IEtcdStream stream, ResponseMeter budget)
+/// <param name="account">The account that is charged for the events; null for none.</param>
+internal sealed class WatchSender(EtcdHeaders headers, IEtcdStream stream, ResponseMeter budget, CallerAccount? account)
 {
     private readonly WatchEvents _events = new(budget);
 
@@ -36,7 +38,7 @@ internal sealed class WatchSender(EtcdHeaders headers, IEtcdStream stream, Respo
                     {
                         response.Fragment = watchEvent.Kv.ModRevision == response.Events[^1].Kv.ModRevision;
                         response.Header = headers.At(response.Events[^1].Kv.ModRevision);
-                        await stream.WriteAsync(response);
+                        await WriteAsync(response);
                         response = null;
                         size = 0;
                     }
@@ -49,7 +51,7 @@ internal sealed class WatchSender(EtcdHeaders headers, IEtcdStream stream, Respo
             if (response is not null && step.Compacted == 0)
             {
                 response.Header = headers.At(watch.Cursor.Next - 1);
-                await stream.WriteAsync(response);
+                await WriteAsync(response);
             }
 
             return step;
@@ -58,5 +60,11 @@ internal sealed class WatchSender(EtcdHeaders headers, IEtcdStream stream, Respo
         {
             budget.Release();
         }
+    }
+
+    private ValueTask WriteAsync(WatchResponse response)
+    {
+        account?.Charge(Limit.ReadBytes, response.CalculateSize());
+        return stream.WriteAsync(response);
     }
 }

@@ -41,7 +41,7 @@ internal sealed partial class WatchStream(
     private static readonly TimeSpan _maxRetryDelay = TimeSpan.FromMilliseconds(1280);
 
     private readonly ChangeHub _hub = api.Feeds;
-    private readonly WatchSender _sender = new(headers, stream, call.NewBudget());
+    private readonly WatchSender _sender = new(headers, stream, call.NewBudget(), call.Account);
     private readonly Dictionary<long, Watch> _watches = [];
 
     /// <summary>Bounded, so that a client that sends requests faster than it reads responses has to wait.</summary>
@@ -111,6 +111,7 @@ internal sealed partial class WatchStream(
             }
 
             api.Get<EtcdMeters>().AddWatches(-_watches.Count);
+            ReleaseSlots(watches: 0);
             _creating?.Dispose();
             _hub.Leave();
             // Wait for the reading task, because it must not read from the connection once the next request could
@@ -175,6 +176,7 @@ internal sealed partial class WatchStream(
     {
         _ = _watches.Remove(watch.Id);
         watch.Dispose();
+        ReleaseSlots(_watches.Count);
         api.Get<EtcdMeters>().AddWatches(-1);
     }
 
@@ -214,8 +216,14 @@ internal sealed partial class WatchStream(
             Wake();
         }
 
-        for (var remaining = _due.Count; remaining > 0 && _due.TryDequeue(out var watch); remaining--)
+        for (var remaining = _due.Count; remaining > 0; remaining--)
         {
+            if (await call.PauseAsync(Limit.ReadBytes) || !_due.TryDequeue(out var watch))
+            {
+                Wake();
+                break;
+            }
+
             watch.ClearDue();
             if (_watches.GetValueOrDefault(watch.Id) == watch)
             {
@@ -271,7 +279,7 @@ internal sealed partial class WatchStream(
         }
 
         var id = request.WatchId;
-        var rejection = FindCancelReason();
+        var rejection = FindCancelReason() ?? AdmitWatch();
         if (rejection is not null)
         {
             memory.Dispose();

@@ -22,6 +22,12 @@ internal abstract class EtcdMethod : RpcMethod
     /// <summary>The minimum right that a client needs for it.</summary>
     public Right RequiredRight { get; set; } = Permissions.Administer;
 
+    /// <summary>The part of the API that it belongs to, if <c>without</c> can take that away.</summary>
+    public Capability Capability { get; set; }
+
+    /// <summary>Which of its caller's limits can reject a call.</summary>
+    public RequestKind Kind { get; set; }
+
     /// <summary>Whether a client needs no token for it.</summary>
     public bool IsPublic => RequiredRight == Permissions.Public;
 
@@ -54,8 +60,15 @@ internal sealed class UnaryMethod<T>(MessageParser<T> parser, Func<EtcdCall, T, 
             _ => ReceiveAsync(call, stream),
         };
 
-    private ValueTask<Reply> RespondAsync(EtcdCall call, T request) =>
-        Action is null ? handler(call, request) : AuditAsync(call, request);
+    private ValueTask<Reply> RespondAsync(EtcdCall call, T request)
+    {
+        if (Kind == RequestKind.Write)
+        {
+            call.Account?.Charge(Limit.WriteBytes, request.CalculateSize());
+        }
+
+        return Action is null ? handler(call, request) : AuditAsync(call, request);
+    }
 
     private ValueTask<Reply> AuditAsync(EtcdCall call, T request) =>
         new EtcdAudit(call.Http).RunAsync(this, request, () => handler(call, request));

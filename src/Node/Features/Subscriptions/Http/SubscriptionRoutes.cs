@@ -29,9 +29,15 @@ internal static class SubscriptionRoutes
             ),
             Delete(Audited.As("subscription.delete", SubscriptionCalls.DeleteAsync), SubscriptionSpec.Delete)
         ),
-        Of(One + "/take", Open(Post(SubscriptionCalls.TakeAsync, SubscriptionSpec.Take))),
-        Of(One + "/settle", Post(SubscriptionCalls.SettleAsync, SubscriptionSpec.Settle)),
-        Of(One + "/extend", Post(SubscriptionCalls.ExtendAsync, SubscriptionSpec.Extend)),
+        Of(
+            One + "/take",
+            Open(Post(SubscriptionCalls.TakeAsync, SubscriptionSpec.Take)) with
+            {
+                Kind = RequestKind.Read,
+            }
+        ),
+        Of(One + "/settle", Exempt(Post(SubscriptionCalls.SettleAsync, SubscriptionSpec.Settle))),
+        Of(One + "/extend", Exempt(Post(SubscriptionCalls.ExtendAsync, SubscriptionSpec.Extend))),
         Of(
             One + "/pause",
             Post(
@@ -59,7 +65,10 @@ internal static class SubscriptionRoutes
                 Audited.As("subscription.secret", SubscriptionCalls.SecretAsync, HiddenSecrets.Write),
                 SubscriptionSpec.Secret
             )
-        ),
+        )
+        {
+            Capability = Capability.Subscriptions,
+        },
         Of(
             One + "/dead",
             Get(SubscriptionCalls.ListLettersAsync, SubscriptionSpec.ListLetters),
@@ -83,6 +92,7 @@ internal static class SubscriptionRoutes
     private static Route Of(string path, params RouteVerb[] verbs) =>
         new(path, verbs)
         {
+            Capability = Capability.Subscriptions,
             RightToRead = Right.Read,
             RightToWrite = Right.Read,
             CheckScope = EarlyRejection.NoCheck,

@@ -1,0 +1,119 @@
+using System.CommandLine;
+using System.CommandLine.Parsing;
+using System.Globalization;
+using RaftCluster.Client;
+using RaftCluster.Shared;
+
+namespace RaftCluster.Cli;
+
+/// <summary>The options <c>--limit</c> and <c>--without</c>, which <c>token create</c> and <c>set</c> share.</summary>
+internal static class LimitOptions
+{
+    private const string None = "none";
+
+    private static readonly string[] _limits =
+    [
+        LimitNames.Requests,
+        LimitNames.WriteBytes,
+        LimitNames.ReadBytes,
+        LimitNames.Open,
+    ];
+
+    private static readonly string[] _capabilities = ["monitor", "leases", "subscriptions"];
+
+    /// <summary>Creates <c>--limit</c>. A null value stands for <c>none</c>.</summary>
+    internal static Option<Dictionary<string, long?>?> Limit() =>
+        new("--limit")
+        {
+            Description =
+                "A limit on each node: requests, writeBytes or readBytes a second, or open at a time, "
+                + "as requests=200, readBytes=4MiB or open=none. May be repeated.",
+            HelpName = "name=value",
+            Arity = ArgumentArity.OneOrMore,
+            CustomParser = ParseLimits,
+        };
+
+    /// <summary>Creates <c>--without</c>.</summary>
+    internal static Option<string[]?> Without() =>
+        new("--without")
+        {
+            Description = "Takes monitor, leases or subscriptions away from the token, as monitor,leases; or none.",
+            HelpName = "list",
+            Arity = ArgumentArity.OneOrMore,
+            CustomParser = ParseWithout,
+        };
+
+    /// <summary>Describes a token's limits and what it is without, for a list.</summary>
+    internal static IEnumerable<string> Describe(TokenInfo token)
+    {
+        if (token.Limits is { Count: > 0 } limits)
+        {
+            var pairs = limits.Select(static limit =>
+                string.Create(CultureInfo.InvariantCulture, $"{limit.Key}={limit.Value}")
+            );
+            yield return $"limits: {string.Join(' ', pairs)}";
+        }
+
+        if (token.Without is { Count: > 0 } without)
+        {
+            yield return $"without: {string.Join(',', without)}";
+        }
+    }
+
+    private static IEnumerable<string> Words(ArgumentResult result) =>
+        result.Tokens.SelectMany(static token => token.Value.Split(',', StringSplitOptions.TrimEntries));
+
+    private static Dictionary<string, long?> ParseLimits(ArgumentResult result)
+    {
+        var limits = new Dictionary<string, long?>();
+        foreach (var word in Words(result))
+        {
+            if (word.Split('=', 2) is not [var name, var text] || !_limits.Contains(name))
+            {
+                result.AddError($"--limit takes NAME=VALUE, not '{word}'. The names are {string.Join(", ", _limits)}.");
+            }
+            else if (text == None)
+            {
+                limits[name] = null;
+            }
+            else if (ParseValue(name, text) is > 0 and <= int.MaxValue and var value)
+            {
+                limits[name] = value;
+            }
+            else
+            {
+                result.AddError($"--limit {name} takes a number from 1 to {int.MaxValue}, or none, not '{text}'.");
+            }
+        }
+
+        return limits;
+    }
+
+    private static long? ParseValue(string name, string text)
+    {
+        if (long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var value))
+        {
+            return value;
+        }
+
+        return name is LimitNames.WriteBytes or LimitNames.ReadBytes && Measures.TryReadSize(text, out value)
+            ? value
+            : null;
+    }
+
+    private static string[] ParseWithout(ArgumentResult result)
+    {
+        string[] words = [.. Words(result).Distinct()];
+        if (words is [None])
+        {
+            return [];
+        }
+
+        if (words.Except(_capabilities).FirstOrDefault() is { } unknown)
+        {
+            result.AddError($"--without takes {string.Join(", ", _capabilities)}, or none alone, not '{unknown}'.");
+        }
+
+        return words;
+    }
+}

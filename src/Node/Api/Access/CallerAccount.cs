@@ -1,0 +1,219 @@
+using RaftCluster.Node.Consensus;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>
+/// One caller's account on this node: a balance for each of its rates, what it has open, and its recent usage. A
+/// request passes while the balances are above zero, and its true cost is charged afterwards. So no request is too
+/// large for a limit. Thread-safe.
+/// </summary>
+/// <param name="name">The caller's name.</param>
+/// <param name="owner">The table that holds the account.</param>
+/// <param name="time">The clock.</param>
+internal sealed class CallerAccount(string name, CallerAccounts owner, TimeProvider time)
+{
+    /// <summary>How often a long request looks up whether its caller's limits were changed.</summary>
+    public static readonly TimeSpan RefreshInterval = TimeSpan.FromSeconds(1);
+
+    private readonly Lock _gate = new();
+    private readonly UsageWindow _usage = new(time);
+
+    // Indexed by Limit; null for a rate that has no limit.
+    private readonly TokenBucket?[] _balances = new TokenBucket?[(int)Limit.Open];
+    private CallerLimits _limits = CallerLimits.None;
+    private long _refreshedAt = time.GetTimestamp();
+    private long _open;
+    private bool _isRemoved;
+
+    /// <summary>The caller's name.</summary>
+    public string Name => name;
+
+    /// <summary>Admits a request. If it passes, it counts as open until <see cref="Leave"/>.</summary>
+    /// <param name="limits">The caller's current limits.</param>
+    /// <param name="kind">The kind of the request.</param>
+    /// <param name="rejection">Why it may not pass; null if it may.</param>
+    /// <returns>False if the account was removed from its table meanwhile, and nothing was decided.</returns>
+    public bool TryEnter(CallerLimits limits, RequestKind kind, out Problem? rejection)
+    {
+        lock (_gate)
+        {
+            rejection = null;
+            if (_isRemoved)
+            {
+                return false;
+            }
+
+            Apply(limits);
+            rejection = Enter(kind);
+            return true;
+        }
+    }
+
+    /// <summary>Admits a further request that an open one carries, such as a watch on its stream.</summary>
+    /// <returns>Why it may not pass; null if it counts as open until <see cref="Leave"/>.</returns>
+    public Problem? Enter(RequestKind kind)
+    {
+        lock (_gate)
+        {
+            var rejection = kind switch
+            {
+                // Renewals have slots of their own, so that feeds can't crowd them out.
+                RequestKind.Exempt => _open >= 2 * _limits.Open ? Reject(Limit.Open, TimeSpan.Zero) : null,
+                _ when _open >= _limits.Open => Reject(Limit.Open, TimeSpan.Zero),
+                RequestKind.Read => Check(Limit.Requests) ?? Check(Limit.ReadBytes),
+                RequestKind.Write => Check(Limit.Requests) ?? Check(Limit.WriteBytes),
+                _ => Check(Limit.Requests),
+            };
+            if (rejection is null)
+            {
+                _open++;
+                Charge(Limit.Requests, 1);
+            }
+
+            return rejection;
+        }
+    }
+
+    /// <summary>Admits a further request that an open one carries, and that needs no slot of its own.</summary>
+    /// <returns>Why it may not pass; null if it may.</returns>
+    public Problem? AdmitRequest()
+    {
+        lock (_gate)
+        {
+            var rejection = Check(Limit.Requests);
+            Charge(Limit.Requests, rejection is null ? 1 : 0);
+            return rejection;
+        }
+    }
+
+    /// <summary>Ends a request that was admitted.</summary>
+    public void Leave()
+    {
+        lock (_gate)
+        {
+            _open--;
+        }
+    }
+
+    /// <summary>Admits a parsed transaction, whose request was admitted, and charges its operations.</summary>
+    /// <param name="operations">How many operations it has.</param>
+    /// <param name="writeBytes">Its length if it writes and that is not charged yet; otherwise 0.</param>
+    /// <param name="reads">Whether it reads rows.</param>
+    /// <returns>Why it may not pass; null if it may.</returns>
+    public Problem? AdmitTransaction(int operations, long writeBytes, bool reads)
+    {
+        lock (_gate)
+        {
+            var rejection =
+                (writeBytes > 0 ? Check(Limit.WriteBytes) : null) ?? (reads ? Check(Limit.ReadBytes) : null);
+            if (rejection is null)
+            {
+                ChargeOperations(operations);
+                Charge(Limit.WriteBytes, writeBytes);
+            }
+
+            return rejection;
+        }
+    }
+
+    /// <summary>Charges the operations of a request. Its admission has paid for the first.</summary>
+    public void ChargeOperations(int count) => Charge(Limit.Requests, count - 1);
+
+    /// <summary>Charges requests or bytes, even if the balance becomes negative.</summary>
+    public void Charge(Limit rate, long amount)
+    {
+        if (amount <= 0)
+        {
+            return;
+        }
+
+        lock (_gate)
+        {
+            _ = _balances[(int)rate]?.Charge(amount);
+            _usage.Add(
+                rate switch
+                {
+                    Limit.Requests => new(amount, 0, 0, 0),
+                    Limit.WriteBytes => new(0, amount, 0, 0),
+                    _ => new(0, 0, amount, 0),
+                }
+            );
+        }
+    }
+
+    /// <summary>How long the balance of a rate stays negative.</summary>
+    public TimeSpan DebtOf(Limit rate) => Volatile.Read(ref _balances[(int)rate])?.Charge(0) ?? TimeSpan.Zero;
+
+    /// <summary>Whether the limits should be looked up again. It is true for one asker in each interval.</summary>
+    public bool TryBeginRefresh()
+    {
+        var last = Volatile.Read(ref _refreshedAt);
+        return time.GetElapsedTime(last) >= RefreshInterval
+            && Interlocked.CompareExchange(ref _refreshedAt, time.GetTimestamp(), last) == last;
+    }
+
+    /// <summary>Sets the limits. A rate that changes starts with a full balance, so a raise helps at once.</summary>
+    public void Apply(CallerLimits limits)
+    {
+        lock (_gate)
+        {
+            if (limits == _limits)
+            {
+                return;
+            }
+
+            for (var rate = Limit.Requests; rate < Limit.Open; rate++)
+            {
+                if (limits[rate] != _limits[rate])
+                {
+                    _balances[(int)rate] = limits[rate] is { } value ? TokenBucket.PerSecond(value, value, time) : null;
+                }
+            }
+
+            _limits = limits;
+        }
+    }
+
+    /// <summary>The usage of the last minute, and what is open now.</summary>
+    public (CallerUsage Usage, long Open) Report()
+    {
+        lock (_gate)
+        {
+            return (_usage.Sum(), _open);
+        }
+    }
+
+    /// <summary>Marks the account as removed, if a new one would treat the caller in the same way.</summary>
+    /// <param name="evenIfRecent">Whether its usage of the last minute may be lost.</param>
+    public bool TryRemove(bool evenIfRecent)
+    {
+        lock (_gate)
+        {
+            _isRemoved |=
+                _open == 0
+                && Array.TrueForAll(_balances, static balance => balance?.IsFull != false)
+                && (evenIfRecent || _usage.Sum() == default);
+            return _isRemoved;
+        }
+    }
+
+    private Problem? Check(Limit rate) =>
+        _balances[(int)rate] is { HasBalance: false } ? Reject(rate, DebtOf(rate)) : null;
+
+    private Problem Reject(Limit limit, TimeSpan debt)
+    {
+        _usage.Add(new(0, 0, 0, Refused: 1));
+        owner.CountRejection(limit);
+        var word = CallerLimits.Names[(int)limit];
+        var unit = limit == Limit.Open ? "at a time" : "a second";
+        return new Problem(
+            ProblemCode.RateLimited,
+            $"'{name}' has reached its limit {word}={_limits[limit]} {unit} on this node; nothing was done"
+        )
+        {
+            Retryable = true,
+            Limit = word,
+            RetryAfterSeconds = Math.Max(1, (long)Math.Ceiling(debt.TotalSeconds)),
+        };
+    }
+}

@@ -1,0 +1,40 @@
+using System.Text;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>Changes a token's limits and what it may not use. Its secret and its rights stay.</summary>
+/// <param name="name">Its name.</param>
+/// <param name="patch">A validated merge patch for its row.</param>
+internal sealed class TokenChange(string name, byte[] patch) : Write
+{
+    /// <summary>Why the token of a site has no limits.</summary>
+    public const string NotForSites = "is not for the token of a site, whose link is never limited";
+
+    private readonly byte[] _key = Encoding.UTF8.GetBytes(name);
+
+    /// <inheritdoc/>
+    public override Plan Prepare(RequestContext request)
+    {
+        using var rows = request.Node.Store.Read();
+        if (TokenRow.Find(rows, name) is { Right: Right.Site })
+        {
+            return Plan.Reject(Problem.Malformed("limits", $"limits {NotForSites}"));
+        }
+
+        // The state machine merges, so a concurrent change of the secret or of another limit is not undone.
+        var merge = Transaction.Of(new Operation.Patch(SystemTables.Tokens, _key, patch, MustExist: true));
+        return Plan.Propose(EntryCodec.EncodeTransactionWithFormat(EntryFormats.OfCallerLimits, merge));
+    }
+
+    /// <inheritdoc/>
+    public override Result Conclude(RequestContext request, Outcome outcome)
+    {
+        using var rows = request.Node.Store.Read();
+        return
+            outcome is Outcome.Transacted { Results: [OperationResult.Patched { Found: true }] }
+            && rows.Get(SystemTables.Tokens, _key, Math.Max(outcome.Revision, rows.OldestRevision)) is { } row
+            ? new Result.TokenFound(outcome.Revision, NamedToken.Of(row, rows))
+            : new Result.Refused(TokenRevocation.Absent(name) with { Revision = outcome.Revision });
+    }
+}

@@ -1,0 +1,34 @@
+namespace RaftCluster.Node.Http.Access;
+
+/// <summary><c>GET /v1/node/callers</c>: who causes load on this node. It works in any state of the cluster.</summary>
+internal static class ReadCallers
+{
+    /// <summary>Handles the request.</summary>
+    public static ValueTask RespondAsync(Call call)
+    {
+        if (call.Query.RejectUnknown() is { } problem)
+        {
+            return call.RejectAsync(problem);
+        }
+
+        call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);
+        call.Response.Headers.CacheControl = "no-store";
+        return call.EndJsonAsync(json =>
+        {
+            json.WriteStartArray("items");
+            foreach (var (name, usage, open) in call.Api.Accounts.Busiest())
+            {
+                json.WriteStartObject();
+                json.WriteString("name", name);
+                json.WriteNumber("requests", usage.Requests);
+                json.WriteNumber("writeBytes", usage.WriteBytes);
+                json.WriteNumber("readBytes", usage.ReadBytes);
+                json.WriteNumber("open", open);
+                json.WriteNumber("refused", usage.Refused);
+                json.WriteEndObject();
+            }
+
+            json.WriteEndArray();
+        });
+    }
+}

@@ -1,0 +1,47 @@
+using System.Text.Json;
+using RaftCluster.Node.Api;
+using RaftCluster.Node.Core.Tables;
+
+namespace RaftCluster.Node.Http.Access;
+
+/// <summary><c>PATCH /v1/tokens/{name}</c>: changes a token's <c>limits</c> and <c>without</c>.</summary>
+internal static class TokenPatch
+{
+    private const int MaxBodyLength = 4 << 10;
+
+    private static readonly string[] _types = ["application/merge-patch+json", .. JsonRequest.Types];
+
+    /// <summary>Handles the request.</summary>
+    public static async ValueTask RespondAsync(Call call)
+    {
+        var problem =
+            TokenPath.Read(call, out var name) ?? call.Query.RejectUnknown() ?? TokenPath.RejectOptions(call.Options);
+        JsonRequest? request = null;
+        if (problem is null)
+        {
+            (problem, request) = await JsonRequest.ReadAsync(call, MaxBodyLength, _types);
+        }
+
+        using (request)
+        {
+            await (
+                (problem ?? Check(request!.Json)) is { } rejection
+                    ? call.RejectAsync(rejection)
+                    : WritePath.RunAsync(
+                        call,
+                        new TokenChange(name, JsonText.Write(request!.Json.WriteTo)),
+                        request.Body
+                    )
+            );
+        }
+    }
+
+    private static Problem? Check(JsonElement patch)
+    {
+        var reader = new ObjectReader(patch);
+        _ = CallerLimits.Read(reader);
+        _ = Capabilities.ReadWithout(reader);
+        reader.End();
+        return reader.Fault is { } fault ? Rejections.OfInput(fault) : null;
+    }
+}
