@@ -102,6 +102,8 @@ internal static class Raftctl
             SiteCommand.Create(terminal, globals),
             ConflictCommand.Create(terminal, globals),
             TokenCommand.Create(terminal, globals),
+            IssuerCommand.Create(terminal, globals),
+            WhoAmICommand.Create(terminal, globals),
             DeviceCommand.Create(terminal, globals),
             CertCommand.Create(terminal, globals),
             BackupCommand.Create(terminal, globals),

@@ -62,6 +62,9 @@ public static class EntryFormats
     /// <summary>The oldest format whose readers accept <c>:</c> and <c>@</c> in the names of tokens.</summary>
     public const byte OfTokenNames = 6;
 
+    /// <summary>The oldest format whose readers know <see cref="SystemTables.Issuers"/>.</summary>
+    public const byte OfIssuers = 6;
+
     /// <summary>The oldest format whose readers know a lease that records the token that created it.</summary>
     public const byte OfLeaseMakers = 6;
 

@@ -21,6 +21,9 @@ public static class SystemTables
     /// <summary>Roles with permissions for keys, by name, which tokens are granted.</summary>
     public const string Roles = "$roles";
 
+    /// <summary>The identity providers whose JWTs are accepted, by name, with their public keys.</summary>
+    public const string Issuers = "$issuers";
+
     /// <summary>Definitions of subscriptions, by name.</summary>
     public const string Subscriptions = "$subscriptions";
 

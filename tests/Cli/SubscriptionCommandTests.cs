@@ -14,7 +14,7 @@ public sealed class SubscriptionCommandTests
     public async Task Webhook_is_made_fails_is_replayed_and_deleted()
     {
         await using var receiver = await MockReceiver.StartAsync();
-        var allowed = WebhookAllowList.Read(receiver.Url.Authority, Assert.Fail);
+        var allowed = HostAllowList.ForWebhooks.Allow(receiver.Url.Authority, Assert.Fail);
         await using var node = await TestNode.LeaderAsync(options => options with { WebhookAllow = allowed });
         receiver.AnswerWith(500);
         var secret = await SayAsync(

@@ -8,6 +8,7 @@ using RaftCluster.Node.Features.Etcd;
 using RaftCluster.Node.Features.Subscriptions;
 using RaftCluster.Node.Http;
 using RaftCluster.Node.Http.Access;
+using RaftCluster.Node.Http.SignIn;
 using RaftCluster.Node.Replication.Leaderless;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Copies;
@@ -45,6 +46,16 @@ public sealed class LimitsPageTests
         ["columns of a table"] = TableDefinition.MaxColumns,
         ["`--on` scopes of a token"] = TokenPut.MaxScopes,
         ["callers that a node keeps balances for"] = CallerAccounts.MaxCapacity,
+        ["issuers of a cluster"] = IssuerDirectory.MaxIssuers,
+        ["definition of an issuer"] = IssuerEndpoint.MaxBodyLength,
+        ["rules of an issuer"] = IssuerDefinition.MaxRules,
+        ["subjects in `deny`"] = IssuerDefinition.MaxDenied,
+        ["keys of an issuer"] = KeySet.MaxKeys,
+        ["response of a provider"] = KeyFetcher.MaxResponseLength,
+        ["length of a JWT"] = Jwt.MaxLength,
+        ["`sub` of a JWT"] = JwtCallers.MaxSubjectLength,
+        ["scopes of a JWT"] = JwtRights.MaxScopes,
+        ["JWTs that a node caches"] = JwtCallers.MaxCached,
         ["roles of an etcd user"] = RoleGrant.MaxPerToken,
         ["sites of a shared table"] = SitesDefinition.MaxSites,
         ["concurrent versions of a row"] = LeaderlessRows.MaxVersions,

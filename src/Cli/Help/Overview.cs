@@ -51,6 +51,8 @@ internal static class Overview
                 ("node", "Drain a node for maintenance"),
                 ("site", "Link clusters that share tables"),
                 ("token", "Make, list and revoke tokens"),
+                ("issuer", "Let users sign in with JWTs"),
+                ("whoami", "Show the rights of your token"),
                 ("device", "List and forget devices that work offline"),
                 ("cert", "Make certificates for nodes and clients"),
             ]

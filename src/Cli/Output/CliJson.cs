@@ -206,6 +206,8 @@ internal sealed record LayoutNode(string Id, string Http, string Peer);
 [JsonSerializable(typeof(EtcdLine))]
 [JsonSerializable(typeof(JsonElement))]
 [JsonSerializable(typeof(TokenLine))]
+[JsonSerializable(typeof(IssuerInfo))]
+[JsonSerializable(typeof(CallerIdentity))]
 [JsonSerializable(typeof(SiteList))]
 [JsonSerializable(typeof(TokenInfo))]
 [JsonSerializable(typeof(UsageLine))]

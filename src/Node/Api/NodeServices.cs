@@ -74,6 +74,9 @@ internal class NodeServices
     /// <summary>Identifies callers; null when no tokens are required.</summary>
     public Authenticator? Authenticator { get; init; }
 
+    /// <summary>Keeps the public keys of the issuers up to date.</summary>
+    public required IssuerKeys IssuerKeys { get; init; }
+
     /// <summary>What each caller uses of this node, and may still use.</summary>
     public required CallerAccounts Accounts { get; set; }
 

@@ -120,6 +120,9 @@ internal enum ProblemCode
     /// <summary>An administrator's action can't be written to the audit log.</summary>
     AuditFailed,
 
+    /// <summary>The keys of an issuer can't be fetched.</summary>
+    IssuerUnavailable,
+
     /// <summary>There is no such member.</summary>
     NoSuchMember,
 

@@ -90,6 +90,15 @@ internal abstract record Result
     /// <summary>All tokens.</summary>
     public sealed record TokensListed(long Revision, IReadOnlyList<NamedToken> Items) : Result;
 
+    /// <summary>An issuer.</summary>
+    public sealed record IssuerFound(long Revision, Issuer Issuer) : Result;
+
+    /// <summary>An issuer was defined. Its version is 1 if its name is new.</summary>
+    public sealed record IssuerDefined(long Version, Issuer Issuer) : Result;
+
+    /// <summary>All issuers.</summary>
+    public sealed record IssuersListed(long Revision, IReadOnlyList<Issuer> Items) : Result;
+
     /// <summary>A lock that is held, or guards rows.</summary>
     public sealed record LockFound(long Revision, string Name, LockRow Row) : Result;
 

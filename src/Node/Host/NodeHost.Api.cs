@@ -8,6 +8,7 @@ using RaftCluster.Node.Core.Leases;
 using RaftCluster.Node.Http;
 using RaftCluster.Node.Http.Access;
 using RaftCluster.Node.Http.Listening;
+using RaftCluster.Node.Http.SignIn;
 using RaftCluster.Node.Operations.Diagnosis;
 using RaftCluster.Node.Operations.Metrics;
 using RaftCluster.Node.Operations.Supervision;
@@ -76,6 +77,16 @@ internal sealed partial class NodeHost
         var definitions = feeds.Tables;
         var reads = new LongReads { Waiting = budgets.WaitingRows };
         var sessions = new SessionHistory(history, consensus, time, log);
+        var issuers = new IssuerDirectory(store);
+        var issuerKeys = new IssuerKeys(
+            consensus,
+            gate,
+            issuers,
+            new KeyFetcher(options.IssuerAllow, time),
+            time,
+            (leader, name, limit) => forwarder.TryPostAsync(leader, IssuerEndpoint.ThrottledRefreshOf(name), limit),
+            ending.Token
+        );
         var api = new Http.HttpServices
         {
             Options = options,
@@ -102,9 +113,18 @@ internal sealed partial class NodeHost
             Audit = audit,
             Leaderless = leaderless,
             Authenticator = options.Security.Admins is { } admins
-                ? new Authenticator(admins, store, gate, time, consensus)
+                ? new Authenticator(
+                    admins,
+                    store,
+                    gate,
+                    time,
+                    consensus,
+                    new JwtCallers(issuers, consensus),
+                    issuerKeys
+                )
                 : null,
             Accounts = new CallerAccounts(CallerAccounts.CapacityFor(budgets.Plan.Heap), time),
+            IssuerKeys = issuerKeys,
             Browsers = BrowserGuard.Of(options, () => consensus.Status.Members.Select(member => member.Member.Url)),
             Origins = AllowedOrigins.Of(options),
             Diagnosis = diagnosis ?? new NodeDiagnosis(time),

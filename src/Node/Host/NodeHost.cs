@@ -183,6 +183,7 @@ internal sealed partial class NodeHost(
             await consensus.StartAsync();
             leases.Start();
             await using var tokens = new TokenSweep(api.Node);
+            await using var issuerKeys = new KeyRefreshLoop(api.Node);
             await using var retention = new HistoryRetention(
                 new RetentionPolicy(options.KeepHistory, options.KeepRevisions) { SiteBacklog = options.SiteBacklog },
                 api.Node.HistoryHolders,

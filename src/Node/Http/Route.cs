@@ -141,7 +141,9 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
         );
 
     private Problem? CheckAccess(Call call, Caller caller, Right right) =>
-        caller.Require(right) ?? caller.Require(Capability) ?? CheckScopes(call, caller, right);
+        right == Permissions.Identify
+            ? null
+            : caller.Require(right) ?? caller.Require(Capability) ?? CheckScopes(call, caller, right);
 
     private Problem? CheckScopes(Call call, Caller caller, Right right)
     {

@@ -8,6 +8,7 @@ using RaftCluster.Node.Http.Leaderless;
 using RaftCluster.Node.Http.Leases;
 using RaftCluster.Node.Http.Locks;
 using RaftCluster.Node.Http.OpenApi;
+using RaftCluster.Node.Http.SignIn;
 using RaftCluster.Node.Http.Sites;
 using RaftCluster.Node.Http.Transactions;
 using RaftCluster.Node.Http.WebConsole;
@@ -154,6 +155,18 @@ internal static class Routes
         Delete(Audited.As("token.revoke", TokenDelete.RespondAsync), TokenSpec.Delete)
     );
 
+    private static readonly Route _issuer = new(
+        "/v1/issuers/{name}",
+        Get(IssuerEndpoint.GetAsync, IssuerSpec.Get),
+        Put(Audited.As("issuer.define", IssuerEndpoint.PutAsync, IssuerEndpoint.WriteAuditedBody), IssuerSpec.Put),
+        Delete(Audited.As("issuer.delete", IssuerEndpoint.DeleteAsync), IssuerSpec.Delete)
+    );
+
+    private static readonly Route _issuerRefresh = new(
+        "/v1/issuers/{name}/refresh",
+        Post(IssuerEndpoint.RefreshAsync, IssuerSpec.Refresh)
+    );
+
     private static readonly Route _site = new(
         "/v1/sites/{name}",
         Put(Audited.As("site.put", SitePut.RespondAsync), SiteSpec.Put),
@@ -229,6 +242,8 @@ internal static class Routes
             Capability = Capability.Monitor,
         },
         new("/v1/tokens", Get(ReadTokens.RespondAsync, TokenSpec.List)),
+        new("/v1/issuers", Get(IssuerEndpoint.ListAsync, IssuerSpec.List)),
+        new("/v1/whoami", Get(WhoAmI.RespondAsync, WhoAmI.Describe)) { RightToRead = Permissions.Identify },
         new("/v1/leases", Get(ReadLeases.RespondAsync, LeaseSpec.List), Post(GrantLease.RespondAsync, LeaseSpec.Grant))
         {
             Capability = Capability.Leases,
@@ -313,6 +328,8 @@ internal static class Routes
             _lease,
             _lock,
             _token,
+            _issuer,
+            _issuerRefresh,
             _site,
             _siteChanges,
             _siteCompare,
@@ -369,6 +386,11 @@ internal static class Routes
         if (path.StartsWith(TokenPath.Root, StringComparison.Ordinal))
         {
             return _token.RespondAsync(call);
+        }
+
+        if (path.StartsWith(IssuerEndpoint.Root, StringComparison.Ordinal))
+        {
+            return (IssuerEndpoint.IsRefresh(path) ? _issuerRefresh : _issuer).RespondAsync(call);
         }
 
         if (path.StartsWith(SitePath.Root, StringComparison.Ordinal))

@@ -375,7 +375,7 @@ internal sealed partial class EntryApplication
                 _quotas.Update(row.Id.Key, row.Metadata.Exists ? row.Value.Span : default);
                 _shared.OnTableChanged(row.Id.Key, row.Metadata.Exists ? row.Value.Span : default);
                 break;
-            case SystemTables.Tokens or SystemTables.Roles:
+            case SystemTables.Tokens or SystemTables.Roles or SystemTables.Issuers:
                 TokenChanges++;
                 break;
             case SystemTables.Placement:

@@ -124,7 +124,7 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
     {
         switch (operation)
         {
-            case Operation.Delete { Table: SystemTables.Tables or SystemTables.Tokens }:
+            case Operation.Delete { Table: SystemTables.Tables or SystemTables.Tokens or SystemTables.Issuers }:
                 // Dropping a table or revoking a token must work even on a full disk, and these rows are short.
                 break;
             case Operation.Delete delete:

@@ -39,6 +39,12 @@ public interface IStateMachine : IDisposable
     long DefinitionsVersion => 0;
 
     /// <summary>
+    /// A log index after which no token, role or issuer has changed. What was read from them at this index or a later
+    /// one is still current. It increases before readers can see the change. Safe from any thread.
+    /// </summary>
+    long AccessIndex => Applied.Index;
+
+    /// <summary>
     /// Called on the applying thread after <see cref="DefinitionsVersion"/> has increased, so it must be quick. May be
     /// null.
     /// </summary>

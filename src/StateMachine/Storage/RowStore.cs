@@ -28,6 +28,7 @@ public sealed partial class RowStore : IStateMachine
     private volatile bool _isEntryWaiting;
     private volatile StorageException? _broken;
     private long _definitions;
+    private long _accessIndex;
     private bool _disposed;
 
     private RowStore(Generation generation, RowStoreOptions options)
@@ -62,6 +63,9 @@ public sealed partial class RowStore : IStateMachine
 
     /// <inheritdoc/>
     public long DefinitionsVersion => Volatile.Read(ref _definitions);
+
+    /// <inheritdoc/>
+    public long AccessIndex => Volatile.Read(ref _accessIndex);
 
     /// <inheritdoc/>
     public bool HasHomes => Volatile.Read(ref _generation).Application.HasHomes;
@@ -141,6 +145,7 @@ public sealed partial class RowStore : IStateMachine
     {
         var before = _view;
         var definitions = _generation.Application.LeaderlessChanges;
+        var tokens = _generation.Application.TokenChanges;
         try
         {
             var after = _generation.Application.Apply(before.Position, index, term, entry.Span, out var outcomes);
@@ -154,6 +159,11 @@ public sealed partial class RowStore : IStateMachine
 
                 _generation.Commit(after);
                 _generation.FlushAccessChanges();
+                if (_generation.Application.TokenChanges != tokens)
+                {
+                    Volatile.Write(ref _accessIndex, after.Index);
+                }
+
                 Volatile.Write(
                     ref _view,
                     new ReadView(_generation.Database, after, _generation.Floor, _generation.Cleared)
@@ -284,6 +294,7 @@ public sealed partial class RowStore : IStateMachine
             lock (_viewLock)
             {
                 before = _view;
+                Volatile.Write(ref _accessIndex, next.Start.Index);
                 Volatile.Write(ref _view, new ReadView(next.Database, next.Start, next.Floor, next.Cleared));
             }
 

@@ -37,6 +37,7 @@ public sealed partial class AccessTests : IDisposable
                 "GET /v1/node",
                 "GET /v1/node/log",
                 "GET /v1/sites",
+                "GET /v1/whoami",
             ]
         ),
         (
@@ -107,6 +108,11 @@ public sealed partial class AccessTests : IDisposable
                 "POST /v1/cluster/failover",
                 "POST /v1/cluster/drain",
                 "POST /v1/cluster/undrain",
+                "GET /v1/issuers",
+                "GET /v1/issuers/{name}",
+                "PUT /v1/issuers/{name}",
+                "DELETE /v1/issuers/{name}",
+                "POST /v1/issuers/{name}/refresh",
                 "GET /v1/tokens",
                 "GET /v1/tokens/{name}",
                 "PUT /v1/tokens/{name}",
@@ -169,7 +175,7 @@ public sealed partial class AccessTests : IDisposable
                     );
                 }
 
-                if (rank > 0)
+                if (rank > 0 && route.Path != "/v1/whoami")
                 {
                     Assert.Equal(
                         403,

@@ -148,6 +148,12 @@ internal static class ApiTour
         200 DELETE /v1/subscriptions/j
         200 GET /v1/members
         400 POST /v1/members {}
+        201 PUT /v1/issuers/a {"issuer":"a","audience":"r","keys":{"keys":[JWK,{}]},"rules":[{"role":"read","on":["t"],"when":{"a":1}}],"deny":[]}
+        200 GET /v1/issuers/a
+        200 GET /v1/issuers
+        200 POST /v1/issuers/a/refresh
+        200 DELETE /v1/issuers/a
+        200 GET /v1/whoami
         400 PATCH /v1/members/n1 {}
         404 DELETE /v1/members/n9
         501 POST /v1/cluster/upgrade
@@ -170,9 +176,12 @@ internal static class ApiTour
         200 POST /v1/cluster/failover {}
         """;
 
+    public static string PublicKey { get; } = new SignIn.TestKey("one").Jwk();
+
     public static IEnumerable<Step> All =>
         from line in Steps
             .Replace("ROW", "\b\0\0\0\0\0\0\0\0\0\0\0\0\0", StringComparison.Ordinal)
+            .Replace("JWK", PublicKey, StringComparison.Ordinal)
             .Replace("LARGE", $"{long.MaxValue}", StringComparison.Ordinal)
             .Split('\n', StringSplitOptions.TrimEntries)
         let words = line.Split(' ', 4)

@@ -1,8 +1,12 @@
 using System.Reflection;
 using System.Runtime.InteropServices;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
 using System.Text.Json;
 using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Tests.Node.Platform.Security;
 using RaftCluster.Tests.Node.Platform.Space;
+using RaftCluster.Tests.Node.SignIn;
 
 namespace RaftCluster.Tests.Node.Http;
 
@@ -65,6 +69,7 @@ public sealed class DescribedAnswerTests
         await CheckOpenRequestsAsync();
         await CheckTroubleAsync();
         await CheckSubscriptionsAsync();
+        await CheckSignInAsync();
 
         Assert.True(_faults.Count == 0, string.Join('\n', _faults));
         var derived = typeof(DescribedAttribute)
@@ -118,6 +123,28 @@ public sealed class DescribedAnswerTests
         }
 
         await stop!;
+    }
+
+    /// <summary>Checks an issuer whose keys are fetched, and a caller with a limited token.</summary>
+    private async Task CheckSignInAsync()
+    {
+        using var provider = new MockProvider();
+        await using var node = await GuardedNode.StartAsync(options =>
+            options with
+            {
+                IssuerAllow = HostAllowList.ForIssuers.Allow("127.0.0.1", Assert.Fail),
+            }
+        );
+        using var key = ECDsa.Create();
+        using var ca = new CertificateRequest("CN=ca", key, HashAlgorithmName.SHA256).CreateSelfSigned(
+            DateTimeOffset.UnixEpoch,
+            DateTimeOffset.UnixEpoch.AddDays(1)
+        );
+        var pem = JsonSerializer.Serialize(ca.ExportCertificatePem());
+        var issuer = $"{{'issuer':'i','audience':'a','keysUrl':'{provider.Url}','ca':{pem},'limits':{{'open':1}}}}";
+        Check(new("201", "PUT", "/v1/issuers/a"), await node.DoAsync($"PUT /v1/issuers/a {issuer}"));
+        var token = await node.MakeTokenAsync("t", "{'role':'read','on':['t'],'ttl':'1h'}");
+        Check(new("200", "GET", "/v1/whoami"), await node.DoAsync("GET /v1/whoami", token));
     }
 
     /// <summary>Checks a node whose disk is full, and which finds itself at another member's address.</summary>

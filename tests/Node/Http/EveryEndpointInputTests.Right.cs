@@ -19,6 +19,7 @@ public sealed partial class EveryEndpointInputTests
             "PUT /v1/kv/{key}" => "v",
             "PUT /v1/tables/{table}" => """{"columns":[]}""",
             "PUT /v1/tokens/{name}" => """{"role":"read"}""",
+            "PUT /v1/issuers/{name}" => $$"""{"issuer":"i","audience":"a","keys":{"keys":[{{ApiTour.PublicKey}}]} }""",
             "PUT /v1/sites/{name}" => """{"own":true}""",
             _ when operation.StartsWith("POST /v1/tables/", StringComparison.Ordinal) => """{"s":"x"}""",
             _ when operation.StartsWith("PUT /v1/tables/", StringComparison.Ordinal) => """{"s":"x"}""",

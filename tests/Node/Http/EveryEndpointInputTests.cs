@@ -67,6 +67,7 @@ public sealed partial class EveryEndpointInputTests
         ["query conflicts"] = ["maybe"],
         ["query accept-loss"] = ["maybe"],
         ["query import"] = ["maybe"],
+        ["query throttled"] = ["maybe"],
         ["query layout"] = ["maybe"],
         ["header Last-Event-ID"] = ["x", "-1", "9223372036854775807"],
         ["header Raft-Consistency"] = ["strong", ""],
@@ -227,6 +228,7 @@ public sealed partial class EveryEndpointInputTests
             ("""{"limits":{"requests":1.5}}""", "limits.requests"),
             ("""{"without":["locks"]}""", "without"),
         ],
+        ["PUT /v1/issuers/{name}"] = [("", "body"), ("[]", "body"), ("{", "body"), ("{}", "issuer")],
         ["PUT /v1/sites/{name}"] =
         [
             ("", "body"),

@@ -9,21 +9,25 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// Identifies the caller of a request by its token (<c>Authorization: Bearer NAME.SECRET</c>), or by a client
-/// certificate that names a token. Each node checks its local replica of the tokens. An unknown token may be newer than
-/// that replica, so the node catches up with the leader before it rejects one.
+/// Identifies the caller of a request by its token (<c>Authorization: Bearer NAME.SECRET</c>), by a JWT, or by a client
+/// certificate that names a token. Each node checks its local replica of the tokens and issuers. An unknown one may be
+/// newer than that replica, so the node catches up with the leader before it rejects a caller.
 /// </summary>
 /// <param name="admins">The administrators' tokens from the file, which are valid whatever the rows say.</param>
 /// <param name="store">The rows.</param>
 /// <param name="gate">Waits until the local rows are up to date.</param>
 /// <param name="time">The clock.</param>
 /// <param name="cluster">Provides the clock by which tokens expire.</param>
+/// <param name="jwts">Identifies the callers with JWTs.</param>
+/// <param name="keys">Fetches the keys of an issuer again.</param>
 internal sealed class Authenticator(
     AdminTokens admins,
     IStateMachine store,
     ReadGate gate,
     TimeProvider time,
-    IClusterStatus cluster
+    IClusterStatus cluster,
+    JwtCallers jwts,
+    IssuerKeys keys
 )
 {
     private const string Scheme = "Bearer ";
@@ -121,6 +125,11 @@ internal sealed class Authenticator(
         }
 
         var token = authorization.AsSpan(Scheme.Length).Trim();
+        if (Jwt.LooksLikeOne(token) && jwts.Check(token).Caller is { } user)
+        {
+            return user;
+        }
+
         if (NameIn(token) is { } name && Find(name, token[(name.Length + 1)..]) is { } named)
         {
             return named;
@@ -161,7 +170,13 @@ internal sealed class Authenticator(
         }
 
         var token = authorization[Scheme.Length..].Trim();
-        if (NameIn(token) is not { } name)
+        var name = NameIn(token);
+        if (Jwt.LooksLikeOne(token) && (name is null || Jwt.IsWellFormed(token)))
+        {
+            return await FindNewestJwtAsync(token);
+        }
+
+        if (name is null)
         {
             // The token has no name, so it is not stored in the cluster and catching up would not help.
             return (null, _unknown);
@@ -181,6 +196,36 @@ internal sealed class Authenticator(
         return Read(name) is var (row, _) && HasExpired(row) && row.MatchesSecret(token.AsSpan(name.Length + 1))
             ? (null, Expired(row))
             : (null, _unknown);
+    }
+
+    private async ValueTask<(Caller? Caller, Problem? Problem)> FindNewestJwtAsync(string jwt)
+    {
+        var verdict = jwts.Check(jwt);
+        if (verdict.IsFinal)
+        {
+            return (verdict.Caller, verdict.Problem);
+        }
+
+        if (await CatchUpAsync() is { } notCaughtUp)
+        {
+            return (null, notCaughtUp);
+        }
+
+        verdict = jwts.Check(jwt);
+        if (verdict.IssuerToRefresh is not { } issuer)
+        {
+            return (verdict.Caller, verdict.Problem);
+        }
+
+        if (!await keys.RefreshThrottledAsync(issuer) || await CatchUpAsync() is not null)
+        {
+            // The key may be a new one, so the client must not discard its JWT.
+            const string Detail = "the JWT's key is unknown, and its provider's keys can't be fetched now";
+            return (null, new Problem(ProblemCode.NotCaughtUp, Detail, "Authorization") { Retryable = true });
+        }
+
+        verdict = jwts.Check(jwt);
+        return (verdict.Caller, verdict.Problem);
     }
 
     /// <summary>Whether a token has expired.</summary>
@@ -212,9 +257,7 @@ internal sealed class Authenticator(
 
     /// <summary>The NAME of a token of the form NAME.SECRET; null for any other token.</summary>
     private static string? NameIn(ReadOnlySpan<char> token) =>
-        token.LastIndexOf('.') is var dot and > 0 && token[..dot].ToString() is var name && TokenName.IsValid(name)
-            ? name
-            : null;
+        token.LastIndexOf('.') is var dot and > 0 && TokenName.IsValid(token[..dot]) ? token[..dot].ToString() : null;
 
     private Caller? Find(string name, ReadOnlySpan<char> secret) =>
         Read(name) is var (row, caller) && row.MatchesSecret(secret) && !HasExpired(row) ? caller : null;

@@ -11,7 +11,7 @@ namespace RaftCluster.Node.Api;
 /// access only to the rows in its scopes. The <c>Require</c> methods return the error to respond with, or null if
 /// access is allowed.
 /// </summary>
-/// <param name="Name">The token's name.</param>
+/// <param name="Name">The token's name, or <c>ISSUER:SUBJECT</c> for a JWT.</param>
 /// <param name="Right">What it may do.</param>
 /// <param name="On">The scopes that it is limited to; empty for all rows.</param>
 internal sealed record Caller(string Name, Right Right, ImmutableArray<Scope> On)
@@ -33,6 +33,9 @@ internal sealed record Caller(string Name, Right Right, ImmutableArray<Scope> On
 
     /// <summary>The parts of the API that it may not use, although its right includes them.</summary>
     public Capability Without { get; init; }
+
+    /// <summary>How the rules of an issuer applied to its JWT; null for a caller with a token.</summary>
+    public RuleNotes? RuleNotes { get; init; }
 
     /// <summary>The rows that it is limited to, if it <see cref="IsLimited"/>.</summary>
     public ImmutableArray<Scope> On { get; private init; } = On;
@@ -80,6 +83,11 @@ internal sealed record Caller(string Name, Right Right, ImmutableArray<Scope> On
         if (Right >= right)
         {
             return null;
+        }
+
+        if (RuleNotes?.WhyNoRights is { } reason)
+        {
+            return new Problem(ProblemCode.Forbidden, $"'{Name}' has no rights: {reason}");
         }
 
         if (Right == Right.Site)

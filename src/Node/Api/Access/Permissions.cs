@@ -10,6 +10,9 @@ internal static class Permissions
     /// <summary>Probes, static files, and logging in.</summary>
     public const Right Public = Right.None;
 
+    /// <summary>The caller's own name and rights. It needs valid credentials, even ones that give no right.</summary>
+    public const Right Identify = Right.Site;
+
     /// <summary>The state of nodes and members, alarms, metrics, and the caller's own roles.</summary>
     public const Right SeeCluster = Right.Monitor;
 

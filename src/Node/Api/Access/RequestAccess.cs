@@ -151,6 +151,7 @@ internal static class RequestAccess
     public static Problem? CheckFeed(Caller caller, string? table, byte[]? prefix) =>
         (caller.IsLimited, table) switch
         {
+            (_, SystemTables.Issuers) => caller.Require(Right.Admin),
             (false, _) => null,
             (_, null) => caller.OutOfScope("all tables: state table, and prefix"),
             _ => caller.Require(table, KeyRange.Prefix(prefix)),

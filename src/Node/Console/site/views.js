@@ -6,6 +6,7 @@ import * as backups from './backups.js';
 import * as budgets from './budgets.js';
 import * as changes from './changes.js';
 import * as conflicts from './conflicts.js';
+import * as issuers from './issuers.js';
 import * as leases from './leases.js';
 import * as locks from './locks.js';
 import * as log from './log.js';
@@ -43,6 +44,7 @@ export const views = {
     group: 'Cluster',
     icon: 'M12 3a9 9 0 1 0 .01 0M3 12h18M12 3c-5 5-5 13 0 18M12 3c5 5 5 13 0 18',
   },
+  issuers: { page: issuers, group: 'Cluster', icon: 'M12 4a4 4 0 1 0 .01 0M4 21a8 6 0 0 1 16 0' },
   tokens: { page: tokens, group: 'Cluster', icon: 'M8 12a4 4 0 1 0 .01 0M11 13l9-9M16 8l3 3' },
   backups: { page: backups, group: 'Cluster', icon: 'M12 4v11M7 10l5 5 5-5M4 17v3h16v-3' },
   budgets: { page: budgets, group: 'Cluster', icon: 'M5 20v-7M12 20V4M19 20V9' },

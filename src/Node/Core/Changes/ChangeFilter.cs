@@ -24,6 +24,9 @@ internal sealed class ChangeFilter
         SystemTables.Staged
     );
 
+    /// <summary>The system tables that only administrators may follow, by their names.</summary>
+    private static readonly byte[][] _ofAdministrators = NamesOf(SystemTables.Issuers);
+
     private readonly byte _operations;
 
     /// <summary>Creates a filter for the changes that meet all conditions.</summary>
@@ -65,7 +68,9 @@ internal sealed class ChangeFilter
 
     /// <summary>Whether a system table is left out of "every table".</summary>
     private bool IsHidden(ReadOnlySpan<byte> table) =>
-        IsAmong(table, _ofSubscriptions) || (Prefix.Length > 0 && IsAmong(table, _ofSites));
+        IsAmong(table, _ofSubscriptions)
+        || IsAmong(table, _ofAdministrators)
+        || (Prefix.Length > 0 && IsAmong(table, _ofSites));
 
     private static bool IsAmong(ReadOnlySpan<byte> table, byte[][] names)
     {

@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using System.Globalization;
 using System.Runtime.InteropServices;
 using System.Text;
@@ -80,6 +81,43 @@ internal sealed class ObjectReader
         }
 
         return value;
+    }
+
+    /// <summary>Reads an array with a parser for its items; empty when the member is missing.</summary>
+    public ImmutableArray<T> List<T>(string name, int min, int max, ValueParser<T> parseItem)
+    {
+        if (Optional(name) is not { } list)
+        {
+            return [];
+        }
+
+        if (list.ValueKind != JsonValueKind.Array || list.GetArrayLength() < min || list.GetArrayLength() > max)
+        {
+            Fail(name, string.Create(CultureInfo.InvariantCulture, $"is not a list of {min} to {max} items"));
+            return [];
+        }
+
+        var items = ImmutableArray.CreateBuilder<T>();
+        foreach (var json in list.EnumerateArray())
+        {
+            if (parseItem(json, out var item) is { } fault)
+            {
+                Fail(name, fault.In(JsonPaths.Item(name, items.Count)));
+                return [];
+            }
+
+            items.Add(item);
+        }
+
+        return items.ToImmutable();
+    }
+
+    /// <summary>The parser for a string.</summary>
+    public static Fault? ParseText(JsonElement json, out string text)
+    {
+        var isText = json.ValueKind == JsonValueKind.String;
+        text = isText ? json.GetString()! : "";
+        return isText ? null : new Fault("", $"is {ColumnTypes.Describe(json)}: a string is expected");
     }
 
     /// <summary>Reads a value of any kind; null when the member is missing.</summary>

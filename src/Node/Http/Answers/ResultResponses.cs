@@ -8,6 +8,7 @@ using RaftCluster.Node.Http.Conflicts;
 using RaftCluster.Node.Http.Leaderless;
 using RaftCluster.Node.Http.Leases;
 using RaftCluster.Node.Http.Locks;
+using RaftCluster.Node.Http.SignIn;
 using RaftCluster.Node.Http.Sites;
 using RaftCluster.Node.Http.Transactions;
 using RaftCluster.Node.Platform.Configuration;
@@ -50,6 +51,9 @@ internal static class ResultResponses
             Result.TablesListed listed => ReadTables.WriteResponseAsync(call, listed),
             Result.TokenFound found => ReadTokens.WriteResponseAsync(call, found),
             Result.TokensListed listed => ReadTokens.WriteResponseAsync(call, listed),
+            Result.IssuerFound found => IssuerResponses.WriteAsync(call, found),
+            Result.IssuerDefined defined => IssuerResponses.WriteAsync(call, defined),
+            Result.IssuersListed listed => IssuerResponses.WriteAsync(call, listed),
             Result.LockFound found => ReadLock.WriteResponseAsync(call, found),
             Result.LocksListed listed => ReadLocks.WriteResponseAsync(call, listed),
             Result.LeaseKept kept => RenewLease.WriteResponseAsync(call, kept),

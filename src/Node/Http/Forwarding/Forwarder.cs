@@ -175,20 +175,27 @@ internal sealed class Forwarder : IDisposable
     /// </exception>
     public async ValueTask<byte[]> QueryAsync(Member other, string target, CancellationToken limit)
     {
-        using var request = new HttpRequestMessage(
-            HttpMethod.Get,
-            new Uri(Addresses.Format(_security.AddressOf(other.Url)) + target, _verbatim)
-        )
-        {
-            Version = HttpVersion.Version20,
-            VersionPolicy = HttpVersionPolicy.RequestVersionExact,
-        };
-        _security.Authorize(request);
-        NodeTrace.Propagate(request, received: null);
+        using var request = OwnRequest(HttpMethod.Get, other, target);
         using var response = await _http.SendAsync(request, limit);
         response.EnsureSuccessStatusCode();
         await response.Content.LoadIntoBufferAsync(MaxBufferedBytes, limit);
         return await response.Content.ReadAsByteArrayAsync(limit);
+    }
+
+    /// <summary>Sends this node's own POST without a body.</summary>
+    /// <returns>Whether the other node responded with success.</returns>
+    public async Task<bool> TryPostAsync(Member other, string target, CancellationToken limit)
+    {
+        using var request = OwnRequest(HttpMethod.Post, other, target);
+        try
+        {
+            using var response = await _http.SendAsync(request, limit);
+            return response.IsSuccessStatusCode;
+        }
+        catch (Exception failed) when (failed is HttpRequestException or SocketException or IOException)
+        {
+            return false;
+        }
     }
 
     /// <summary>Creates a POST to the leader on a client's behalf, for another protocol to fill in.</summary>
@@ -334,6 +341,19 @@ internal sealed class Forwarder : IDisposable
         {
             // This node is stopping.
         }
+    }
+
+    private HttpRequestMessage OwnRequest(HttpMethod method, Member other, string target)
+    {
+        var address = new Uri(Addresses.Format(_security.AddressOf(other.Url)) + target, _verbatim);
+        var request = new HttpRequestMessage(method, address)
+        {
+            Version = HttpVersion.Version20,
+            VersionPolicy = HttpVersionPolicy.RequestVersionExact,
+        };
+        _security.Authorize(request);
+        NodeTrace.Propagate(request, received: null);
+        return request;
     }
 
     private void CopyHeaders(Call call, HttpRequestMessage request, TimeSpan wait)

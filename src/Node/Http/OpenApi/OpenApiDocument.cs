@@ -123,8 +123,11 @@ internal static class OpenApiDocument
     }
 
     private static string DescribeRight(Route route, Right right) =>
-        $"A token needs at least the role {Rights.Text(right)}."
-        + (route.ForSites is null ? "" : " A site's token is good for the tables that are shared with that site.");
+        (
+            right == Permissions.Identify
+                ? "Any token will do."
+                : $"A token needs at least the role {Rights.Text(right)}."
+        ) + (route.ForSites is null ? "" : " A site's token is good for the tables that are shared with that site.");
 
     private static HashSet<ProblemCode> ProblemsOf(RouteVerb verb, EndpointSpec spec, Right right)
     {

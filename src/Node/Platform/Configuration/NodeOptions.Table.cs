@@ -337,7 +337,16 @@ public sealed partial record NodeOptions
             + "hooks.example.com,*.example.org,10.1.0.0/16",
         Default = "nowhere"
     )]
-    public WebhookAllowList WebhookAllow { get; init; } = WebhookAllowList.None;
+    public HostAllowList WebhookAllow { get; init; } = HostAllowList.ForWebhooks;
+
+    [CustomOption(
+        "issuer-allow",
+        "HOSTS",
+        "where nodes may fetch the public keys of issuers: a list of names, addresses and networks, as for "
+            + "--webhook-allow",
+        Default = "nowhere"
+    )]
+    public HostAllowList IssuerAllow { get; init; } = HostAllowList.ForIssuers;
 
     [NumberOption("feed-readers", 0, 1_000_000, "the maximum number of concurrent readers of the change feed")]
     public int FeedReaders { get; init; } = 10_000;

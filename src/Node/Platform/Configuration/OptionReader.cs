@@ -104,9 +104,8 @@ public sealed partial class OptionReader
             EtcdVersion = ReadEtcdVersion(),
             HttpHosts = ReadHosts("http-hosts"),
             AllowedOrigins = ReadOrigins("allow-origin"),
-            WebhookAllow = _specified["webhook-allow"] is { } allowed
-                ? WebhookAllowList.Read(allowed.Text, error => AddError("webhook-allow", error))
-                : WebhookAllowList.None,
+            WebhookAllow = ReadAllowList("webhook-allow", HostAllowList.ForWebhooks),
+            IssuerAllow = ReadAllowList("issuer-allow", HostAllowList.ForIssuers),
             BackupFolder = IsSpecified("backup-folder") ? ReadFolder("backup-folder", "*") : null,
             Otlp = ReadOtlp(),
             SpecifiedValues =
@@ -309,4 +308,7 @@ public sealed partial class OptionReader
 
         return type == typeof(bool) ? bool.Parse(name) : Enum.Parse(type, name, ignoreCase: true);
     }
+
+    private HostAllowList ReadAllowList(string name, HostAllowList empty) =>
+        _specified[name] is { } allowed ? empty.Allow(allowed.Text, error => AddError(name, error)) : empty;
 }

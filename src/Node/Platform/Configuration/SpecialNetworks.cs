@@ -5,7 +5,7 @@ namespace RaftCluster.Node.Platform.Configuration;
 
 /// <summary>
 /// The networks that are not part of the public internet, according to IANA's special-purpose registries.
-/// <see cref="WebhookAllowList"/> uses them to protect internal addresses.
+/// <see cref="HostAllowList"/> uses them to protect internal addresses.
 /// </summary>
 internal static class SpecialNetworks
 {

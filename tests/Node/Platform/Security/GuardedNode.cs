@@ -1,5 +1,6 @@
 using System.Text;
 using Microsoft.Extensions.Logging.Abstractions;
+using RaftCluster.Node.Platform.Configuration;
 using RaftCluster.Node.Platform.Security;
 using RaftCluster.StateMachine;
 using RaftCluster.Tests.Node.Http;
@@ -13,13 +14,13 @@ internal sealed class GuardedNode(TestNode node, string file) : IAsyncDisposable
 
     public TestNode Node => node;
 
-    public static async Task<GuardedNode> StartAsync()
+    public static async Task<GuardedNode> StartAsync(Func<NodeOptions, NodeOptions>? change = null)
     {
         var file = Path.GetTempFileName();
         await File.WriteAllTextAsync(file, Admin);
         var admins = AdminTokens.Open(file, TimeProvider.System, NullLogger.Instance);
         var node = await TestNode.LeaderAsync(options =>
-            options with
+            (change?.Invoke(options) ?? options) with
             {
                 Security = NodeSecurity.None with { Admins = admins },
             }

@@ -1,5 +1,6 @@
 using RaftCluster.Node.Platform.Budgets;
 using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Platform.Outbound;
 
 namespace RaftCluster.Node.Features.Subscriptions.Webhooks;
 

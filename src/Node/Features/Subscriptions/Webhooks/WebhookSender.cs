@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Platform.Outbound;
 
 namespace RaftCluster.Node.Features.Subscriptions.Webhooks;
 
@@ -12,9 +13,6 @@ namespace RaftCluster.Node.Features.Subscriptions.Webhooks;
 /// </summary>
 internal sealed class WebhookSender : IDisposable
 {
-    /// <summary>How long one of several addresses may take to accept, before the next is tried.</summary>
-    private static readonly TimeSpan _nextAddressAfter = TimeSpan.FromSeconds(2);
-
     private static readonly TimeSpan _maxRetryAfter = TimeSpan.FromHours(24);
     private static readonly string _agent = $"raftcluster/{Product.Version}";
 
@@ -26,7 +24,7 @@ internal sealed class WebhookSender : IDisposable
     /// <param name="allowed">What the node's option allows.</param>
     /// <param name="time">The clock.</param>
     /// <param name="resolve">Finds the addresses of a name; null for the system's resolver.</param>
-    public WebhookSender(WebhookAllowList allowed, TimeProvider time, NameResolver? resolve = null)
+    public WebhookSender(HostAllowList allowed, TimeProvider time, NameResolver? resolve = null)
     {
         _guard = new AddressGuard(allowed, resolve ?? Dns.GetHostAddressesAsync);
         _time = time;
@@ -164,45 +162,6 @@ internal sealed class WebhookSender : IDisposable
     private async ValueTask<Stream> ConnectAsync(SocketsHttpConnectionContext context, CancellationToken timeout)
     {
         using var connecting = CancellationTokenSource.CreateLinkedTokenSource(timeout, _closed.Token);
-        var cancellation = connecting.Token;
-        var (addresses, rejection) = await _guard.AdmitAsync(context.InitialRequestMessage.RequestUri!, cancellation);
-        if (rejection is not null)
-        {
-            throw new AddressRejectedException(rejection);
-        }
-
-        var port = context.DnsEndPoint.Port;
-        foreach (var address in addresses[..^1])
-        {
-            using var patience = new CancellationTokenSource(_nextAddressAfter, _time);
-            using var either = CancellationTokenSource.CreateLinkedTokenSource(patience.Token, cancellation);
-            try
-            {
-                return await OpenAsync(new IPEndPoint(address, port), either.Token);
-            }
-            catch (Exception failed) when (failed is SocketException or OperationCanceledException)
-            {
-                cancellation.ThrowIfCancellationRequested();
-            }
-        }
-
-        return await OpenAsync(new IPEndPoint(addresses[^1], port), cancellation);
+        return await _guard.ConnectAsync(context, _time, connecting.Token);
     }
-
-    private static async Task<Stream> OpenAsync(IPEndPoint address, CancellationToken cancellation)
-    {
-        var socket = new Socket(address.AddressFamily, SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
-        try
-        {
-            await socket.ConnectAsync(address, cancellation);
-            return new NetworkStream(socket, ownsSocket: true);
-        }
-        catch
-        {
-            socket.Dispose();
-            throw;
-        }
-    }
-
-    private sealed class AddressRejectedException(string message) : IOException(message);
 }

@@ -2,6 +2,7 @@ using System.Collections;
 using System.Net;
 using RaftCluster.Node.Features.Subscriptions.Webhooks;
 using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Platform.Outbound;
 
 namespace RaftCluster.Tests.Node.Features.Subscriptions.Webhooks;
 
@@ -116,7 +117,7 @@ public sealed class AddressGuardTests
     public async Task Name_that_is_not_allowed_is_not_resolved()
     {
         var guard = new AddressGuard(
-            WebhookAllowList.Read("a.example", Assert.Fail),
+            HostAllowList.ForWebhooks.Allow("a.example", Assert.Fail),
             (name, _) => throw new InvalidOperationException($"{name} was resolved")
         );
 
@@ -147,7 +148,10 @@ public sealed class AddressGuardTests
     private static Task<(IPAddress[] Addresses, string? Refusal)> AdmitAsync(string option, string url, string resolved)
     {
         var addresses = Array.ConvertAll(resolved.Split(' ', StringSplitOptions.RemoveEmptyEntries), IPAddress.Parse);
-        var guard = new AddressGuard(WebhookAllowList.Read(option, Assert.Fail), (_, _) => Task.FromResult(addresses));
+        var guard = new AddressGuard(
+            HostAllowList.ForWebhooks.Allow(option, Assert.Fail),
+            (_, _) => Task.FromResult(addresses)
+        );
         return guard.AdmitAsync(new Uri(url), CancellationToken.None);
     }
 }

@@ -18,7 +18,7 @@ public sealed class PushTests : IAsyncLifetime
     public async ValueTask InitializeAsync()
     {
         _receiver = await MockReceiver.StartAsync();
-        var allowed = WebhookAllowList.Read(_receiver.Url.Authority, Assert.Fail);
+        var allowed = HostAllowList.ForWebhooks.Allow(_receiver.Url.Authority, Assert.Fail);
         _node = await TestNode.LeaderAsync(options => options with { WebhookAllow = allowed });
         _node.DateChanges();
     }

@@ -119,7 +119,7 @@ public sealed class WebhookSenderTests : IAsyncLifetime
     )
     {
         using var sender = new WebhookSender(
-            WebhookAllowList.Read(allow, Assert.Fail),
+            HostAllowList.ForWebhooks.Allow(allow, Assert.Fail),
             time ?? TimeProvider.System,
             (_, _) => Task.FromResult<IPAddress[]>([IPAddress.Loopback])
         );

@@ -5,29 +5,38 @@ using System.Net.Sockets;
 namespace RaftCluster.Node.Platform.Configuration;
 
 /// <summary>
-/// The hosts that webhooks may connect to (<c>--webhook-allow</c>). A name in the list permits only its public
-/// addresses. Any other address needs its network in the list, so that the owner of a name can't point it into the
-/// node's own network.
+/// The hosts that a node may connect to for one purpose (<c>--webhook-allow</c>, <c>--issuer-allow</c>). A name in the
+/// list permits only its public addresses. Any other address needs its network in the list, so that the owner of a name
+/// can't point it into the node's own network.
 /// </summary>
-public sealed class WebhookAllowList
+public sealed class HostAllowList
 {
-    private const string Option = "--webhook-allow";
     private const string Localhost = "localhost";
 
     private readonly Rule[] _rules;
+    private readonly string _option;
+    private readonly string _purpose;
 
-    private WebhookAllowList(Rule[] rules) => _rules = rules;
+    private HostAllowList(string option, string purpose, Rule[] rules)
+    {
+        _option = option;
+        _purpose = purpose;
+        _rules = rules;
+    }
 
-    /// <summary>Allows nothing: webhooks are off.</summary>
-    public static WebhookAllowList None { get; } = new([]);
+    /// <summary>The default of <c>--webhook-allow</c>, which allows nothing.</summary>
+    public static HostAllowList ForWebhooks { get; } = new("--webhook-allow", "webhooks", []);
+
+    /// <summary>The default of <c>--issuer-allow</c>, which allows nothing.</summary>
+    public static HostAllowList ForIssuers { get; } = new("--issuer-allow", "fetches of keys", []);
 
     /// <summary>Whether it allows nothing.</summary>
     public bool IsEmpty => _rules.Length == 0;
 
-    /// <summary>Parses a comma-separated list of names, addresses and networks.</summary>
+    /// <summary>The list for the same purpose that allows these comma-separated names, addresses and networks.</summary>
     /// <param name="text">The option's value.</param>
     /// <param name="reportError">Called with the error of each invalid entry.</param>
-    public static WebhookAllowList Read(string text, Action<string> reportError)
+    public HostAllowList Allow(string text, Action<string> reportError)
     {
         List<Rule> rules = [];
         foreach (var entry in text.Split([',', ' ', '\t', '\r', '\n'], StringSplitOptions.RemoveEmptyEntries))
@@ -49,7 +58,7 @@ public sealed class WebhookAllowList
             }
         }
 
-        return new([.. rules]);
+        return new(_option, _purpose, [.. rules]);
     }
 
     /// <summary>Checks a URL as far as possible without resolving its host name.</summary>
@@ -58,7 +67,7 @@ public sealed class WebhookAllowList
     {
         if (IsEmpty)
         {
-            return $"webhooks are off: start every node with {Option} {SuggestedEntry(url)}";
+            return $"{_purpose} are off: start every node with {_option} {SuggestedEntry(url)}";
         }
 
         var host = HostOf(url);
@@ -80,7 +89,7 @@ public sealed class WebhookAllowList
         var named = Array.FindAll(_rules, rule => rule.HasPort(url.Port) && rule.HasName(host));
         if (named.Length == 0)
         {
-            return $"{url.Authority} is not allowed: add {SuggestedEntry(url)} to {Option} of every node";
+            return $"{url.Authority} is not allowed: add {SuggestedEntry(url)} to {_option} of every node";
         }
 
         return url.Scheme == Uri.UriSchemeHttp && !Array.Exists(named, rule => rule.AllowsHttp) ? NeedsTls(url) : null;
@@ -99,12 +108,12 @@ public sealed class WebhookAllowList
         if (networks.Length == 0 && special is not null)
         {
             var subject = IPAddress.TryParse(host, out _) ? $"{reached} is" : $"{host} resolves to {reached}, which is";
-            return $"{subject} not a public address: add it or its network to {Option} of every node";
+            return $"{subject} not a public address: add it or its network to {_option} of every node";
         }
 
         if (networks.Length == 0 && named.Length == 0)
         {
-            return $"{url.Authority} is not allowed: add {SuggestedEntry(url)} to {Option} of every node";
+            return $"{url.Authority} is not allowed: add {SuggestedEntry(url)} to {_option} of every node";
         }
 
         // Loopback traffic needs no encryption.
@@ -112,8 +121,8 @@ public sealed class WebhookAllowList
         return url.Scheme == Uri.UriSchemeHttp && !mayUseHttp ? NeedsTls(url) : null;
     }
 
-    private static string NeedsTls(Uri url) =>
-        $"a webhook needs https: use it, or add http://{url.Authority} to {Option} of every node";
+    private string NeedsTls(Uri url) =>
+        $"{url.Authority} needs https: use it, or add http://{url.Authority} to {_option} of every node";
 
     private static string SuggestedEntry(Uri url) =>
         url.Scheme == Uri.UriSchemeHttp && !url.IsLoopback ? $"http://{url.Host}" : url.Host;

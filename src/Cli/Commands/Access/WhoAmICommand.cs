@@ -1,0 +1,55 @@
+using System.CommandLine;
+using System.Globalization;
+using System.Text.Json;
+using RaftCluster.Client;
+
+namespace RaftCluster.Cli;
+
+/// <summary><c>raftctl whoami</c>: shows the name and the rights of the caller's token or JWT.</summary>
+internal static class WhoAmICommand
+{
+    internal static Command Create(Terminal terminal, GlobalOptions globals)
+    {
+        var command = new Command("whoami", "Shows the name and the rights of your token or JWT.");
+        command.SetAction(
+            CommandContext.ClientAction(
+                terminal,
+                globals,
+                async (context, client) =>
+                {
+                    var caller = await client.WhoAmIAsync(context.Cancellation);
+                    await terminal.Out.WriteLineAsync(
+                        context.Json
+                            ? JsonSerializer.Serialize(caller, CliJson.Readable.CallerIdentity)
+                            : string.Join('\n', LinesOf(caller).Select(static line => RowText.Printable(line)))
+                    );
+                    return ExitCodes.Ok;
+                }
+            )
+        );
+        return command;
+    }
+
+    private static IEnumerable<string> LinesOf(CallerIdentity caller)
+    {
+        yield return $"name:    {(caller.Name.Length == 0 ? "none; the node requires no token" : caller.Name)}";
+        if (caller.Expires is { } end)
+        {
+            yield return string.Create(CultureInfo.InvariantCulture, $"expires: {end.UtcDateTime:s}Z");
+        }
+
+        foreach (var right in caller.Rights.Select(Describe).DefaultIfEmpty("nothing"))
+        {
+            yield return $"may:     {right}";
+        }
+
+        foreach (var note in caller.Ignored)
+        {
+            yield return $"ignored: {note}";
+        }
+    }
+
+    private static string Describe(CallerRight right) =>
+        right.Role.ToString().ToLower(CultureInfo.InvariantCulture)
+        + (right.On is { } rows ? $" on {string.Join(' ', rows)}" : "");
+}

@@ -1,0 +1,155 @@
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Consistency;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>
+/// Keeps the stored keys of the issuers up to date. Only the leader fetches them, and it writes a row only when the
+/// result differs.
+/// </summary>
+/// <param name="consensus">The consensus layer.</param>
+/// <param name="gate">Waits until the local rows are up to date.</param>
+/// <param name="issuers">The issuers.</param>
+/// <param name="fetcher">Fetches keys.</param>
+/// <param name="time">The clock.</param>
+/// <param name="callLeader">Requests a throttled refresh of an issuer, and returns whether that succeeded.</param>
+/// <param name="stopping">Cancelled when the node stops.</param>
+internal sealed class IssuerKeys(
+    IConsensus consensus,
+    ReadGate gate,
+    IssuerDirectory issuers,
+    KeyFetcher fetcher,
+    TimeProvider time,
+    Func<Member, string, CancellationToken, Task<bool>> callLeader,
+    CancellationToken stopping
+)
+{
+    /// <summary>The minimum time between two fetches that unknown keys cause.</summary>
+    public static readonly TimeSpan FetchPause = TimeSpan.FromSeconds(10);
+
+    /// <summary>The minimum time between two such requests of a follower to the leader.</summary>
+    private static readonly TimeSpan _followerPause = TimeSpan.FromSeconds(1);
+
+    private static readonly TimeSpan _throttledTimeout = KeyFetcher.Timeout + TimeSpan.FromSeconds(2);
+
+    private readonly Lock _gate = new();
+    private readonly Dictionary<string, Attempt> _throttled = [];
+
+    public IssuerDirectory Issuers => issuers;
+
+    public KeyFetcher Fetcher => fetcher;
+
+    /// <summary>Lets one definition be checked and proposed at a time, so that two can't get the same iss.</summary>
+    public FairQueue<string> Definitions { get; } = new(capacity: 1);
+
+    /// <summary>Fetches an issuer's keys now, on the leader.</summary>
+    /// <param name="name">The issuer's name.</param>
+    /// <param name="timeout">How long the provider may take.</param>
+    /// <param name="cancellation">Ends the attempt.</param>
+    /// <returns>The issuer, or why it could not be refreshed; null if this node does not lead.</returns>
+    public async ValueTask<Result?> RefreshAsync(string name, TimeSpan timeout, CancellationToken cancellation)
+    {
+        while (await gate.ConfirmAsync(cancellation) == ReadGateResult.Open)
+        {
+            if (issuers.Current.Named(name) is not { } issuer)
+            {
+                return new Result.Refused(Issuer.Absent(name));
+            }
+
+            var fetched = await fetcher.FetchAsync(issuer.Definition, timeout, cancellation);
+            var next = issuer.After(fetched);
+            if (!cancellation.IsCancellationRequested && !next.ToJson().AsSpan().SequenceEqual(issuer.ToJson()))
+            {
+                switch (await consensus.ProposeAsync(next.EncodePut(), Durability.Quorum, cancellation))
+                {
+                    case Proposal.Done { Outcome: Outcome.Transacted { Results: [OperationResult.Written] } done }:
+                        next = next with { Revision = done.Revision };
+                        break;
+                    case Proposal.Done { Outcome: Outcome.Transacted }:
+                        // The issuer changed during the fetch.
+                        continue;
+                    case Proposal.NotLeader:
+                        return null;
+                    default:
+                        return Unavailable("the keys could not be stored in time");
+                }
+            }
+
+            return fetched.Failure is { } failure ? Unavailable(failure) : Found(next);
+        }
+
+        return cancellation.IsCancellationRequested ? Unavailable("no leader responded in time") : null;
+    }
+
+    /// <summary>
+    /// Has an issuer's keys fetched because a JWT names an unknown one. Anybody can send such JWTs, so callers share the
+    /// result of a recent attempt.
+    /// </summary>
+    /// <returns>Whether the leader's rows have the keys that the provider listed at that attempt.</returns>
+    public Task<bool> RefreshThrottledAsync(string name)
+    {
+        var leads = consensus.Leadership.Role == Role.Leader;
+        lock (_gate)
+        {
+            foreach (var (old, attempt) in _throttled)
+            {
+                if (attempt.Result.IsCompleted && time.GetElapsedTime(attempt.Started) >= attempt.Pause)
+                {
+                    _throttled.Remove(old);
+                }
+            }
+
+            if (!_throttled.TryGetValue(name, out var recent))
+            {
+                recent = new(time.GetTimestamp(), leads ? FetchPause : _followerPause, TryRefreshAsync(name, leads));
+                _throttled[name] = recent;
+            }
+
+            return recent.Result;
+        }
+    }
+
+    /// <summary>Serves a request to refresh an issuer, on a node that believes it leads.</summary>
+    /// <returns>Null if this node does not lead.</returns>
+    public async ValueTask<Result?> ServeAsync(
+        RequestContext request,
+        string name,
+        bool isThrottled,
+        CancellationToken deadline
+    )
+    {
+        if (!isThrottled || issuers.Current.Named(name) is null)
+        {
+            return await RefreshAsync(name, request.Options.Wait / 2, deadline);
+        }
+
+        return await RefreshThrottledAsync(name) && issuers.Current.Named(name) is { } issuer
+            ? Found(issuer)
+            : Unavailable("the last attempt failed");
+    }
+
+    private async Task<bool> TryRefreshAsync(string name, bool leads)
+    {
+        // The caller holds the lock.
+        await Task.Yield();
+        using var limit = new TimeLimit(_throttledTimeout, time, stopping);
+        try
+        {
+            return leads
+                ? await RefreshAsync(name, KeyFetcher.Timeout, limit.Token) is Result.IssuerFound
+                : await callLeader(await consensus.WaitForLeaderAsync(limit.Token), name, limit.Token);
+        }
+        catch (OperationCanceledException)
+        {
+            return false;
+        }
+    }
+
+    private static Result.IssuerFound Found(Issuer issuer) => new(issuer.Revision, issuer);
+
+    private static Result.Refused Unavailable(string reason) =>
+        new(new Problem(ProblemCode.IssuerUnavailable, $"{reason}; the known keys stay") { Retryable = true });
+
+    private sealed record Attempt(long Started, TimeSpan Pause, Task<bool> Result);
+}

@@ -1,0 +1,25 @@
+using System.Text;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>Reads an issuer.</summary>
+internal sealed class IssuerLookup(string name) : Lookup
+{
+    /// <inheritdoc/>
+    protected override Result Find(RequestContext request, IRowReader view, long revision) =>
+        view.Get(SystemTables.Issuers, Encoding.UTF8.GetBytes(name), revision) is { } row
+            ? new Result.IssuerFound(revision, Issuer.Read(row))
+            : new Result.Refused(Issuer.Absent(name) with { Revision = revision });
+}
+
+/// <summary>Lists all issuers.</summary>
+internal sealed class IssuerListing : Lookup
+{
+    /// <inheritdoc/>
+    protected override Result Find(RequestContext request, IRowReader view, long revision) =>
+        new Result.IssuersListed(
+            revision,
+            [.. view.Range(SystemTables.Issuers, KeyRange.All, revision).Select(Issuer.Read)]
+        );
+}

@@ -1,0 +1,83 @@
+using System.Text;
+using RaftCluster.Node.Consensus;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>
+/// Defines an issuer, or replaces the one with the same name. It is stored even if its provider is down, so that a
+/// subject can be denied at any time.
+/// </summary>
+internal sealed class IssuerWrite(string name, IssuerDefinition definition) : Write
+{
+    private FetchedKeys? _fetched;
+    private Issuer _issuer = new(name, definition, KeySet.Empty, null);
+
+    /// <summary>Rejects an administrator that could outlive its own expiry by signing JWTs.</summary>
+    public static Problem? CheckCaller(Caller? caller) =>
+        caller?.Expires is null
+            ? null
+            : new Problem(ProblemCode.Forbidden, $"'{caller.Name}' has an end date, so it can't define an issuer");
+
+    /// <inheritdoc/>
+    public override async ValueTask<Decision> DecideAsync(
+        RequestContext request,
+        IdempotencyOptions? key,
+        Deadline deadline
+    )
+    {
+        var keys = request.Node.IssuerKeys;
+        _fetched ??= await keys.Fetcher.FetchAsync(definition, deadline.Remaining / 2, deadline.Token);
+
+        // Each holder is limited by its own deadline.
+        using (await keys.Definitions.AcquireAsync("", cost: 1, CancellationToken.None))
+        {
+            return await Proposals.CatchUpAsync(request, key: null, deadline)
+                ?? await base.DecideAsync(request, key, deadline);
+        }
+    }
+
+    /// <inheritdoc/>
+    public override Plan Prepare(RequestContext request)
+    {
+        var issuers = request.Node.IssuerKeys.Issuers.Current;
+        var old = issuers.Named(name);
+        var known = old?.Definition.FetchesLike(definition) == true ? old.Keys : KeySet.Empty;
+        _issuer = new Issuer(name, definition, known, null).After(_fetched!.Value);
+        if (issuers.OfIss(definition.Iss) is { } other && other.Name != name)
+        {
+            var detail = $"the issuer '{other.Name}' already stands for '{definition.Iss}': add the rules there";
+            return Plan.Reject(new Problem(ProblemCode.Conflict, detail, "issuer"));
+        }
+
+        return old is null && issuers.All.Length >= IssuerDirectory.MaxIssuers
+            ? Plan.Reject(new(ProblemCode.Conflict, $"a cluster has at most {IssuerDirectory.MaxIssuers} issuers"))
+            : Plan.Propose(_issuer.EncodePut());
+    }
+
+    /// <inheritdoc/>
+    public override Result Conclude(RequestContext request, Outcome outcome) =>
+        outcome is Outcome.Transacted { Results: [OperationResult.Written written] }
+            ? new Result.IssuerDefined(written.Version, _issuer with { Revision = outcome.Revision })
+            : throw new InvariantException($"no answer for {outcome}");
+}
+
+/// <summary>Deletes an issuer, which ends all of its JWTs.</summary>
+internal sealed class IssuerDeletion(string name)
+    : PlainWrite(
+        EntryCodec.EncodeTransaction(
+            Transaction.Of(new Operation.Delete(SystemTables.Issuers, Encoding.UTF8.GetBytes(name)))
+        )
+    )
+{
+    /// <inheritdoc/>
+    public override Result Conclude(RequestContext request, Outcome outcome) =>
+        outcome switch
+        {
+            Outcome.Transacted { Results: [OperationResult.Deleted { Existed: true }] } => new Result.Deleted(
+                outcome.Revision
+            ),
+            Outcome.Transacted => new Result.Refused(Issuer.Absent(name) with { Revision = outcome.Revision }),
+            _ => throw new InvariantException($"no answer for {outcome}"),
+        };
+}

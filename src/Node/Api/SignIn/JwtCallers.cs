@@ -1,0 +1,229 @@
+using System.Collections.Concurrent;
+using System.Globalization;
+using System.Runtime.InteropServices;
+using System.Security.Cryptography;
+using System.Text;
+using RaftCluster.Node.Consensus;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>The result of checking a JWT: a caller, or the reason why there is none.</summary>
+internal readonly record struct JwtVerdict(Caller? Caller, Problem? Problem)
+{
+    /// <summary>Whether newer rows could not change a rejection.</summary>
+    public bool IsFinal { get; init; }
+
+    /// <summary>The name of an issuer whose provider may have the JWT's key by now.</summary>
+    public string? IssuerToRefresh { get; init; }
+}
+
+/// <summary>
+/// Identifies callers by their JWTs, from the local rows and without waiting. A verified JWT is cached until its issuer
+/// changes. Each rejection names its check by one word: issuer, audience, expired, signature, key or algorithm.
+/// </summary>
+/// <param name="issuers">The issuers.</param>
+/// <param name="cluster">Provides the clock by which JWTs expire.</param>
+internal sealed class JwtCallers(IssuerDirectory issuers, IClusterStatus cluster)
+{
+    /// <summary>The maximum number of cached JWTs.</summary>
+    public const int MaxCached = 10_000;
+
+    /// <summary>The maximum length of <c>sub</c>, as in OpenID Connect.</summary>
+    public const int MaxSubjectLength = 255;
+
+    private const int MaxCachedBytes = 32 << 20;
+
+    /// <summary>How far the provider's clock may be ahead, for <c>nbf</c>.</summary>
+    private static readonly TimeSpan _leeway = TimeSpan.FromSeconds(60);
+
+    private readonly ConcurrentDictionary<Digest, Verified> _cache = new();
+    private readonly Lock _gate = new();
+    private int _cachedCount;
+    private long _cachedBytes;
+
+    /// <summary>A rejected request is checked several times on its way, and should cost one verification.</summary>
+    private volatile Rejected? _lastRejected;
+
+    /// <summary>Checks a token that <see cref="Jwt.LooksLikeOne"/>.</summary>
+    public JwtVerdict Check(ReadOnlySpan<char> token)
+    {
+        if (token.Length > Jwt.MaxLength)
+        {
+            return RejectFinally($"the JWT has more than {Jwt.MaxLength >> 10} KiB, so its signature is not checked");
+        }
+
+        var digest = Digest.Of(token);
+        var snapshot = issuers.Current;
+        if (
+            !_cache.TryGetValue(digest, out var known)
+            || snapshot.Named(known.Caller.Issuer!)?.Revision != known.Revision
+        )
+        {
+            if (_lastRejected is { } last && last.Digest == digest && last.Index == snapshot.Index)
+            {
+                return last.Verdict;
+            }
+
+            if (Verify(token.ToString(), snapshot, out known) is { } rejection)
+            {
+                _lastRejected = new(digest, snapshot.Index, rejection);
+                return rejection;
+            }
+
+            Remember(digest, known);
+        }
+
+        return Admit(known, snapshot);
+    }
+
+    /// <summary>The checks whose result can change while the issuer stays the same.</summary>
+    private JwtVerdict Admit(Verified known, IssuerSnapshot snapshot)
+    {
+        var now = cluster.Clock.GetUtcNow();
+        var caller = known.Caller;
+        if (now >= caller.Expires)
+        {
+            return RejectFinally($"the JWT expired at {Format(caller.Expires.Value)}");
+        }
+
+        if (now + _leeway < known.NotBefore)
+        {
+            return RejectFinally($"the JWT counts as expired until its nbf, {Format(known.NotBefore.Value)}");
+        }
+
+        // Quotas, limits, subscriptions and the audit log know a caller only by its name.
+        return snapshot.TokenNames.Contains(caller.Name)
+            ? Reject($"a token is called '{caller.Name}', so the issuer's subject of that name can't sign in")
+            : new(caller, null);
+    }
+
+    /// <returns>The rejection; null if the JWT is valid at some time.</returns>
+    private static JwtVerdict? Verify(string token, IssuerSnapshot snapshot, out Verified verified)
+    {
+        verified = null!;
+        if (Jwt.Parse(token) is not { } jwt || jwt.Header.Member("crit") is not null)
+        {
+            return RejectFinally("the JWT is malformed or has the header crit, so its signature can't be checked");
+        }
+
+        var algorithm = jwt.Header.Text("alg");
+        if (algorithm is null || !KeySet.Algorithms.Contains(algorithm))
+        {
+            var accepted = string.Join(", ", KeySet.Algorithms);
+            return RejectFinally($"the JWT's algorithm is {Jwt.Quote(algorithm)}, and not one of {accepted}");
+        }
+
+        if (snapshot.OfIss(jwt.Claims.Text("iss")) is not { } issuer)
+        {
+            return Reject($"the JWT's issuer {Jwt.Quote(jwt.Claims.Text("iss"))} is not defined in this cluster");
+        }
+
+        if ((CheckSignature(jwt, algorithm, issuer) ?? CheckClaims(jwt, issuer)) is { } rejection)
+        {
+            return rejection;
+        }
+
+        var caller = JwtRights.CallerOf(issuer, jwt.Claims, jwt.TimeOf("exp")!.Value);
+        verified = new(issuer.Revision, caller, jwt.TimeOf("nbf"));
+        return null;
+    }
+
+    private static JwtVerdict? CheckSignature(Jwt jwt, string algorithm, Issuer issuer)
+    {
+        var id = jwt.Header.Text("kid");
+        var named = issuer.Keys.Keys.Where(key => id is null || key.Id is null || key.Id == id).ToList();
+        var fitting = named.FindAll(key => key.Algorithms.Contains(algorithm));
+        if (fitting.Count > 0 && jwt.IsSignedBy(fitting))
+        {
+            return null;
+        }
+
+        var rejection = Reject(
+            (named.Count, fitting.Count) switch
+            {
+                (0, _) => $"the JWT's key {Jwt.Quote(id)} is unknown",
+                (_, 0) => $"the JWT's algorithm {algorithm} does not fit its kid",
+                _ => "the JWT's signature is wrong",
+            }
+        );
+
+        // Without kids, only a wrong signature shows that the provider has a new key.
+        var mayBeNew = issuer.Definition.Keys is null && (id is null || !named.Exists(key => key.Id == id));
+        return rejection with { IssuerToRefresh = mayBeNew ? issuer.Name : null };
+    }
+
+    private static JwtVerdict? CheckClaims(Jwt jwt, Issuer issuer)
+    {
+        if (!jwt.IsFor(issuer.Definition.Audience))
+        {
+            return Reject($"the JWT's audience is not '{issuer.Definition.Audience}'");
+        }
+
+        if (jwt.TimeOf("exp") is null || (jwt.Claims.Member("nbf") is not null && jwt.TimeOf("nbf") is null))
+        {
+            return RejectFinally("the JWT counts as expired: it needs exp, and exp and nbf must be numbers");
+        }
+
+        if (jwt.Claims.Text("sub") is not { Length: > 0 and <= MaxSubjectLength } sub || sub.Any(char.IsControl))
+        {
+            return RejectFinally($"the JWT's issuer gave it no sub of 1 to {MaxSubjectLength} printable characters");
+        }
+
+        return issuer.Definition.Deny.Contains(sub)
+            ? Reject($"the issuer '{issuer.Name}' denies the subject '{sub}'")
+            : null;
+    }
+
+    private void Remember(Digest digest, Verified verified)
+    {
+        var bytes = verified.EstimateBytes();
+        lock (_gate)
+        {
+            if (_cachedCount >= MaxCached || _cachedBytes + bytes > MaxCachedBytes)
+            {
+                // A JWT that is still in use is verified once more.
+                _cache.Clear();
+                _cachedCount = 0;
+                _cachedBytes = 0;
+            }
+
+            _cache[digest] = verified;
+            _cachedCount++;
+            _cachedBytes += bytes;
+        }
+    }
+
+    private static JwtVerdict Reject(string detail) =>
+        new(null, new Problem(ProblemCode.Unauthenticated, detail, "Authorization"));
+
+    private static JwtVerdict RejectFinally(string detail) => Reject(detail) with { IsFinal = true };
+
+    private static string Format(DateTimeOffset time) =>
+        string.Create(CultureInfo.InvariantCulture, $"{time.UtcDateTime:s}Z");
+
+    /// <summary>A JWT that the given revision of its issuer accepts.</summary>
+    private sealed record Verified(long Revision, Caller Caller, DateTimeOffset? NotBefore)
+    {
+        public long EstimateBytes() =>
+            1024
+            + Caller.On.Concat(Caller.Reader?.On ?? []).Sum(static scope => 256L + (4 * scope.Prefix.Length))
+            + Caller.RuleNotes!.Ignored.Sum(static note => 32L + (2 * note.Length));
+    }
+
+    private sealed record Rejected(Digest Digest, long Index, JwtVerdict Verdict);
+
+    /// <summary>The SHA-256 of a JWT, so that the cache holds no credentials.</summary>
+    private readonly record struct Digest(long A, long B, long C, long D)
+    {
+        private const int UsualLength = 2048;
+
+        public static Digest Of(ReadOnlySpan<char> token)
+        {
+            var length = Encoding.UTF8.GetByteCount(token);
+            var bytes = length <= UsualLength ? stackalloc byte[length] : new byte[length];
+            Span<byte> hash = stackalloc byte[SHA256.HashSizeInBytes];
+            SHA256.HashData(bytes[..Encoding.UTF8.GetBytes(token, bytes)], hash);
+            return MemoryMarshal.Read<Digest>(hash);
+        }
+    }
+}

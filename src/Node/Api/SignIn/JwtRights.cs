@@ -1,0 +1,98 @@
+using System.Collections.Immutable;
+using System.Text.Json;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>What a caller is told about how an issuer's rules applied to its JWT.</summary>
+/// <param name="Ignored">The values of claims that gave no scope, each with the reason.</param>
+/// <param name="WhyNoRights">Why it may do nothing; null if it has rights.</param>
+internal sealed record RuleNotes(ImmutableArray<string> Ignored, string? WhyNoRights);
+
+/// <summary>Turns the claims of a JWT into a caller, by adding up the rules that match.</summary>
+internal static class JwtRights
+{
+    /// <summary>The maximum number of scopes of one JWT.</summary>
+    public const int MaxScopes = 64;
+
+    /// <summary>Builds the caller. One without rights is still identified, so that it can be told why.</summary>
+    /// <param name="issuer">The JWT's issuer.</param>
+    /// <param name="claims">The JWT's claims, which were verified.</param>
+    /// <param name="expires">When the JWT expires.</param>
+    public static Caller CallerOf(Issuer issuer, JsonElement claims, DateTimeOffset expires)
+    {
+        var name = $"{issuer.Name}:{claims.Text("sub")}";
+        var rules = issuer.Definition.Rules.Where(rule => rule.Matches(claims)).ToList();
+        var onAllRows =
+            rules.Where(static rule => rule.On.IsEmpty).Max(static rule => (Right?)rule.Right) ?? Right.None;
+        HashSet<string> ignored = [];
+        var readable = ScopesOf(Right.Read);
+        var writable = ScopesOf(Right.Write);
+        var whyNoRights = (rules.Count, readable.Length, onAllRows) switch
+        {
+            (0, _, _) => "no rule of its issuer fits its claims",
+            (_, > MaxScopes, _) => $"its claims give more than {MaxScopes} scopes",
+            (_, 0, Right.None) => $"its claims give no scope: {ignored.First()}",
+            _ => null,
+        };
+        var unlimited = new Caller(name, onAllRows, [])
+        {
+            // A renewed JWT may have other scopes, and its retries must still find their outcomes.
+            OutcomeOwner = name,
+            Expires = expires,
+            Issuer = issuer.Name,
+            Limits = issuer.Definition.Limits,
+            RuleNotes = new([.. ignored.Take(MaxScopes)], whyNoRights),
+        };
+        return whyNoRights is null ? Combine(unlimited, readable, writable) : Limited(unlimited, Right.None, []);
+
+        // A rule with the role write also allows reading. A rule that is covered by one for all rows adds nothing.
+        ImmutableArray<Scope> ScopesOf(Right right) =>
+            [
+                .. rules
+                    .Where(rule => rule.Right >= right && rule.Right > onAllRows)
+                    .SelectMany(static rule => rule.On)
+                    .SelectMany(template => template.Expand(claims, MaxScopes + 1, ignored))
+                    .DistinctBy(static scope => scope.ToString())
+                    .Take(MaxScopes + 1),
+            ];
+    }
+
+    private static Caller Combine(Caller unlimited, ImmutableArray<Scope> readable, ImmutableArray<Scope> writable)
+    {
+        if (readable.IsEmpty)
+        {
+            return unlimited;
+        }
+
+        if (writable.IsEmpty)
+        {
+            return Limited(unlimited, Right.Read, readable);
+        }
+
+        var writer = Limited(unlimited, Right.Write, writable);
+        if (unlimited.Right == Right.Read)
+        {
+            return writer with { Reader = unlimited with { Limits = writer.Limits } };
+        }
+
+        return readable.Length == writable.Length
+            ? writer
+            : writer with
+            {
+                Reader = Limited(unlimited, Right.Read, readable),
+            };
+    }
+
+    /// <summary>The caller with a right on some rows. It lacks each capability that no rule for all rows gives.</summary>
+    private static Caller Limited(Caller unlimited, Right right, ImmutableArray<Scope> scopes) =>
+        unlimited.LimitedTo(right, scopes) with
+        {
+            Limits = unlimited.Limits.Or(CallerLimits.OfSignedInUser),
+            Without = unlimited.Right switch
+            {
+                Right.Read => Capability.Leases,
+                Right.Monitor => Capability.Leases | Capability.Subscriptions,
+                _ => Capability.All,
+            },
+        };
+}

@@ -1,0 +1,129 @@
+using System.Collections.Immutable;
+using System.Text.Json;
+using RaftCluster.StateMachine;
+
+namespace RaftCluster.Node.Api;
+
+/// <summary>
+/// A scope with placeholders for claims, such as <c>notes/{sub}/</c>. A separator follows each placeholder, and no value
+/// may contain one. So two different values never give overlapping scopes.
+/// </summary>
+/// <param name="Text">The template as it was written.</param>
+/// <param name="Literals">The texts before, between and after the placeholders.</param>
+/// <param name="Claims">The claims of the placeholders.</param>
+internal sealed record ScopeTemplate(string Text, ImmutableArray<string> Literals, ImmutableArray<ClaimPointer> Claims)
+{
+    private const int MaxPlaceholders = 8;
+    private const int MaxQuotedLength = 100;
+
+    /// <summary>Parses a template.</summary>
+    /// <returns>An error message; null if the text is valid.</returns>
+    public static string? Read(string text, out ScopeTemplate template)
+    {
+        template = null!;
+        var parts = text.Split('{');
+        if (parts.Length > 1 && !parts[0].Contains('/', StringComparison.Ordinal))
+        {
+            return $"'{text}' has a placeholder in its table's name: put it behind the name, as in notes/{{sub}}/";
+        }
+
+        if (parts.Length - 1 > MaxPlaceholders)
+        {
+            return $"'{text}' has more than {MaxPlaceholders} placeholders";
+        }
+
+        if (parts.Where(static (part, at) => part.AsSpan().Count('}') != Math.Min(at, 1)).Any())
+        {
+            return $"'{text}' has a brace without its partner";
+        }
+
+        List<string> literals = [parts[0]];
+        List<ClaimPointer> claims = [];
+        foreach (var part in parts.Skip(1))
+        {
+            var name = part[..part.IndexOf('}', StringComparison.Ordinal)];
+            var rest = part[(name.Length + 1)..];
+            if (ClaimPointer.Parse(name) is not { } claim)
+            {
+                return $"'{text}' names no claim by {{{name}}}: a claim is {ClaimPointer.Form}";
+            }
+
+            if (rest is not ['/' or '#', ..])
+            {
+                return $"'{text}' needs / or # right after {{{name}}}, or the value 'ada' would also cover 'adam'";
+            }
+
+            claims.Add(claim);
+            literals.Add(rest);
+        }
+
+        template = new(text, [.. literals], [.. claims]);
+        return text.EndsWith('*')
+            ? $"'{text}' ends in *, which is not a wildcard: '{text.TrimEnd('*')}' is for every key with that prefix"
+            : Scope.Read(string.Concat(literals), out _);
+    }
+
+    /// <summary>The scopes for a JWT: one for each combination of its claims' usable values.</summary>
+    /// <param name="claims">The JWT's claims.</param>
+    /// <param name="max">How many combinations are built at most.</param>
+    /// <param name="ignored">Gets a note for each value that gives no scope.</param>
+    public List<Scope> Expand(JsonElement claims, int max, ICollection<string> ignored)
+    {
+        List<string> texts = [Literals[0]];
+        foreach (var (claim, literal) in Claims.Zip(Literals.Skip(1)))
+        {
+            var values = UsableValues(claim, claims, ignored);
+            texts = [.. texts.SelectMany(head => values.Select(value => head + value + literal)).Take(max)];
+        }
+
+        List<Scope> scopes = [];
+        foreach (var text in texts)
+        {
+            if (Scope.Read(text, out var scope) is null)
+            {
+                scopes.Add(scope);
+            }
+            else
+            {
+                ignored.Add($"{Text}: a value makes it longer than the {FieldLimits.MaximumKeyLength} bytes of a key");
+            }
+        }
+
+        return scopes;
+    }
+
+    private List<string> UsableValues(ClaimPointer claim, JsonElement claims, ICollection<string> ignored)
+    {
+        var values = claim.ValuesIn(claims).ToList();
+        if (values.Count == 0)
+        {
+            ignored.Add($"{Text}: {claim.Text} is missing or empty");
+        }
+
+        List<string> usable = [];
+        foreach (var value in values)
+        {
+            if (ErrorOf(value) is { } error)
+            {
+                var quoted = value.GetRawText().EnumerateRunes().Take(MaxQuotedLength);
+                ignored.Add($"{Text}: the value {string.Concat(quoted)} of {claim.Text} {error}");
+            }
+            else
+            {
+                usable.Add(value.GetString()!);
+            }
+        }
+
+        return [.. usable.Distinct()];
+    }
+
+    private static string? ErrorOf(JsonElement value) =>
+        (value.ValueKind == JsonValueKind.String ? value.GetString() : null) switch
+        {
+            null => "is not a string",
+            "" => "is empty",
+            var text when text.Any(static c => c is '/' or '#' || char.IsControl(c)) =>
+                "has /, # or a control character",
+            _ => null,
+        };
+}

@@ -1,0 +1,149 @@
+// The identity providers whose JWTs the cluster accepts, and the state of their keys.
+
+import { absent, exact, newKey, pathOf } from './api.js';
+import { confirm } from './dialog.js';
+import { field, h } from './dom.js';
+import { action, badge, form, grid, head, input, lifetime, muted, named } from './parts.js';
+import { raftctl, visible } from './shell.js';
+
+const ROOT = '/v1/issuers';
+const EXAMPLE = `{
+  "issuer": "the iss of its JWTs",
+  "audience": "raft",
+  "rules": [{ "role": "write", "on": ["notes/{sub}/"] }]
+}`;
+
+export const title = 'Issuers';
+
+export function mount(root) {
+  const page = lifetime();
+  const name = input('issuer-name', { required: true });
+  const definition = h('textarea', {
+    id: 'issuer-definition',
+    rows: 10,
+    required: true,
+    spellcheck: 'false',
+    placeholder: EXAMPLE,
+  });
+  const list = grid(
+    'Issuers',
+    [
+      { name: 'Name', class: 'wraps', cell: issuer => named(issuer.name) },
+      {
+        name: 'Issuer',
+        class: 'wraps',
+        cell: issuer => [named(issuer.issuer), line(muted(`for ${visible(issuer.audience)}`))],
+      },
+      { name: 'Rules', class: 'wraps', cell: rulesOf },
+      { name: 'Keys', class: 'wraps', cell: keysOf },
+      {
+        name: 'Actions',
+        class: 'acts',
+        cell: issuer => [
+          action('Edit', issuer.name, () => edit(issuer)),
+          !issuer.keys && action('Fetch keys', issuer.name, () => refresh(issuer.name)),
+          action('Delete …', issuer.name, () => remove(issuer.name), true),
+        ],
+      },
+    ],
+    issuer => issuer.name,
+  );
+  root.append(
+    head(title, 'Users sign in with the JWTs of these providers. Rules turn their claims into rights.'),
+    ...page.said,
+    list,
+    h(
+      'section',
+      { class: 'panel' },
+      h('h2', {}, 'Define an issuer'),
+      form(
+        'stack',
+        define,
+        field('Name', name),
+        field('Definition', definition, 'JSON with issuer, audience and rules; also keys, keysUrl, ca, deny and limits'),
+        h('div', { class: 'buttons' }, h('button', { type: 'submit', class: 'primary' }, 'Define it')),
+      ),
+    ),
+  );
+  show();
+  return page.end;
+
+  function show() {
+    return page.read(async signal =>
+      list.show((await exact('GET', ROOT, { signal })).items, 'There is no issuer yet.'),
+    );
+  }
+
+  function edit({ name: called, keyIds, error, revision, ...specified }) {
+    name.value = called;
+    definition.value = JSON.stringify(specified, null, 2);
+    definition.focus();
+  }
+
+  async function define() {
+    const called = name.value.trim();
+    const path = pathOf(ROOT, called);
+    await page.write(async () => {
+      if (
+        (await exact('GET', path).catch(absent)) &&
+        !(await confirm(`Replace the issuer ${called}?`, ['The new rules apply to its users at once.'], 'Replace it'))
+      ) {
+        return null;
+      }
+      const { error } = await exact('PUT', path, { body: definition.value });
+      name.form.reset();
+      return error ? `Defined ${called}, but: ${error}.` : `Defined ${called}.`;
+    });
+    await show();
+  }
+
+  async function refresh(called) {
+    await page.write(async () => {
+      await exact('POST', `${pathOf(ROOT, called)}/refresh`);
+      return `Fetched the keys of ${called}.`;
+    });
+    await show();
+  }
+
+  async function remove(called) {
+    if (
+      await confirm(`Delete the issuer ${called}?`, ['Nodes reject all of its JWTs from then on.'], 'Delete it', {
+        danger: true,
+        run: raftctl('issuer delete', called),
+      })
+    ) {
+      await page.write(async () => {
+        await exact('DELETE', pathOf(ROOT, called), { headers: { 'Idempotency-Key': newKey() } });
+        return `Deleted ${called}.`;
+      });
+      await show();
+    }
+  }
+}
+
+function line(...content) {
+  return h('div', {}, ...content);
+}
+
+function rulesOf({ rules = [], deny = [], limits = {} }) {
+  const stated = Object.entries(limits ?? {}).filter(([, value]) => value !== null);
+  return [
+    rules.length === 0 && muted('none'),
+    ...rules.map(({ role, on, when }) =>
+      line(
+        badge(role, role === 'admin' ? 'bad' : 'accent'),
+        on && [' ', named(on.join(', '))],
+        when && muted(` when ${visible(JSON.stringify(when))}`),
+      ),
+    ),
+    deny.length > 0 && line(muted(`denied subjects: ${deny.length}`)),
+    stated.length > 0 && line(muted(`limits: ${stated.map(limit => limit.join(' ')).join(', ')}`)),
+  ];
+}
+
+function keysOf({ keyIds, error }) {
+  return [
+    keyIds.length > 0 ? named(keyIds.map(id => id || '(no id)').join(', ')) : badge('none', 'bad'),
+    error && line(badge('error', 'warn'), ' ', visible(error)),
+  ];
+}

@@ -1,0 +1,57 @@
+using System.Text.Json;
+using RaftCluster.Node.Api;
+
+namespace RaftCluster.Node.Http.SignIn;
+
+/// <summary>Writes the responses about issuers.</summary>
+internal static class IssuerResponses
+{
+    public static ValueTask WriteAsync(Call call, Result.IssuerFound found)
+    {
+        call.SetHeaders(StatusCodes.Status200OK, found.Revision);
+        return call.EndJsonAsync(json => WriteMembers(json, found.Issuer));
+    }
+
+    public static ValueTask WriteAsync(Call call, Result.IssuerDefined defined)
+    {
+        RowResponses.SetWritten(call, defined.Issuer.Revision, defined.Version);
+        return call.EndJsonAsync(json => WriteMembers(json, defined.Issuer));
+    }
+
+    public static ValueTask WriteAsync(Call call, Result.IssuersListed listed)
+    {
+        call.SetHeaders(StatusCodes.Status200OK, listed.Revision);
+        return call.EndJsonAsync(json =>
+        {
+            json.WriteNumber("revision", listed.Revision);
+            json.WriteStartArray("items");
+            foreach (var issuer in listed.Items)
+            {
+                json.WriteStartObject();
+                WriteMembers(json, issuer);
+                json.WriteEndObject();
+            }
+
+            json.WriteEndArray();
+        });
+    }
+
+    private static void WriteMembers(Utf8JsonWriter json, Issuer issuer)
+    {
+        json.WriteString("name", issuer.Name);
+        issuer.Definition.WriteMembers(json);
+        json.WriteStartArray("keyIds");
+        foreach (var id in issuer.Keys.Keys.Select(static key => key.Id ?? "").Order(StringComparer.Ordinal))
+        {
+            json.WriteStringValue(id);
+        }
+
+        json.WriteEndArray();
+        if (issuer.Error is not null)
+        {
+            json.WriteString("error", issuer.Error);
+        }
+
+        json.WriteNumber("revision", issuer.Revision);
+    }
+}

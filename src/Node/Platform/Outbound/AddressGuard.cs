@@ -1,0 +1,92 @@
+using System.Net;
+using System.Net.Sockets;
+using RaftCluster.Node.Platform.Configuration;
+
+namespace RaftCluster.Node.Platform.Outbound;
+
+/// <summary>Finds the addresses of a name.</summary>
+internal delegate Task<IPAddress[]> NameResolver(string name, CancellationToken cancellation);
+
+/// <summary>
+/// Connects to a host that a user named, such as a webhook's receiver or an issuer. It checks the host's addresses and
+/// connects to exactly those, because a second DNS lookup could return others.
+/// </summary>
+/// <param name="allowed">What the node's option allows.</param>
+/// <param name="resolve">Finds the addresses of a name.</param>
+internal sealed class AddressGuard(HostAllowList allowed, NameResolver resolve)
+{
+    /// <summary>How long one of several addresses may take to accept, before the next is tried.</summary>
+    private static readonly TimeSpan _nextAddressAfter = TimeSpan.FromSeconds(2);
+
+    /// <summary>Resolves a URL's host, and leaves out each address that is not allowed.</summary>
+    /// <returns>The addresses, or why there is none.</returns>
+    public async Task<(IPAddress[] Addresses, string? Refusal)> AdmitAsync(Uri url, CancellationToken cancellation)
+    {
+        // Check before the lookup, because a DNS query is an outgoing message too.
+        if (allowed.Validate(url) is { } rejection)
+        {
+            return ([], rejection);
+        }
+
+        IPAddress[] found = IPAddress.TryParse(url.IdnHost, out var literal)
+            ? [literal]
+            : await resolve(url.IdnHost, cancellation);
+        if (found.Length == 0)
+        {
+            return ([], $"{url.IdnHost} has no address");
+        }
+
+        var admitted = Array.FindAll(found, address => allowed.Validate(url, address) is null);
+        return (admitted, admitted.Length == 0 ? allowed.Validate(url, found[0]) : null);
+    }
+
+    /// <summary>Opens the connection of an HTTP request, to the first allowed address that accepts it.</summary>
+    /// <exception cref="AddressRejectedException">No address of the host is allowed.</exception>
+    public async ValueTask<Stream> ConnectAsync(
+        SocketsHttpConnectionContext context,
+        TimeProvider time,
+        CancellationToken cancellation
+    )
+    {
+        var (addresses, rejection) = await AdmitAsync(context.InitialRequestMessage.RequestUri!, cancellation);
+        if (rejection is not null)
+        {
+            throw new AddressRejectedException(rejection);
+        }
+
+        var port = context.DnsEndPoint.Port;
+        foreach (var address in addresses[..^1])
+        {
+            using var timeout = new CancellationTokenSource(_nextAddressAfter, time);
+            using var either = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellation);
+            try
+            {
+                return await OpenAsync(new IPEndPoint(address, port), either.Token);
+            }
+            catch (Exception failed) when (failed is SocketException or OperationCanceledException)
+            {
+                cancellation.ThrowIfCancellationRequested();
+            }
+        }
+
+        return await OpenAsync(new IPEndPoint(addresses[^1], port), cancellation);
+    }
+
+    private static async Task<Stream> OpenAsync(IPEndPoint address, CancellationToken cancellation)
+    {
+        var socket = new Socket(address.AddressFamily, SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
+        try
+        {
+            await socket.ConnectAsync(address, cancellation);
+            return new NetworkStream(socket, ownsSocket: true);
+        }
+        catch
+        {
+            socket.Dispose();
+            throw;
+        }
+    }
+}
+
+/// <summary>The allow list forbids a connection. The message says which entry would allow it.</summary>
+internal sealed class AddressRejectedException(string message) : IOException(message);

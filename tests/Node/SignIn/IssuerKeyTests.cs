@@ -1,0 +1,153 @@
+using RaftCluster.Node.Api;
+using RaftCluster.Tests.EndToEnd.Cluster;
+
+namespace RaftCluster.Tests.Node.SignIn;
+
+/// <summary>How the cluster follows the keys of a provider.</summary>
+public sealed class IssuerKeyTests : SignInFixture
+{
+    private const string Refresh = "POST /v1/issuers/shop/refresh";
+
+    /// <summary>jpadilla/pyjwt#1162</summary>
+    [Theory]
+    [InlineData(500, "", "status is 500")]
+    [InlineData(302, "", "no redirect")]
+    [InlineData(200, "<html>", "not JSON")]
+    [InlineData(200, "{}", "not a JWKS")]
+    [InlineData(200, null, "256 KiB")]
+    public async Task Failed_fetch_leaves_the_known_keys(int status, string? body, string error)
+    {
+        await DefineAsync();
+        (Provider.Status, Provider.Jwks) = (status, body ?? Provider.Jwks.PadRight(KeyFetcher.MaxResponseLength + 1));
+
+        Assert.Equal("issuer-unavailable", (await ExpectAsync(503, Refresh)).Code);
+        var redefined = await DefineAsync("{'deny':['eve']}");
+
+        Assert.Contains(error, redefined.Json.Text("error"), StringComparison.Ordinal);
+        await ExpectAsync(200, "GET /v1/whoami", Jwt());
+        var unknown = await ExpectAsync(503, "GET /v1/whoami", new TestKey("two").Sign(Claims()));
+        Assert.True(unknown.Json.GetProperty("retryable").GetBoolean());
+    }
+
+    [Fact, Long]
+    public async Task Issuer_is_stored_although_its_provider_never_responds()
+    {
+        Provider.Status = 0;
+
+        Assert.Contains("no response in time", (await DefineAsync()).Json.Text("error"), StringComparison.Ordinal);
+
+        Provider.Status = 200;
+        await ExpectAsync(200, "GET /v1/whoami", Jwt());
+        Assert.Null((await ExpectAsync(200, "GET /v1/issuers/shop")).Json.Text("error"));
+    }
+
+    /// <summary>cockroachdb/cockroach#103505</summary>
+    [Theory]
+    [InlineData("two")]
+    [InlineData(null)]
+    public async Task New_key_works_at_a_follower_without_an_administrator(string? id)
+    {
+        await DefineAsync();
+        var next = new TestKey(id);
+        Provider.Jwks = MockProvider.SetOf(Key.Jwk(), next.Jwk());
+
+        await ExpectAsync(200, "GET /v1/whoami", next.Sign(Claims()));
+
+        await ExpectAsync(200, "GET /v1/whoami", Jwt());
+        Assert.Equal(2, Provider.Fetches);
+    }
+
+    [Fact]
+    public async Task Unknown_keys_cause_one_fetch_in_ten_seconds_and_no_write()
+    {
+        var defined = await DefineAsync();
+        var started = TimeProvider.System.GetTimestamp();
+
+        await Task.WhenAll(
+            Enumerable.Range(0, 50).Select(at => AssertRejectedAsync("key", Key.Sign(Claims(), $"{{'kid':'{at}'}}")))
+        );
+
+        var pauses = (int)(TimeProvider.System.GetElapsedTime(started) / IssuerKeys.FetchPause);
+        Assert.InRange(Provider.Fetches, 2, 2 + pauses);
+        Assert.Equal(defined.Revision, Leader.Store.Applied.Revision);
+    }
+
+    /// <summary>nearform/fast-jwt#5</summary>
+    [Fact]
+    public async Task Removed_key_opens_nothing_after_a_refresh()
+    {
+        await DefineAsync();
+        var jwt = Jwt();
+        await ExpectAsync(200, "GET /v1/whoami", jwt);
+        Provider.Jwks = MockProvider.SetOf(new TestKey("two").Jwk());
+
+        Assert.Equal("""["two"]""", (await ExpectAsync(200, Refresh)).Json.GetProperty("keyIds").GetRawText());
+        await ExpectAsync(200, "GET /v1/issuers");
+
+        await AssertRejectedAsync("key", jwt);
+    }
+
+    [Fact]
+    public async Task Leader_fetches_the_keys_by_itself()
+    {
+        await DefineAsync();
+        Provider.Jwks = MockProvider.SetOf();
+
+        await using var loop = new KeyRefreshLoop(Leader.Services);
+
+        await Eventually.HoldsAsync(
+            "the key is gone",
+            () => Leader.Services.IssuerKeys.Issuers.Current.Named("shop")!.Keys.Keys.IsEmpty
+        );
+    }
+
+    /// <summary>agentgateway/agentgateway#1796</summary>
+    [Fact]
+    public async Task Unusable_keys_are_skipped_and_named()
+    {
+        Provider.Jwks = MockProvider.SetOf(
+            """{"kid":"ed","kty":"OKP","crv":"Ed25519","x":"11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"}""",
+            """{"kid":"broken","kty":"EC","crv":"P-256","x":"AA","y":"AA"}""",
+            new TestKey("short", "RS256", rsaBits: 1024).Jwk(),
+            TestKey.Patched(TestKey.Json(new TestKey("enc").Jwk()), "{'use':'enc'}").ToJsonString(),
+            """{"kty":"RSA","n":"AA","e":7}""",
+            "7",
+            Key.Jwk()
+        );
+
+        var issuer = (await DefineAsync()).Json;
+
+        Assert.Equal("""["one"]""", issuer.GetProperty("keyIds").GetRawText());
+        Assert.Matches("'ed'.*EdDSA.*'broken'.*'short'.*2048", issuer.Text("error"));
+        await ExpectAsync(200, "GET /v1/whoami", Jwt());
+    }
+
+    [Fact]
+    public async Task Keys_of_one_provider_do_not_pass_to_another()
+    {
+        await DefineAsync();
+        Provider.Status = 500;
+
+        var moved = await DefineAsync($"{{'issuer':'other','keysUrl':'{Provider.Url}/jwks'}}");
+
+        Assert.Equal(0, moved.Json.GetProperty("keyIds").GetArrayLength());
+    }
+
+    [Fact]
+    public async Task Node_fetches_nothing_outside_its_allow_list()
+    {
+        using var other = new MockProvider();
+
+        var rejected = await ExpectAsync(
+            400,
+            $"PUT /v1/issuers/shop {Definition($"{{'keysUrl':'{other.Url}/jwks'}}")}"
+        );
+        var misnamed = await DefineAsync($"{{'issuer':'{Provider.Url}/tenant'}}");
+
+        Assert.Contains("--issuer-allow", rejected.Text, StringComparison.Ordinal);
+        Assert.Contains("calls itself", misnamed.Json.Text("error"), StringComparison.Ordinal);
+        Provider.JwksUrl = $"{other.Url}/jwks";
+        Assert.Contains("--issuer-allow", (await DefineAsync()).Json.Text("error"), StringComparison.Ordinal);
+        Assert.Equal((0, 0), (Provider.Fetches, other.Fetches));
+    }
+}
