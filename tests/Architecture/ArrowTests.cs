@@ -56,6 +56,7 @@ public sealed class ArrowTests
 
     [Theory]
     [InlineData("BouncyCastle", "src/Node/Core/Backups/Age/")]
+    [InlineData("Amazon.S3", "src/Node/Core/Backups/S3/")]
     [InlineData("DotNext", "src/Consensus/")]
     [InlineData("RocksApi", "src/StateMachine/Storage/")]
     [InlineData("Prometheus", "src/Node/(Operations|Features/Etcd)/Metrics/")]

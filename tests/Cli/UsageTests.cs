@@ -76,7 +76,6 @@ public sealed class UsageTests
             { "elect boss -- true", "--value" },
             { "elect boss --value x ./follow the leader now", "raftctl elect NAME --value TEXT -- COMMAND" },
             { "elect boss --value x true", "raftctl elect NAME --value TEXT -- COMMAND" },
-            { "backup verify /", "/ is a folder: name the backup's file in it" },
             { "member", "command" },
             { "member add", "Required argument 'id' missing" },
             { "member add n4", "Required argument 'url' missing" },

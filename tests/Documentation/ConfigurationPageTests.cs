@@ -19,6 +19,7 @@ public sealed partial class ConfigurationPageTests
         ["promote"] = ["--join", "http://127.0.0.1:8002"],
         ["failover"] = ["--members", "n1=http://127.0.0.1:8001/127.0.0.1:7001,n2=http://127.0.0.1:8002/127.0.0.1:7002"],
         ["backup-every"] = ["--backup-folder", "b"],
+        ["archive-every"] = ["--backup-folder", "b"],
         ["backup-keep"] = ["--backup-folder", "b"],
         ["backup-increments"] = ["--backup-folder", "b"],
         ["otlp-protocol"] = ["--otlp-endpoint", "http://127.0.0.1:4317"],

@@ -164,6 +164,7 @@ public sealed class ClearingTests : IDisposable
             }
 
             replay.End(store.Applied, 0);
+            replay.Flush();
         }
 
         using var again = RowStore.Open(copy, _small);

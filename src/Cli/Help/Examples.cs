@@ -165,13 +165,18 @@ internal static class Examples
             "raftctl backup save tuesday.backup --since monday.backup",
             "raftctl backup save - --node n2",
         ],
+        ["backup list"] = ["raftctl backup list s3://vault/prod --s3-credentials ./credentials"],
         ["backup verify"] =
         [
             "raftctl backup verify monday.backup",
             "raftctl backup verify monday.backup tuesday.backup",
         ],
         ["backup load"] = ["raftctl backup load monday.backup"],
-        ["backup restore"] = ["raftctl backup restore monday.backup tuesday.backup --data ./new/n1 --node n1"],
+        ["backup restore"] =
+        [
+            "raftctl backup restore monday.backup tuesday.backup --data ./new/n1 --node n1",
+            "raftctl backup restore /backups --to-time 2027-01-31T17:59:00Z --data ./new/n1 --node n1",
+        ],
         ["recover"] =
         [
             "raftctl recover --data ./data/n1,./data/n3",

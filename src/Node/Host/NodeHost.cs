@@ -6,6 +6,7 @@ using RaftCluster.Node.Consensus.Hosting;
 using RaftCluster.Node.Consensus.Snapshots;
 using RaftCluster.Node.Core.Auditing;
 using RaftCluster.Node.Core.Backups;
+using RaftCluster.Node.Core.Backups.Archive;
 using RaftCluster.Node.Core.Consistency;
 using RaftCluster.Node.Core.Leases;
 using RaftCluster.Node.Core.Membership;
@@ -30,6 +31,7 @@ namespace RaftCluster.Node.Host;
 internal sealed partial class NodeHost(
     NodeOptions options,
     DataFolder folder,
+    IBackupStore? backupStore,
     NodeDiagnosis diagnosis,
     StopSignal stop,
     Supervisor supervisor,
@@ -195,15 +197,11 @@ internal sealed partial class NodeHost(
                 room: space.PollNow,
                 budget: space.Budget
             );
-            await using var backupScheduler = options.BackupFolder is { } target
-                ? BackupScheduler.Start(
+            await using var backupScheduler = backupStore is not null
+                ? new BackupScheduler(
                     backups,
-                    new BackupSchedule(
-                        Path.GetFullPath(target),
-                        options.BackupEvery,
-                        options.BackupKeep,
-                        options.BackupIncrements
-                    ),
+                    backupStore,
+                    ScheduledBackups.ScheduleOf(options, folder.Path),
                     consensus,
                     audit,
                     consensus.Clock,

@@ -1,5 +1,6 @@
 using System.Globalization;
 using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Backups.Archive;
 using RaftCluster.Node.Operations.Diagnosis;
 using RaftCluster.Node.Operations.Supervision;
 using RaftCluster.Node.Platform.Configuration;
@@ -57,10 +58,13 @@ internal static partial class NodeProcess
                 : $"opens its data, or joins through {Addresses.Format(options.Join)}"
         );
         DataFolder? folder = null;
+        IBackupStore? backupStore = null;
         var fault =
             NodeSecurity.Open(options.Tls, options.AdminTokenFile, time, log, out var security)
+            ?? ScheduledBackups.OpenStore(options, time, log, out backupStore)
             ?? DataFolder.Open(options.Data, out folder);
         options = options with { Security = security };
+        using (backupStore)
         using (folder)
         {
             if (fault is null && folder is not null)
@@ -81,6 +85,7 @@ internal static partial class NodeProcess
                             : await new NodeHost(
                                 WithIdentity(options, folder.Identity),
                                 folder,
+                                backupStore,
                                 diagnosis,
                                 stop,
                                 supervisor,

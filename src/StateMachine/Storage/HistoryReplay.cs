@@ -132,7 +132,7 @@ public sealed class HistoryReplay : IDisposable
         }
     }
 
-    /// <summary>Finishes a complete replay, and flushes the store.</summary>
+    /// <summary>Finishes the complete replay of one increment. Another may follow.</summary>
     /// <param name="position">The other store's position.</param>
     /// <param name="floor">The oldest revision that can be read there.</param>
     /// <exception cref="HistoryMismatchException">This store has not arrived at that position.</exception>
@@ -159,20 +159,23 @@ public sealed class HistoryReplay : IDisposable
 
         _generation.Changes.RaiseFloor(floor);
         Commit(position);
-        _generation.Database.Flush();
+        _progress.End();
     }
 
-    /// <summary>Finishes a partial replay at the current position, and flushes the store.</summary>
+    /// <summary>Finishes a partial replay at the current position.</summary>
     /// <exception cref="StorageException">The disk failed.</exception>
     public void Stop()
     {
         _progress.Stop();
         Commit(Position);
-        _generation.Database.Flush();
     }
 
+    /// <summary>Makes all that was replayed durable.</summary>
+    /// <exception cref="StorageException">The disk failed.</exception>
+    public void Flush() => _generation.Database.Flush();
+
     /// <summary>
-    /// Closes the store; without <see cref="End"/> or <see cref="Stop"/> it may be behind <see cref="Position"/>.
+    /// Closes the store; without <see cref="Flush"/> it may be behind <see cref="Position"/>.
     /// </summary>
     public void Dispose() => _generation.Dispose();
 

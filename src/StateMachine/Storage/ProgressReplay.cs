@@ -55,6 +55,9 @@ internal sealed class ProgressReplay(RowChanges changes)
         }
     }
 
+    /// <summary>Called at a backup's end, where the records of all subscriptions are known again.</summary>
+    public void End() => _redefined.Clear();
+
     /// <summary>
     /// Called when the replay stops before the backup's end. If a subscription was redefined and no row records its
     /// start, it may have been rewound to any position, so its position becomes unknown.

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Security.Cryptography;
 using RaftCluster.Node.Core.Backups;
+using RaftCluster.Node.Core.Backups.Archive;
 using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Tests.Node.Http;
@@ -134,13 +135,13 @@ public sealed class SnapshotTests
         Assert.False((await node.GetAsync("/v1/cluster")).Json.TryGetProperty("backup", out _));
         node.Backups.Report = new BackupReport(
             "/backups",
-            new BackupFolderFile("/backups/b.raftbackup", Core.Backups.BackupFiles.Header with { Revision = 7 }, 99),
+            ArchivedFile.Parse("/backups/c-n1-e1-20260102T030405000Z-r7.raftbackup", "history", 99),
             DateTimeOffset.UnixEpoch,
             "no room"
         );
         var backup = (await node.GetAsync("/v1/cluster")).Json.GetProperty("backup");
         Assert.Equal(
-            """{"folder":"/backups","file":"b.raftbackup","kind":"full","at":"2026-01-02T03:04:05Z","revision":7,"bytes":99,"next":"1970-01-01T00:00:00Z","error":"no room"}""",
+            """{"folder":"/backups","file":"c-n1-e1-20260102T030405000Z-r7.raftbackup","kind":"full","at":"2026-01-02T03:04:05Z","revision":7,"bytes":99,"next":"1970-01-01T00:00:00Z","error":"no room","encrypted":false}""",
             backup.GetRawText()
         );
     }

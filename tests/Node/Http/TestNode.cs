@@ -157,7 +157,7 @@ internal sealed class TestNode : IAsyncDisposable
         store.LeaseListener = leases;
         leases.Start();
         var copies = new TestCopies(store, folder.Path);
-        var backups = new BackupSource(options, History, consensus, store, copies, TimeProvider.System);
+        var backups = new BackupSource(options, history ?? History, consensus, store, copies, TimeProvider.System);
         var space = volume is null
             ? null
             : new NodeSpace(

@@ -1,5 +1,4 @@
 using System.CommandLine;
-using System.Globalization;
 
 namespace RaftCluster.Cli;
 
@@ -12,15 +11,46 @@ internal static class BackupCommand
         new(
             "backup",
             "Takes backups of a running cluster, checks them, and restores them as a new cluster.\n\n"
-                + "'verify' and 'restore' need no cluster; exit codes of their own: 0 done or sound, 2 usage, 3 the folder can't be used,\n"
-                + "5 the disk fails, 6 it is full, 7 damaged."
+                + "'list', 'verify' and 'restore' need no cluster; exit codes of their own: 0 done or sound, 2 usage,\n"
+                + "3 the folder can't be used, 5 the disk or the bucket fails, 6 it is full, 7 damaged."
         )
         {
             BackupSave.Create(terminal, globals),
+            List(terminal, globals),
             Verify(terminal, globals),
             Restore(terminal, globals),
             BackupLoad.Create(terminal, globals),
         };
+
+    private static Command List(Terminal terminal, GlobalOptions globals)
+    {
+        var location = new Argument<string>("archive")
+        {
+            Description = "A folder of scheduled backups, or s3://BUCKET/PREFIX.",
+        };
+        var command = new Command("list", "Shows the revisions and times that scheduled backups can restore.")
+        {
+            location,
+        };
+        var archive = new ArchiveOptions(command, decrypts: false, choosesFiles: false);
+        command.SetAction(
+            CommandContext.Action(
+                terminal,
+                globals,
+                context =>
+                    NodeTool.RunAsync(
+                        context,
+                        [
+                            "backup",
+                            "list",
+                            ArchiveOptions.ToArgument(context.Parsed.GetRequiredValue(location)),
+                            .. archive.ToArguments(context.Parsed),
+                        ]
+                    )
+            )
+        );
+        return command;
+    }
 
     private static Command Verify(Terminal terminal, GlobalOptions globals)
     {
@@ -44,6 +74,7 @@ internal static class BackupCommand
             quick,
             scratch,
         };
+        var archive = new ArchiveOptions(command, decrypts: true, choosesFiles: true);
         command.SetAction(
             CommandContext.Action(
                 terminal,
@@ -54,14 +85,15 @@ internal static class BackupCommand
                         [
                             "backup",
                             "verify",
-                            .. Full(context.Parsed.GetRequiredValue(files)),
+                            .. context.Parsed.GetRequiredValue(files).Select(ArchiveOptions.ToArgument),
+                            .. archive.ToArguments(context.Parsed),
                             .. (string[])(context.Parsed.GetValue(quick) ? ["--quick"] : []),
                             .. OptionalArgument(
                                 "--scratch",
                                 context.Parsed.GetValue(scratch) is { } folder ? Path.GetFullPath(folder) : null
                             ),
                         ],
-                        static () => "verifying"
+                        ProgressOf(context.Parsed.GetRequiredValue(files), static _ => "verifying")
                     )
             )
         );
@@ -98,11 +130,6 @@ internal static class BackupCommand
             Description = "The cluster's name. Default: as in the backup.",
             HelpName = "name",
         };
-        var revision = new Option<long?>("--to-revision")
-        {
-            Description = "Stops at this revision, which the increments hold. Default: the last one.",
-            HelpName = "revision",
-        };
         var later = new Option<bool>("--rows-later")
         {
             Description =
@@ -121,11 +148,11 @@ internal static class BackupCommand
             http,
             peer,
             cluster,
-            revision,
             raise.Raise,
             raise.Keep,
             later,
         };
+        var archive = new ArchiveOptions(command, decrypts: true, choosesFiles: true);
         command.SetAction(
             CommandContext.Action(
                 terminal,
@@ -138,7 +165,8 @@ internal static class BackupCommand
                         [
                             "backup",
                             "restore",
-                            .. Full(parsed.GetRequiredValue(files)),
+                            .. parsed.GetRequiredValue(files).Select(ArchiveOptions.ToArgument),
+                            .. archive.ToArguments(parsed),
                             "--data",
                             Path.GetFullPath(parsed.GetRequiredValue(data)),
                             "--node",
@@ -146,20 +174,23 @@ internal static class BackupCommand
                             .. OptionalArgument("--http", parsed.GetValue(http)),
                             .. OptionalArgument("--peer", parsed.GetValue(peer)),
                             .. OptionalArgument("--cluster", parsed.GetValue(cluster)),
-                            .. OptionalArgument(
-                                "--to-revision",
-                                parsed.GetValue(revision)?.ToString(CultureInfo.InvariantCulture)
-                            ),
                             .. raise.ToArguments(parsed),
                             .. (string[])(parsed.GetValue(later) ? ["--rows-later"] : []),
                         ],
-                        () => RestoreProgress(parsed.GetRequiredValue(data), parsed.GetRequiredValue(files))
+                        ProgressOf(
+                            parsed.GetRequiredValue(files),
+                            named => RestoreProgress(parsed.GetRequiredValue(data), named)
+                        )
                     );
                 }
             )
         );
         return command;
     }
+
+    /// <summary>Null for an archive: only the node's program knows its files, and prints the progress itself.</summary>
+    private static Func<string>? ProgressOf(string[] files, Func<string[], string> describe) =>
+        files.Any(ArchiveOptions.IsArchive) ? null : () => describe(files);
 
     /// <summary>Estimates the progress of a restore: the folder grows to about the size of the backup files.</summary>
     private static string RestoreProgress(string folder, string[] files)
@@ -182,17 +213,10 @@ internal static class BackupCommand
     private static Argument<string[]> Files() =>
         new("files")
         {
-            Description = "A full backup, and increments on top of it in their order.",
+            Description =
+                "A folder of scheduled backups, s3://BUCKET/PREFIX, or a full backup and its increments in their order.",
             Arity = ArgumentArity.OneOrMore,
         };
-
-    // A full path can't be taken for an option.
-    private static IEnumerable<string> Full(IEnumerable<string> files) =>
-        files.Select(file =>
-            Directory.Exists(file)
-                ? throw new ArgumentException($"{file} is a folder: name the backup's file in it.")
-                : Path.GetFullPath(file)
-        );
 
     private static string[] OptionalArgument(string option, string? value) => value is null ? [] : [option, value];
 }

@@ -19,7 +19,7 @@ internal static class BackupLoad
 
     internal static Command Create(Terminal terminal, GlobalOptions globals)
     {
-        var file = new Argument<string>("file") { Description = "The last file that the restore was given." };
+        var file = new Argument<string>("file") { Description = "The file or object that the restore has named." };
         var command = new Command(
             "load",
             "Brings the rows of placed tables into a cluster that was restored with --rows-later. It can be repeated."
@@ -27,6 +27,7 @@ internal static class BackupLoad
         {
             file,
         };
+        var archive = new ArchiveOptions(command, decrypts: true, choosesFiles: false);
         command.SetAction(
             CommandContext.ClientAction(
                 terminal,
@@ -35,7 +36,8 @@ internal static class BackupLoad
                 {
                     try
                     {
-                        return await RunAsync(context, client, Path.GetFullPath(context.Parsed.GetRequiredValue(file)));
+                        var location = ArchiveOptions.ToArgument(context.Parsed.GetRequiredValue(file));
+                        return await RunAsync(context, client, [location, .. archive.ToArguments(context.Parsed)]);
                     }
                     catch (Exception failed) when (failed is Win32Exception or UpRejectedException)
                     {
@@ -47,9 +49,9 @@ internal static class BackupLoad
         return command;
     }
 
-    private static async Task<int> RunAsync(CommandContext context, RaftClusterClient client, string file)
+    private static async Task<int> RunAsync(CommandContext context, RaftClusterClient client, string[] arguments)
     {
-        var start = NodeProgram.Find().Start(["backup", "rows", file]);
+        var start = NodeProgram.Find().Start(["backup", "rows", .. arguments]);
         start.RedirectStandardOutput = start.RedirectStandardError = true;
         using var process = Process.Start(start)!;
         var progress = new ProgressLine(context.Terminal);

@@ -1,4 +1,3 @@
-using System.Collections.Immutable;
 using RaftCluster.Node.Consensus.Log.Disk;
 using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Replay;
@@ -6,48 +5,64 @@ using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Core.Backups;
 
-/// <summary>A full backup and the increments on top of it, in order.</summary>
-internal sealed class BackupChain
-{
-    private BackupChain(ImmutableArray<string> files, ImmutableArray<BackupHeader> headers)
-    {
-        Files = files;
-        Headers = headers;
-    }
+/// <summary>A file of a chain, with its header.</summary>
+internal sealed record ChainFile(BackupInput Input, BackupHeader Header);
 
-    /// <summary>The files.</summary>
-    public ImmutableArray<string> Files { get; }
+/// <summary>
+/// A full backup, and the increments and segments on top of it, in order. It streams each file once, and keeps no
+/// copy of it.
+/// </summary>
+/// <param name="inputs">The files. Each continues the one before it.</param>
+/// <param name="target">Where to stop.</param>
+internal sealed class BackupChain(IReadOnlyList<BackupInput> inputs, RestoreTarget target)
+{
+    /// <summary>How many files are opened early, so that a bucket's latency is not paid for each segment.</summary>
+    private const int OpenedAhead = 8;
+
+    private BackupHeader? _lastNamed;
+    private BackupHeader? _lastRead;
+    private volatile BackupReader? _reader;
+    private volatile int _filesRead;
 
     /// <summary>
     /// Whether <see cref="Assemble"/> leaves the file with the rows of tables without a leader empty.
     /// </summary>
     public bool SkipsCopies { get; set; }
 
-    /// <summary>The header of each file.</summary>
-    public ImmutableArray<BackupHeader> Headers { get; }
+    /// <summary>
+    /// The full backup and the increments that were read. The last one has supplied the rows of tables without a
+    /// leader.
+    /// </summary>
+    public List<ChainFile> Backups { get; } = [];
 
-    /// <summary>Reads the headers of the files, and checks that each continues where the previous one ends.</summary>
+    /// <summary>How many segments were read.</summary>
+    public int Segments { get; private set; }
+
+    /// <summary>The header of the last file that was named, or else of the last that was read.</summary>
+    public BackupHeader Last => _lastNamed ?? _lastRead!;
+
+    /// <summary>How many files and bytes were read so far, and the maximum of each. Any thread may ask.</summary>
+    public (int Files, int MaxFiles, long Bytes, long MaxBytes) Progress =>
+        (
+            _filesRead,
+            inputs.Count,
+            inputs.Take(_filesRead).Sum(input => input.Bytes) + (_reader?.Offset ?? 0),
+            inputs.Sum(input => input.Bytes)
+        );
+
+    /// <summary>Reads the headers of files that the user has named, and checks that they lead to the target.</summary>
     /// <exception cref="BackupException">
-    /// A file is not a backup, its header is damaged, or there is a gap between two files.
+    /// A file is not a backup, its header is damaged, there is a gap between two files, or the target is outside them.
     /// </exception>
     /// <exception cref="IOException">One can't be read.</exception>
-    public static BackupChain Read(IEnumerable<string> files)
+    public static BackupChain OfFiles(IReadOnlyList<BackupInput> files, RestoreTarget target)
     {
-        ImmutableArray<string> all = [.. files];
-        var headers = ImmutableArray.CreateBuilder<BackupHeader>();
-        foreach (var file in all)
+        var headers = new List<BackupHeader>();
+        foreach (var file in files)
         {
-            using var reader = BackupReader.Open(file);
-            var next = reader.Header;
-            if (
-                FindOrderError(
-                    file,
-                    next,
-                    headers.Count == 0 ? null : (all[headers.Count - 1], headers[^1]),
-                    headers.FirstOrDefault()
-                ) is
-                { } error
-            )
+            var next = file.ReadHeader();
+            (string, BackupHeader)? before = headers.Count == 0 ? null : (files[headers.Count - 1].Name, headers[^1]);
+            if (FindOrderError(file.Name, next, before, headers.FirstOrDefault()) is { } error)
             {
                 throw new BackupException(error, ExitCode.Usage);
             }
@@ -55,16 +70,25 @@ internal sealed class BackupChain
             headers.Add(next);
         }
 
-        return new BackupChain(all, headers.ToImmutable());
+        var first = headers[0];
+        var last = headers[^1];
+        if (target.Excludes(first) || target.Revision > last.Revision || target.Time > last.CreatedAt)
+        {
+            var range = new Archive.RestorableRange(first.Revision, last.Revision, first.CreatedAt, last.CreatedAt);
+            var span = target.Time is null ? $"go from {range.From} to {range.To}" : $"have {range}";
+            throw new BackupException($"{target} is not in them: they {span}", ExitCode.Usage);
+        }
+
+        var needed = headers.TakeWhile(header => header.Revision < (target.Revision ?? long.MaxValue)).Count() + 1;
+        return new BackupChain([.. files.Take(needed)], target) { _lastNamed = last };
     }
 
-    /// <summary>Reads and checks all files, without assembling a store.</summary>
+    /// <summary>Reads and checks the files, without assembling a store.</summary>
     /// <exception cref="BackupException">A file is damaged.</exception>
     public void CheckBytes()
     {
-        foreach (var file in Files)
+        foreach (var (_, reader) in ReadFiles())
         {
-            using var reader = BackupReader.Open(file);
             if (reader.Header.IsIncrement)
             {
                 new IncrementReplay(reader, target: null).Run();
@@ -78,43 +102,39 @@ internal sealed class BackupChain
 
     /// <summary>Assembles the store from the files, checking them on the way, and syncs it to disk.</summary>
     /// <param name="folder">The target folder, which must not exist yet.</param>
-    /// <param name="upTo">The revision to stop at; null for the last one there is.</param>
     /// <returns>The store's applied position.</returns>
     /// <exception cref="BackupException">A file is damaged, or does not match its header.</exception>
     /// <exception cref="StorageException">
     /// The disk failed, or the files make no store that this version can use.
     /// </exception>
     /// <exception cref="IOException">The disk failed.</exception>
-    public AppliedPosition Assemble(string folder, long? upTo)
+    public AppliedPosition Assemble(string folder)
     {
-        if (upTo < Headers[0].Revision || upTo > Headers[^1].Revision)
+        // The store stays open, because a flush for each segment would leave thousands of tiny files.
+        HistoryReplay? store = null;
+        try
         {
-            throw new BackupException(
-                $"revision {upTo} is not in them: they go from {Headers[0].Revision} to {Headers[^1].Revision}",
-                ExitCode.Usage
-            );
-        }
-
-        Unpack(folder);
-        for (var at = 1; at <= LastFileIndexFor(upTo); at++)
-        {
-            var copies = Path.Combine(folder, CopiesFile.Name);
-            if (Headers[at].Revision > upTo && File.Exists(copies))
+            foreach (var (name, reader) in ReadFiles())
             {
-                // Keep the earlier rows too, because the increment lacks the tables that were dropped after the target
-                // revision.
-                File.Move(copies, Path.Combine(folder, CopiesFile.Earlier));
+                if (reader.Header.IsIncrement)
+                {
+                    Apply(name, reader, folder, store ??= HistoryReplay.Open(folder));
+                }
+                else
+                {
+                    Unpack(name, reader, folder);
+                }
             }
 
-            Apply(Files[at], folder, upTo ?? long.MaxValue);
+            store?.Flush();
+        }
+        finally
+        {
+            store?.Dispose();
         }
 
         return RowStore.PositionOf(folder);
     }
-
-    /// <summary>The index of the last file that is needed to reach a revision; pass null for all revisions.</summary>
-    public int LastFileIndexFor(long? upTo) =>
-        Math.Min(Files.Length - 1, Headers.TakeWhile(header => header.Revision < (upTo ?? long.MaxValue)).Count());
 
     private static string? FindOrderError(
         string file,
@@ -160,16 +180,57 @@ internal sealed class BackupChain
         return null;
     }
 
-    private void Unpack(string folder)
+    /// <summary>Opens one file after the other, up to the first that ends after the target.</summary>
+    private IEnumerable<(string Name, BackupReader Reader)> ReadFiles()
+    {
+        var opened = new Queue<Stream>();
+        try
+        {
+            while (_filesRead < inputs.Count && (_lastRead is null || !target.Excludes(_lastRead)))
+            {
+                while (opened.Count < Math.Min(OpenedAhead, inputs.Count - _filesRead))
+                {
+                    opened.Enqueue(inputs[_filesRead + opened.Count].OpenStream());
+                }
+
+                var input = inputs[_filesRead];
+                using var reader = input.Open(opened.Dequeue());
+                _reader = reader;
+                _lastRead = reader.Header;
+                if (reader.Header.IsSegment)
+                {
+                    Segments++;
+                }
+                else
+                {
+                    Backups.Add(new ChainFile(input, reader.Header));
+                }
+
+                yield return (input.Name, reader);
+                _reader = null;
+                _filesRead++;
+            }
+        }
+        finally
+        {
+            foreach (var stream in opened)
+            {
+                stream.Dispose();
+            }
+        }
+    }
+
+    private void Unpack(string name, BackupReader reader, string folder)
     {
         var disk = LocalDisk.Instance;
+        var header = reader.Header;
         disk.CreateFolder(folder);
-        using (var reader = BackupReader.Open(Files[0]))
+        using (reader)
         {
             reader.ReadFiles(file => Open(folder, file, FileMode.CreateNew));
         }
 
-        foreach (var file in Headers[0].Files)
+        foreach (var file in header.Files)
         {
             using var written = disk.Open(Path.Combine(folder, file.Name), DiskOpen.ReadWrite);
             written.Sync();
@@ -177,11 +238,11 @@ internal sealed class BackupChain
 
         disk.SyncFolder(folder);
         var found = RowStore.PositionOf(folder);
-        if (found != Headers[0].Position)
+        if (found != header.Position)
         {
             throw new BackupException(
-                $"{Files[0]} holds rows that stand at revision {found.Revision} with state hash {found.StateHash}, and says revision "
-                    + $"{Headers[0].Revision} with {Headers[0].StateHash}"
+                $"{name} holds rows that stand at revision {found.Revision} with state hash {found.StateHash}, "
+                    + $"and says revision {header.Revision} with {header.StateHash}"
             );
         }
     }
@@ -198,24 +259,29 @@ internal sealed class BackupChain
         return stream;
     }
 
-    private void Apply(string file, string folder, long upTo)
+    private void Apply(string name, BackupReader reader, string folder, HistoryReplay store)
     {
-        using var reader = BackupReader.Open(file);
+        var copies = Path.Combine(folder, CopiesFile.Name);
+        if (!reader.Header.IsSegment && target.Excludes(reader.Header) && File.Exists(copies))
+        {
+            // Keep the earlier rows too, because the increment lacks the tables that were dropped after the target.
+            File.Move(copies, Path.Combine(folder, CopiesFile.Earlier));
+        }
+
         // An increment has all rows of tables without a leader, so it overwrites the earlier file.
-        reader.Copies = copies => Open(folder, copies, FileMode.Create);
-        using var store = HistoryReplay.Open(folder);
+        reader.Copies = file => Open(folder, file, FileMode.Create);
         try
         {
             using var tolerance = Invariant.Tolerate();
-            new IncrementReplay(reader, store, upTo).Run();
+            new IncrementReplay(reader, store, target).Run();
         }
         catch (HistoryMismatchException other)
         {
-            throw new BackupException($"{file} does not continue what is before it: {other.Message}");
+            throw new BackupException($"{name} does not continue what is before it: {other.Message}");
         }
         catch (InvariantException malformed)
         {
-            throw new BackupException($"{file} holds what this version can't read: {malformed.Message}");
+            throw new BackupException($"{name} holds what this version can't read: {malformed.Message}");
         }
     }
 }

@@ -3,7 +3,7 @@ namespace RaftCluster.Node.Core.Backups;
 /// <summary>
 /// The layout of a backup file:
 /// <code>
-/// backup = "RAFTBKUP", format:u32 (1 to 3), header length:u32, header (JSON), SHA-256 of everything before,
+/// backup = "RAFTBKUP", format:u32 (1 to 4), header length:u32, header (JSON), SHA-256 of everything before,
 ///          part × n, end
 /// part   = 1, name length:u8, name, length:u64, bytes, SHA-256 of the bytes     a file of the store
 ///        | 2, length:u32, bytes, SHA-256 of the bytes                           a piece of what an increment holds
@@ -14,7 +14,12 @@ namespace RaftCluster.Node.Core.Backups;
 /// </summary>
 internal static class BackupFormat
 {
-    /// <summary>The newest format, which has the rows of tables without a leader in pieces.</summary>
+    /// <summary>
+    /// The format of segments. Older versions reject it, and so don't restore its tables without a leader as empty.
+    /// </summary>
+    public const int OfSegments = 4;
+
+    /// <summary>The format that has the rows of tables without a leader in pieces.</summary>
     public const int Version = 3;
 
     /// <summary>The format that has those rows as a file.</summary>
@@ -37,6 +42,12 @@ internal static class BackupFormat
 
     /// <summary>The file extension of backups.</summary>
     public const string Suffix = ".raftbackup";
+
+    /// <summary>The file extension of segments.</summary>
+    public const string SegmentSuffix = ".raftsegment";
+
+    /// <summary>What follows the extension of an encrypted file.</summary>
+    public const string EncryptedSuffix = ".age";
 
     /// <summary>The suffix of a backup that is still being written.</summary>
     public const string Unfinished = ".part";

@@ -18,10 +18,13 @@ internal sealed record BackupHeader
     /// </summary>
     public const string Increment = "increment";
 
+    /// <summary>An increment without the rows of tables without a leader.</summary>
+    public const string Segment = "segment";
+
     /// <summary>The oldest state version that a header records.</summary>
     public const int FirstRecordedStateVersion = 5;
 
-    /// <summary><see cref="Full"/> or <see cref="Increment"/>.</summary>
+    /// <summary><see cref="Full"/>, <see cref="Increment"/> or <see cref="Segment"/>.</summary>
     public required string Kind { get; init; }
 
     /// <summary>The cluster's name.</summary>
@@ -104,21 +107,26 @@ internal sealed record BackupHeader
 
     /// <summary>Whether it has the rows of tables without a leader.</summary>
     [JsonIgnore]
-    public bool HasReplicas => Format > BackupFormat.Plain;
+    public bool HasReplicas => Format is BackupFormat.WithCopiesFile or BackupFormat.Version;
 
     /// <summary>The oldest format that can represent this backup.</summary>
     [JsonIgnore]
     public int Format =>
         this switch
         {
+            { IsSegment: true } => BackupFormat.OfSegments,
             { Leaderless.IsDefault: false } => BackupFormat.Version,
             _ when !Files.IsDefaultOrEmpty && Files[^1].Name == CopiesFile.Name => BackupFormat.WithCopiesFile,
             _ => BackupFormat.Plain,
         };
 
-    /// <summary>Whether it is an increment.</summary>
+    /// <summary>Whether it is an increment, which includes a segment.</summary>
     [JsonIgnore]
-    public bool IsIncrement => Kind == Increment;
+    public bool IsIncrement => Kind is Increment or Segment;
+
+    /// <summary>Whether it is a segment.</summary>
+    [JsonIgnore]
+    public bool IsSegment => Kind == Segment;
 
     /// <summary>The applied position that the backup reaches.</summary>
     [JsonIgnore]
@@ -163,7 +171,9 @@ internal sealed record BackupHeader
             { StateVersion: > EntryCodec.Format } => throw new JsonException(
                 $"rows of state version {header.StateVersion}; this version applies up to {EntryCodec.Format}"
             ),
-            { Kind: not (Full or Increment) } => throw new JsonException($"a backup of kind '{header.Kind}'"),
+            { Kind: not (Full or Increment or Segment) } => throw new JsonException(
+                $"a backup of kind '{header.Kind}'"
+            ),
             { IsIncrement: true, Since: null } => throw new JsonException("an increment without 'since'"),
             { IsIncrement: false, Files.IsDefaultOrEmpty: true } => throw new JsonException(
                 "a full backup without files"

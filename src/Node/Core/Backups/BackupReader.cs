@@ -8,7 +8,8 @@ namespace RaftCluster.Node.Core.Backups;
 /// <summary>Reads a backup sequentially, and verifies its checksums on the way.</summary>
 internal sealed class BackupReader : IDisposable
 {
-    private const int ChunkBytes = 128 << 10;
+    /// <summary>Small enough to stay out of the large object heap, because each segment has a reader.</summary>
+    private const int ChunkBytes = 64 << 10;
 
     private readonly Stream _source;
     private readonly string _name;
@@ -32,26 +33,10 @@ internal sealed class BackupReader : IDisposable
     /// <summary>Whether the end was reached, and its checksum matched.</summary>
     public bool IsAtEnd { get; private set; }
 
-    /// <summary>Opens a backup.</summary>
+    /// <summary>Opens a local backup that is not encrypted.</summary>
     /// <exception cref="BackupException">The file is not a backup, is damaged, or is from a newer version.</exception>
     /// <exception cref="IOException">It can't be read.</exception>
-    public static BackupReader Open(string path)
-    {
-        if (Platform.Configuration.FilePathCheck.Validate(path) is { } wrong)
-        {
-            throw new BackupException(wrong, ExitCode.DataFolder);
-        }
-
-        var file = new FileStream(
-            path,
-            FileMode.Open,
-            FileAccess.Read,
-            FileShare.Read,
-            bufferSize: 1,
-            FileOptions.SequentialScan
-        );
-        return Open(file, path);
-    }
+    public static BackupReader Open(string path) => Open(BackupInput.OpenFile(path), path);
 
     /// <summary>Reads the header of a backup, and takes ownership of the stream.</summary>
     /// <param name="source">The stream.</param>
@@ -183,10 +168,10 @@ internal sealed class BackupReader : IDisposable
         Offset = start.Length;
         var format = BinaryPrimitives.ReadInt32LittleEndian(start.AsSpan(8));
         var length = BinaryPrimitives.ReadInt32LittleEndian(start.AsSpan(12));
-        if (format is < BackupFormat.Plain or > BackupFormat.Version)
+        if (format is < BackupFormat.Plain or > BackupFormat.OfSegments)
         {
             throw new BackupException(
-                $"{_name} is of format {format}; this version reads {BackupFormat.Plain} to {BackupFormat.Version}"
+                $"{_name} is of format {format}; this version reads {BackupFormat.Plain} to {BackupFormat.OfSegments}"
             );
         }
 

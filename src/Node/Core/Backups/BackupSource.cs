@@ -26,9 +26,13 @@ public sealed class BackupSource(
     public const int MaxConcurrent = 2;
 
     private readonly SemaphoreSlim _slots = new(MaxConcurrent);
+    private readonly Lock _reportGate = new();
 
     /// <summary>The status of this node's scheduled backups; null if it has no schedule.</summary>
     internal BackupReport? Report { get; set; }
+
+    /// <summary>The revision that this replica has applied.</summary>
+    internal long Revision => store.Applied.Revision;
 
     /// <summary>Gathers the rows of tables without a leader; null where there can be none.</summary>
     internal Func<bool, CancellationToken, Task<IReplicaRows?>>? GatherCopies { get; set; }
@@ -55,6 +59,28 @@ public sealed class BackupSource(
 
     /// <inheritdoc/>
     public void Dispose() => _slots.Dispose();
+
+    /// <summary>Changes the status atomically, because two tasks contribute to it.</summary>
+    internal void UpdateReport(Func<BackupReport, BackupReport> change)
+    {
+        lock (_reportGate)
+        {
+            Report = change(Report!);
+        }
+    }
+
+    /// <summary>Whether an increment since a revision is possible now.</summary>
+    internal bool HasHistorySince(long since)
+    {
+        using var view = store.Read();
+        return RejectionOf(since, view) is null;
+    }
+
+    /// <summary>Takes a view, and prepares a segment up to its revision. It needs no backup slot.</summary>
+    /// <exception cref="IOException">The history since that revision has just been dropped.</exception>
+    internal PreparedBackup PrepareSegment(long since, DateTimeOffset createdAt) =>
+        PrepareChanges(since, () => Header(BackupHeader.Segment) with { CreatedAt = createdAt }, null, out _)
+        ?? throw new IOException($"the history since revision {since} was dropped");
 
     /// <summary>Takes a checkpoint, and prepares a full backup of it.</summary>
     /// <exception cref="StorageException">The checkpoint failed.</exception>
@@ -98,19 +124,29 @@ public sealed class BackupSource(
         long since,
         BackupReplicas? leaderlessRows,
         out IncrementRefusal? rejection
+    ) => PrepareChanges(since, () => Header(BackupHeader.Increment), leaderlessRows, out rejection);
+
+    private static IncrementRefusal? RejectionOf(long since, IRowReader view)
+    {
+        if (since > view.Position.Revision)
+        {
+            return new IncrementRefusal(view.Position.Revision, null);
+        }
+
+        return since < view.OldestRevision && (since > 0 || view.OldestRevision > 1)
+            ? new IncrementRefusal(view.Position.Revision, view.OldestRevision)
+            : null;
+    }
+
+    private PreparedBackup? PrepareChanges(
+        long since,
+        Func<BackupHeader> createHeader,
+        BackupReplicas? leaderlessRows,
+        out IncrementRefusal? rejection
     )
     {
         var view = store.Read();
-        rejection = null;
-        if (since > view.Position.Revision)
-        {
-            rejection = new IncrementRefusal(view.Position.Revision, null);
-        }
-        else if (since < view.OldestRevision && (since > 0 || view.OldestRevision > 1))
-        {
-            rejection = new IncrementRefusal(view.Position.Revision, view.OldestRevision);
-        }
-
+        rejection = RejectionOf(since, view);
         if (rejection is not null)
         {
             leaderlessRows?.Dispose();
@@ -118,7 +154,7 @@ public sealed class BackupSource(
             return null;
         }
 
-        var header = Header(BackupHeader.Increment).At(view.Position, view.OldestRevision) with { Since = since };
+        var header = createHeader().At(view.Position, view.OldestRevision) with { Since = since };
         header = leaderlessRows?.AddTo(header) ?? header;
         return new PreparedBackup(
             header,

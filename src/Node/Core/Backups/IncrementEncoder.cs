@@ -29,7 +29,7 @@ internal sealed class IncrementEncoder
     public const byte NoOutcome = 4;
     public const byte Progress = 5;
 
-    private readonly ArrayBufferWriter<byte> _buffer = new(BackupFormat.PieceBytes);
+    private readonly ArrayBufferWriter<byte> _buffer = new();
     private int _taken;
 
     /// <summary>Takes the next full piece, if there is one; valid until something is added.</summary>

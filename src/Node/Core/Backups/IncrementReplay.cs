@@ -8,12 +8,12 @@ namespace RaftCluster.Node.Core.Backups;
 /// <summary>
 /// Reads what <see cref="IncrementEncoder"/> wrote, and applies it to a store, or only checks that it is complete.
 /// </summary>
-internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target, long upTo = long.MaxValue)
+internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target, RestoreTarget upTo = default)
 {
     private byte[] _piece = [];
     private int _at;
 
-    /// <summary>Reads the whole increment, and applies it up to the target revision.</summary>
+    /// <summary>Reads the whole increment, and applies it up to the target revision or time.</summary>
     /// <exception cref="BackupException">
     /// The increment is damaged, or does not continue the store's history.
     /// </exception>
@@ -35,7 +35,7 @@ internal sealed class IncrementReplay(BackupReader source, HistoryReplay? target
                     }
 
                     reached++;
-                    isWithinTarget &= reached <= upTo;
+                    isWithinTarget &= !upTo.Excludes(reached, transaction.Time);
                     Transaction(
                         transaction,
                         applies: isWithinTarget && target is not null && reached > target.Position.Revision

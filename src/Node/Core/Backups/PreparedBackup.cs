@@ -11,17 +11,26 @@ internal sealed class PreparedBackup(
     Func<BackupWriter, CancellationToken, Task<byte[]>> write
 ) : IDisposable
 {
+    private volatile BackupWriter? _writer;
+
     /// <summary>The backup's header.</summary>
     public BackupHeader Header => header;
 
     /// <summary>The default name of its file.</summary>
     public string FileName => NameOf(header);
 
+    /// <summary>The length of the store's files in it; 0 for an increment, whose length is not known ahead.</summary>
+    public long ExpectedBytes => header.Files.IsDefault ? 0 : header.Files.Sum(file => file.Length);
+
+    /// <summary>How many bytes were written so far. Any thread may ask.</summary>
+    public long WrittenBytes => _writer?.Written ?? 0;
+
     /// <summary>Writes it.</summary>
     /// <returns>Its length in bytes, and the SHA-256 of the whole backup.</returns>
     public async Task<(long Bytes, byte[] Hash)> WriteAsync(Stream target, CancellationToken token)
     {
         using var writer = new BackupWriter(target, rate);
+        _writer = writer;
         var hash = await write(writer, token).ConfigureAwait(false);
         return (writer.Written, hash);
     }
@@ -32,10 +41,13 @@ internal sealed class PreparedBackup(
     /// <summary>
     /// A name that sorts by epoch, time and revision, and distinguishes an increment from a full backup.
     /// </summary>
-    public static string NameOf(BackupHeader header) =>
-        string.Create(
-            CultureInfo.InvariantCulture,
-            $"{header.Cluster}-{header.Node}-e{header.Epoch}-{header.CreatedAt.UtcDateTime:yyyyMMdd'T'HHmmssfff'Z'}-r{header.Revision}"
-                + $"{(header.IsIncrement ? $"-since{header.Since}" : "")}{BackupFormat.Suffix}"
+    public static string NameOf(BackupHeader header, bool isEncrypted = false) =>
+        string.Concat(
+            BackupOwner.Of(header).Prefix,
+            header.CreatedAt.UtcDateTime.ToString("yyyyMMdd'T'HHmmssfff'Z'", CultureInfo.InvariantCulture),
+            $"-r{header.Revision}",
+            header.IsIncrement ? $"-since{header.Since}" : "",
+            header.IsSegment ? BackupFormat.SegmentSuffix : BackupFormat.Suffix,
+            isEncrypted ? BackupFormat.EncryptedSuffix : ""
         );
 }

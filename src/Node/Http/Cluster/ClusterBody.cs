@@ -101,7 +101,7 @@ internal sealed record DiskBody(
 
 [Described("The backups that this node makes by itself; absent when it makes none.", Name = "Backup")]
 internal sealed record BackupBody(
-    string Folder,
+    [Described("The folder, or the URL of the bucket.")] string Folder,
     [Described("The newest one; absent while there is none.")] string? File,
     [Described(Values = [BackupHeader.Full, BackupHeader.Increment])] string? Kind,
     DateTime? At,
@@ -110,7 +110,20 @@ internal sealed record BackupBody(
     [Described("When the next one is due.")] DateTime? Next,
     [Described("Why the last try failed; null when it did not.")]
     [property: JsonIgnore(Condition = Never)]
-        string? Error
+        string? Error,
+    [Described("Whether the backups are encrypted.")] bool Encrypted,
+    [Described("The newest revision that this node's archive restores; absent without `--archive-every`.")]
+        long? ArchivedRevision,
+    [Described("The age of the last moment at which the archive had everything.")] double? ArchiveLagSeconds,
+    [Described("The value of `--archive-every`.")] double? ArchiveEverySeconds,
+    BackupUploadBody? Upload
+);
+
+[Described("The full backup or increment that is being written; absent when there is none.", Name = "BackupUpload")]
+internal sealed record BackupUploadBody(
+    string File,
+    [Described("How much is written so far.", Minimum = 0)] long Bytes,
+    [Described("An estimate of its length; absent for an increment.", Minimum = 0)] long? ExpectedBytes
 );
 
 [Described(

@@ -102,17 +102,28 @@ internal static class ClusterView
 
     private static BackupBody ToBody(BackupReport report)
     {
-        var (folder, newest, next, error) = report;
-        var header = newest?.Header;
+        var newest = report.Newest;
+        var segments = report.Segments;
         return new(
-            folder,
-            Path.GetFileName(newest?.Path),
-            header?.Kind,
-            header?.CreatedAt.UtcDateTime,
-            header?.Revision,
+            report.Folder,
+            newest?.Name,
+            newest?.Kind,
+            newest?.CreatedAt.UtcDateTime,
+            newest?.Revision,
             newest?.Bytes,
-            next?.UtcDateTime,
-            error
+            report.Next?.UtcDateTime,
+            report.AnyError,
+            report.IsEncrypted,
+            segments?.ArchivedRevision,
+            segments is null ? null : Math.Round(segments.Lag.TotalSeconds, 3),
+            segments?.Every.TotalSeconds,
+            report.Upload is { } upload
+                ? new BackupUploadBody(
+                    PreparedBackup.NameOf(upload.Header, report.IsEncrypted),
+                    upload.WrittenBytes,
+                    upload.ExpectedBytes is > 0 and var expected ? expected : null
+                )
+                : null
         );
     }
 

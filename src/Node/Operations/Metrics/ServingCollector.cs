@@ -76,9 +76,11 @@ internal sealed class ServingCollector(
     private void CollectBackups(MetricsWriter writer, BackupReport report)
     {
         writer.Set(StorageSeries.BackupInterval, options.BackupEvery.TotalSeconds);
-        writer.Set(StorageSeries.BackupFailing, report.Error is not null);
-        writer.Set(StorageSeries.BackupTime, report.Newest?.Header.CreatedAt.ToUnixTimeMilliseconds() / 1e3);
+        writer.Set(StorageSeries.BackupFailing, report.AnyError is not null);
+        writer.Set(StorageSeries.BackupTime, report.Newest?.CreatedAt.ToUnixTimeMilliseconds() / 1e3);
         writer.Set(StorageSeries.BackupSize, report.Newest?.Bytes);
-        writer.Set(StorageSeries.BackupRevision, report.Newest?.Header.Revision);
+        writer.Set(StorageSeries.BackupRevision, report.Newest?.Revision);
+        writer.Set(StorageSeries.ArchiveInterval, report.Segments?.Every.TotalSeconds);
+        writer.Set(StorageSeries.ArchiveLag, report.Segments?.Lag.TotalSeconds);
     }
 }

@@ -129,7 +129,7 @@ internal static class StorageSeries
     // Scheduled backups.
     public static readonly SeriesDefinition BackupInterval = _all.Gauge(
         "raftcluster_backup_interval_seconds",
-        "How long from one backup to the next; missing without --backup-folder."
+        "How long from one backup to the next; missing without scheduled backups."
     );
     public static readonly SeriesDefinition BackupTime = _all.Gauge(
         "raftcluster_backup_last_success_timestamp_seconds",
@@ -145,7 +145,15 @@ internal static class StorageSeries
     );
     public static readonly SeriesDefinition BackupFailing = _all.Gauge(
         "raftcluster_backup_failing",
-        "1 when the last try failed; missing without --backup-folder."
+        "1 when the last try failed; missing without scheduled backups."
+    );
+    public static readonly SeriesDefinition ArchiveInterval = _all.Gauge(
+        "raftcluster_archive_interval_seconds",
+        "How often new revisions are saved; missing without --archive-every."
+    );
+    public static readonly SeriesDefinition ArchiveLag = _all.Gauge(
+        "raftcluster_archive_lag_seconds",
+        "The age of the last moment at which the archive had everything; missing without --archive-every."
     );
 
     /// <summary>All of them, in the order of this file.</summary>

@@ -14,6 +14,8 @@ namespace RaftCluster.Node.Platform.Configuration;
 /// </content>
 public sealed partial record NodeOptions
 {
+    private const string BackupTargets = "backup-folder backup-url";
+
     internal const string DefaultHttp = "127.0.0.1:8001";
     internal const string DefaultPeer = "127.0.0.1:7001";
     private const string MaxInt32Milliseconds = "2147483647ms";
@@ -373,8 +375,27 @@ public sealed partial record NodeOptions
     )]
     public string? BackupFolder { get; init; }
 
+    [CustomOption("backup-url", "URL", "make backups into s3://BUCKET/PREFIX instead of a folder", Default = "none")]
+    public S3Url? BackupUrl { get; init; }
+
+    [CustomOption("s3-endpoint", "URL", "the bucket's server", Default = "Amazon's", Requires = "backup-url")]
+    [CustomOption(
+        "s3-region",
+        "NAME",
+        "the bucket's region",
+        Default = S3Options.DefaultRegion,
+        Requires = "backup-url"
+    )]
+    [CustomOption(
+        "s3-credentials",
+        "FILE",
+        "the bucket's credentials in AWS's format, or the word ambient for the role of the pod or machine",
+        Requires = "backup-url"
+    )]
+    public S3Options? S3 { get; init; }
+
     /// <summary>A timer accepts little more than 49 days.</summary>
-    [TimeOption("backup-every", "1s", "49d", "the time between backups", Requires = "backup-folder")]
+    [TimeOption("backup-every", "1s", "49d", "the time between backups", Requires = BackupTargets)]
     public TimeSpan BackupEvery { get; init; } = TimeSpan.FromHours(24);
 
     [NumberOption(
@@ -382,7 +403,7 @@ public sealed partial record NodeOptions
         1,
         10_000,
         "how many full backups are retained, with their increments",
-        Requires = "backup-folder"
+        Requires = BackupTargets
     )]
     public int BackupKeep { get; init; } = 7;
 
@@ -391,9 +412,22 @@ public sealed partial record NodeOptions
         0,
         10_000,
         "how many increments follow each full backup",
-        Requires = "backup-folder"
+        Requires = BackupTargets
     )]
     public int BackupIncrements { get; init; }
+
+    [TimeOption(
+        "archive-every",
+        "1s",
+        "1h",
+        "how often new revisions are saved between backups",
+        Unlimited = "off",
+        Requires = BackupTargets
+    )]
+    public TimeSpan? ArchiveEvery { get; init; }
+
+    [FileOption("backup-recipients", "encrypt backups to the age public keys in this file", Requires = BackupTargets)]
+    public string? BackupRecipients { get; init; }
 
     [TimeOption("wait", "0ms", "10m", "the timeout of a request that specifies none")]
     public TimeSpan Wait { get; init; } = TimeSpan.FromSeconds(5);

@@ -27,7 +27,7 @@ internal abstract class OptionAttribute(string name, string? value, string help,
     /// <summary>A word that sets the property to null, which means no limit.</summary>
     public string? Unlimited { get; set; }
 
-    /// <summary>The name of an option without which this one is an error.</summary>
+    /// <summary>Names of options, separated by spaces. Without one of them, this option is an error.</summary>
     public string? Requires { get; set; }
 
     public string Flag => $"--{Name}";

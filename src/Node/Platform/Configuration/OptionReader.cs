@@ -116,6 +116,7 @@ public sealed partial class OptionReader
             ],
         };
         ReadDeclared(options);
+        options = WithBucket(options);
 
         var isSecured = tls is { IsOptional: false } && (tls.IsClientRequired || IsSpecified("admin-token-file"));
         CheckListen(http, peer, options.Listen, options.Insecure || isSecured);
@@ -152,9 +153,9 @@ public sealed partial class OptionReader
     {
         foreach (var (option, property) in OptionList.Declared.Where(entry => IsSpecified(entry.Option.Name)))
         {
-            if (option.Requires is { } required && !IsSpecified(required))
+            if (option.Requires?.Split(' ') is { } required && !required.Any(IsSpecified))
             {
-                AddError(option.Name, $"requires --{required}");
+                AddError(option.Name, $"requires --{string.Join(" or --", required)}");
             }
 
             if (Raw(option.Name).Equals(option.Unlimited, StringComparison.OrdinalIgnoreCase))

@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Text.RegularExpressions;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Consensus.Log;
 using RaftCluster.Node.Consensus.Log.Disk;
@@ -13,32 +14,38 @@ namespace RaftCluster.Node.Tools.Offline;
 /// <summary>
 /// <c>raftcluster-node backup</c>: verifies backups and restores them into data folders, without a running node.
 /// </summary>
-internal static class BackupCommand
+internal static partial class BackupCommand
 {
     /// <summary>What <c>--help</c> prints.</summary>
     public const string Help = """
         raftcluster-node backup: checks backups and restores them, without a running node
 
-        Usage: raftcluster-node backup verify FILE [INCREMENT …] [--quick] [--scratch FOLDER] [--json]
-               raftcluster-node backup restore FILE [INCREMENT …] --data FOLDER --node ID
-                   [--http URL] [--peer HOST:PORT] [--cluster NAME] [--to-revision N]
+        Usage: raftcluster-node backup list ARCHIVE [--json]
+               raftcluster-node backup verify BACKUPS [TARGET] [--quick] [--scratch FOLDER] [--json]
+               raftcluster-node backup restore BACKUPS [TARGET] --data FOLDER --node ID
+                   [--http URL] [--peer HOST:PORT] [--cluster NAME]
                    [--raise-revision | --keep-revision] [--rows-later] [--json]
                raftcluster-node backup rows FILE
 
+          list       prints the revisions and times that an archive can restore
           verify     reads every byte against its checksums, puts the rows together in a scratch folder, reads each of
                      them, and compares position and state hash with what the files say; --quick does the first alone
           restore    does that in a new data folder: the first node of a new cluster, with a new id and the next epoch
 
         rows prints the rows of tables without a leader, for 'raftctl backup load'. --rows-later leaves those of placed
         tables out of a restore.
-        FILE is a full backup; increments follow in their order.
+        BACKUPS is an ARCHIVE, or the FILE of a full backup and then its increments in their order.
+        ARCHIVE is a folder of scheduled backups, or s3://BUCKET/PREFIX with --s3-credentials FILE [--s3-endpoint URL]
+        [--s3-region NAME] [--insecure]. --history NAME chooses one of several histories in it.
+        TARGET is --to-revision N or --to-time 2027-01-31T17:59:00Z. The default is the newest revision.
+        --identity FILE has age's private keys for encrypted backups, and may be repeated.
         --raise-revision continues above all revisions of the old cluster, and drops the history. That is the default for a
         cluster that etcd's clients have used; --keep-revision turns it off.
         Exit codes: 0 done or sound, 2 usage, 3 the folder can't be used, 5 the disk fails, 6 it is full, 7 damaged.
         """;
 
-    private static readonly string[] _verify = ["--scratch"];
-    private static readonly string[] _restore = ["--data", "--node", "--http", "--peer", "--cluster", "--to-revision"];
+    private static readonly TimeSpan _progressInterval = TimeSpan.FromSeconds(5);
+    private static readonly string[] _target = ["--to-revision", "--to-time"];
 
     /// <summary>Runs the command.</summary>
     /// <param name="words">The arguments after <c>backup</c>.</param>
@@ -48,24 +55,20 @@ internal static class BackupCommand
     public static Task<int> RunAsync(string[] words, TextWriter output, TextWriter error)
     {
         var verb = words.Length == 0 ? "" : words[0];
-        if (words is ["rows", var file])
+        (string[] Options, string[] Switches) own = verb switch
         {
-            return ReportErrorsAsync(
-                error,
-                () =>
-                {
-                    using var rows = Console.OpenStandardOutput();
-                    BackupRows.Print(file, rows);
-                    return Task.FromResult(ExitCode.Ok);
-                }
-            );
-        }
-
-        var isVerify = verb == "verify";
+            "list" or "rows" => ([], []),
+            "verify" => ([.. _target, "--scratch"], ["--quick"]),
+            _ => (
+                [.. _target, "--data", "--node", "--http", "--peer", "--cluster"],
+                ["--rows-later", RevisionRaise.Raise, RevisionRaise.Keep]
+            ),
+        };
+        var isKnown = verb is "list" or "rows" or "verify" or "restore";
         var arguments = OfflineArguments.Read(
-            verb is "verify" or "restore" ? words[1..] : words,
-            isVerify ? _verify : _restore,
-            isVerify ? ["--json", "--quick"] : ["--json", "--rows-later", RevisionRaise.Raise, RevisionRaise.Keep],
+            isKnown ? words[1..] : words,
+            [.. own.Options, .. BackupLocation.Options],
+            [.. own.Switches, "--json", "--insecure"],
             out var problem
         );
         if (arguments.Help)
@@ -74,17 +77,19 @@ internal static class BackupCommand
             return Task.FromResult(ExitCode.Ok);
         }
 
-        if (verb is not ("verify" or "restore"))
+        if (!isKnown)
         {
-            problem ??= "backup needs verify or restore";
+            problem ??= "backup needs verify or restore, or list";
         }
         else if (arguments.Positional.Count == 0)
         {
-            problem ??= $"backup {verb} needs the file of a backup";
+            problem ??= $"backup {verb} needs {(verb == "list" ? "a folder or a URL" : "the file of a backup")}";
         }
 
         BackupRestore? restore = null;
-        problem ??= isVerify ? null : ReadRestore(arguments, out restore);
+        RestoreTarget target = default;
+        problem ??= ReadTarget(arguments, out target);
+        problem ??= verb == "restore" ? ReadRestore(arguments, out restore) : null;
         if (problem is not null)
         {
             error.WriteLine($"raftcluster-node: {problem}; see 'raftcluster-node backup --help'");
@@ -93,18 +98,40 @@ internal static class BackupCommand
 
         return ReportErrorsAsync(
             error,
-            () =>
-                isVerify
-                    ? Task.FromResult(
-                        VerifiedBackup.Run(
-                            arguments.Positional,
-                            arguments.Has("--quick"),
-                            arguments["--scratch"],
-                            arguments.Has("--json"),
-                            output
-                        )
-                    )
-                    : RestoreAsync(restore!, arguments, output, error)
+            async () =>
+            {
+                using var location = new BackupLocation(arguments);
+                var asJson = arguments.Has("--json");
+                switch (verb)
+                {
+                    case "list":
+                        ArchiveListing.Print(await location.ListAsync(), asJson, output);
+                        return ExitCode.Ok;
+                    case "rows":
+                        await using (var rows = Console.OpenStandardOutput())
+                        {
+                            BackupRows.Print((await location.NamedFilesAsync())[^1], rows);
+                            return ExitCode.Ok;
+                        }
+
+                    case "verify"
+                        when !location.IsArchive
+                            && await location.NamedFilesAsync() is [var file]
+                            && VerifiedBackup.TryRunOnIncrement(file, asJson, output):
+                        return ExitCode.Ok;
+                }
+
+                var chain = await location.ChainAsync(target);
+                // For named files, raftctl shows the progress itself.
+                await using var progress = location.IsArchive ? StartProgress(chain, error) : null;
+                if (restore is not null)
+                {
+                    return await RestoreAsync(restore, chain, arguments, output, error);
+                }
+
+                VerifiedBackup.Run(chain, arguments.Has("--quick"), arguments["--scratch"], asJson, output);
+                return ExitCode.Ok;
+            }
         );
     }
 
@@ -157,14 +184,29 @@ internal static class BackupCommand
         return code;
     }
 
+    /// <summary>Prints a line every few seconds, so that a long restore is seen to advance, also in a log.</summary>
+    private static ITimer StartProgress(BackupChain chain, TextWriter error) =>
+        TimeProvider.System.CreateTimer(
+            _ =>
+            {
+                var (files, maxFiles, bytes, maxBytes) = chain.Progress;
+                error.WriteLine(
+                    $"read {files} of at most {maxFiles} files, {ByteSize.Format(bytes)} of {ByteSize.Format(maxBytes)}"
+                );
+            },
+            state: null,
+            _progressInterval,
+            _progressInterval
+        );
+
     private static async Task<int> RestoreAsync(
         BackupRestore restore,
+        BackupChain chain,
         OfflineArguments arguments,
         TextWriter output,
         TextWriter error
     )
     {
-        var chain = BackupChain.Read(arguments.Positional);
         var (problem, restored) = await restore.RunAsync(chain).ConfigureAwait(false);
         if (problem is not null)
         {
@@ -193,7 +235,7 @@ internal static class BackupCommand
         {
             error.WriteLine(
                 $"raftcluster-node: {table} rejects requests until its rows are loaded: let the other nodes join, run "
-                    + $"'raftctl table placement {table} --wait', and then 'raftctl backup load {chain.Files[^1]}'"
+                    + $"'raftctl table placement {table} --wait', and then 'raftctl backup load {chain.Backups[^1].Input.Name}'"
             );
         }
 
@@ -229,7 +271,7 @@ internal static class BackupCommand
         {
             output.WriteLine(RevisionRaise.Describe(raised));
         }
-        else if (!RevisionRaise.KeepsIdsApart(raises: false, chain.Headers[^1].StateVersion))
+        else if (!RevisionRaise.KeepsIdsApart(raises: false, chain.Last.StateVersion))
         {
             output.WriteLine(RevisionRaise.IdReuseWarning);
         }
@@ -252,22 +294,51 @@ internal static class BackupCommand
         return ExitCode.Ok;
     }
 
+    private static string? ReadTarget(OfflineArguments arguments, out RestoreTarget target)
+    {
+        target = default;
+        if (arguments["--to-revision"] is { } number)
+        {
+            if (!long.TryParse(number, NumberStyles.None, CultureInfo.InvariantCulture, out var revision))
+            {
+                return $"--to-revision '{number}' is not a revision";
+            }
+
+            target = new RestoreTarget(revision);
+        }
+
+        if (arguments["--to-time"] is { } text)
+        {
+            // Without an offset, the result would depend on the machine's time zone.
+            if (
+                !Rfc3339().IsMatch(text)
+                || !DateTimeOffset.TryParse(text.ToUpperInvariant(), CultureInfo.InvariantCulture, out var time)
+            )
+            {
+                return $"--to-time '{text}' is not a time with an offset, such as 2027-01-31T17:59:00Z";
+            }
+
+            target = target with { Time = time };
+        }
+
+        if (target is { Revision: not null, Time: not null })
+        {
+            return "--to-revision does not go with --to-time";
+        }
+
+        return arguments.Has("--rows-later") && target != default
+            ? $"--rows-later does not go with {_target[target.Time is null ? 0 : 1]}: leave out the later files instead"
+            : null;
+    }
+
+    [GeneratedRegex(@"^\d{4}-\d\d-\d\d[Tt ]\d\d:\d\d:\d\d(\.\d+)?([Zz]|[+-]\d\d:\d\d)\z")]
+    private static partial Regex Rfc3339();
+
     private static string? ReadRestore(OfflineArguments arguments, out BackupRestore? restore)
     {
         restore = null;
         var http = arguments["--http"] ?? "http://127.0.0.1:8001";
         var peer = arguments["--peer"] ?? "127.0.0.1:7001";
-        long? upTo = null;
-        if (arguments["--to-revision"] is { } text)
-        {
-            if (!long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var revision))
-            {
-                return $"--to-revision '{text}' is not a revision";
-            }
-
-            upTo = revision;
-        }
-
         if (arguments["--data"] is not { Length: > 0 } data)
         {
             return "--data is missing: the folder to make";
@@ -303,19 +374,7 @@ internal static class BackupCommand
             return conflict;
         }
 
-        if (arguments.Has("--rows-later") && upTo is not null)
-        {
-            return "--rows-later does not go with --to-revision: leave out the later files instead";
-        }
-
-        restore = new BackupRestore(
-            data,
-            node,
-            Addresses.Format(url),
-            endPoint.ToString(),
-            arguments["--cluster"],
-            upTo
-        )
+        restore = new BackupRestore(data, node, Addresses.Format(url), endPoint.ToString(), arguments["--cluster"])
         {
             Raises = raises,
             RowsLater = arguments.Has("--rows-later"),

@@ -25,8 +25,7 @@ namespace RaftCluster.Node.Tools.Offline;
 /// <param name="Http">The address of the node's HTTP API.</param>
 /// <param name="Peer">The address at which the node listens for other nodes.</param>
 /// <param name="Cluster">The cluster's name; null for that of the backup.</param>
-/// <param name="UpTo">The revision to stop at; null for the last one there is.</param>
-internal sealed record BackupRestore(string Data, string Node, string Http, string Peer, string? Cluster, long? UpTo)
+internal sealed record BackupRestore(string Data, string Node, string Http, string Peer, string? Cluster)
 {
     /// <summary>Whether to raise the revision; null to do it when etcd's clients have used the cluster.</summary>
     public bool? Raises { get; init; }
@@ -94,14 +93,14 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
     private async Task<Restored> BuildFolderAsync(BackupChain chain, DataFolder folder)
     {
         var disk = LocalDisk.Instance;
-        var last = chain.Headers[^1];
 
         // Create the log folder first. A node rejects a data folder that has a log folder but no identity, so it can't
         // start on what a crash leaves from here on.
         var log = Path.Combine(folder.Path, LogFolder.Name);
         disk.CreateFolder(log);
         chain.SkipsCopies = RowsLater;
-        var position = chain.Assemble(Path.Combine(folder.Path, StorePointer.First.Folder), UpTo);
+        var position = chain.Assemble(Path.Combine(folder.Path, StorePointer.First.Folder));
+        var last = chain.Last;
         var later = RowsLater
             ? RestoredReplicas.LeavePlacedOut(chain, Path.Combine(folder.Path, StorePointer.First.Folder))
             : [];
@@ -109,11 +108,15 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
         {
             DurableFile.Replace(
                 Path.Combine(folder.Path, LocalReplicaManager.RowsLaterName),
-                BitConverter.GetBytes(last.CreatedAt.UtcTicks)
+                BitConverter.GetBytes(chain.Backups[^1].Header.CreatedAt.UtcTicks)
             );
         }
 
-        var tables = RestoredReplicas.Gather(chain, Path.Combine(folder.Path, StorePointer.First.Folder), UpTo);
+        var tables = RestoredReplicas.Gather(
+            chain,
+            Path.Combine(folder.Path, StorePointer.First.Folder),
+            position.Revision
+        );
         var copies = Path.Combine(folder.Path, StorePointer.First.Folder, CopiesFile.Name);
         if (File.Exists(copies))
         {

@@ -14,9 +14,9 @@ internal static class BackupRows
     /// of the backup. After the whole backup has been verified, a row without a key marks the end of each table.
     /// </summary>
     /// <exception cref="BackupException">The backup is damaged.</exception>
-    public static void Print(string file, Stream output)
+    public static void Print(BackupInput file, Stream output)
     {
-        using (var reader = BackupReader.Open(file))
+        using (var reader = file.Open())
         {
             var first = new ArrayBufferWriter<byte>();
             ReplicaDump.Write(
@@ -48,9 +48,9 @@ internal static class BackupRows
 
     /// <summary>Copies the rows of some tables.</summary>
     /// <exception cref="BackupException">The backup is damaged.</exception>
-    public static BackupHeader WriteRows(string file, Stream output, Func<long, bool> isSelected)
+    public static BackupHeader WriteRows(BackupInput file, Stream output, Func<long, bool> isSelected)
     {
-        using var reader = BackupReader.Open(file);
+        using var reader = file.Open();
         if (reader.Header.IsIncrement)
         {
             reader.Copies = _ => new Filter(output, isSelected);

@@ -7,7 +7,9 @@ namespace RaftCluster.Node.Tools.Offline;
 /// </summary>
 internal sealed class OfflineArguments
 {
-    private readonly Dictionary<string, string> _options = [];
+    private const string RepeatableOption = "--identity";
+
+    private readonly List<(string Name, string Value)> _options = [];
     private readonly HashSet<string> _switches = [];
 
     private OfflineArguments() { }
@@ -19,7 +21,11 @@ internal sealed class OfflineArguments
     public bool Help { get; private set; }
 
     /// <summary>An option's value; null if it was not given.</summary>
-    public string? this[string option] => _options.GetValueOrDefault(option);
+    public string? this[string option] => All(option).FirstOrDefault();
+
+    /// <summary>All values of an option that may be repeated.</summary>
+    public IEnumerable<string> All(string option) =>
+        _options.Where(each => each.Name == option).Select(each => each.Value);
 
     /// <summary>Whether a switch was given.</summary>
     public bool Has(string name) => _switches.Contains(name);
@@ -61,9 +67,13 @@ internal sealed class OfflineArguments
             {
                 error = $"{word} needs a value";
             }
-            else if (!parsed._options.TryAdd(word, assigned ?? words[++at]))
+            else if (parsed[word] is not null && word != RepeatableOption)
             {
                 error = $"{word} is specified twice";
+            }
+            else
+            {
+                parsed._options.Add((word, assigned ?? words[++at]));
             }
         }
 

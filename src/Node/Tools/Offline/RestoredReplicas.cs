@@ -27,16 +27,17 @@ internal static class RestoredReplicas
     /// <summary>Collects the rows of all such tables in the file <see cref="CopiesFile.Name"/>, and syncs it.</summary>
     /// <param name="chain">The backups.</param>
     /// <param name="folder">The folder in which <see cref="BackupChain.Assemble"/> assembled them.</param>
-    /// <param name="upTo">The revision at which that stopped; null for the last one.</param>
-    public static List<RestoredTable> Gather(BackupChain chain, string folder, long? upTo)
+    /// <param name="revision">The revision at which that stopped.</param>
+    public static List<RestoredTable> Gather(BackupChain chain, string folder, long revision)
     {
         var path = Path.Combine(folder, CopiesFile.Name);
         var earlier = Path.Combine(folder, CopiesFile.Earlier);
-        var last = chain.LastFileIndexFor(upTo);
-        var header = chain.Headers[last];
-        var reachesEnd = !(header.Revision > upTo);
-        if (reachesEnd && !File.Exists(path))
+        var header = chain.Backups[^1].Header;
+        var reachesEnd = header.Revision <= revision;
+        // A segment may have created a table of which no file has rows.
+        if (reachesEnd && !File.Exists(path) && chain.Segments == 0)
         {
+            File.Delete(earlier);
             return [];
         }
 
@@ -49,10 +50,10 @@ internal static class RestoredReplicas
                 : header.Leaderless.Contains(table.Created);
 
         var older = tables
-            .Where(table => !Has(table) && File.Exists(earlier) && table.Created <= chain.Headers[last - 1].Revision)
+            .Where(table => !Has(table) && File.Exists(earlier) && table.Created <= chain.Backups[^2].Header.Revision)
             .Select(table => table.Created)
             .ToHashSet();
-        var olderCounts = older.Count > 0 ? Count(earlier, chain.Headers[last - 1]) : [];
+        var olderCounts = older.Count > 0 ? Count(earlier, chain.Backups[^2].Header) : [];
         if (tables.Length > 0)
         {
             Append(path, earlier, older);
@@ -63,11 +64,15 @@ internal static class RestoredReplicas
         [
             .. tables.Select(table =>
                 older.Contains(table.Created)
-                    ? new RestoredTable(table.Name, olderCounts.GetValueOrDefault(table.Created), chain.Files[last - 1])
+                    ? new RestoredTable(
+                        table.Name,
+                        olderCounts.GetValueOrDefault(table.Created),
+                        chain.Backups[^2].Input.Name
+                    )
                     : new RestoredTable(
                         table.Name,
                         counts.GetValueOrDefault(table.Created),
-                        Has(table) ? chain.Files[last] : null
+                        Has(table) ? chain.Backups[^1].Input.Name : null
                     )
                     {
                         MayLackColumns =
@@ -88,7 +93,7 @@ internal static class RestoredReplicas
             .Where(Partitions.ArePlaced)
             .ToDictionary(table => table.Created, table => table.Name);
         using var file = new FileStream(Path.Combine(folder, CopiesFile.Name), FileMode.Create, FileAccess.Write);
-        BackupRows.WriteRows(chain.Files[^1], file, table => !placed.ContainsKey(table));
+        BackupRows.WriteRows(chain.Backups[^1].Input, file, table => !placed.ContainsKey(table));
         return [.. placed.Values];
     }
 

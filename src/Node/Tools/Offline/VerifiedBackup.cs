@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text.Json;
 using RaftCluster.Node.Core.Backups;
+using RaftCluster.StateMachine;
 using RaftCluster.StateMachine.Storage;
 
 namespace RaftCluster.Node.Tools.Offline;
@@ -8,52 +9,49 @@ namespace RaftCluster.Node.Tools.Offline;
 /// <summary><c>raftcluster-node backup verify</c>: checks backups, and prints what they contain.</summary>
 internal static class VerifiedBackup
 {
+    /// <summary>Verifies the checksums of a file, and prints a description of it, if it is an increment.</summary>
+    /// <returns>False for a full backup, of which more can be verified.</returns>
+    public static bool TryRunOnIncrement(BackupInput file, bool asJson, TextWriter output)
+    {
+        using var reader = file.Open();
+        if (reader.Header.IsIncrement)
+        {
+            new IncrementReplay(reader, target: null).Run();
+            Print(asJson, output, new Verified([new ChainFile(file, reader.Header)], 0, reader.Header.Position, null));
+        }
+
+        return reader.Header.IsIncrement;
+    }
+
     /// <summary>Verifies backups, and prints a description of them.</summary>
-    /// <param name="files">
-    /// A full backup and its increments; or a single increment, of which only the checksums can be verified.
-    /// </param>
+    /// <param name="chain">The backups.</param>
     /// <param name="isQuick">Whether to verify only the checksums.</param>
     /// <param name="scratch">The folder in which to assemble the rows; null for the system's temporary folder.</param>
     /// <param name="asJson">Whether to print JSON.</param>
     /// <param name="output">The output.</param>
     /// <exception cref="BackupException">Something is damaged.</exception>
     /// <exception cref="StorageException">Something is damaged, or the disk failed.</exception>
-    public static int Run(IReadOnlyList<string> files, bool isQuick, string? scratch, bool asJson, TextWriter output)
+    public static void Run(BackupChain chain, bool isQuick, string? scratch, bool asJson, TextWriter output)
     {
-        if (files.Count == 1 && VerifyIfIncrement(files[0]) is { } increment)
-        {
-            Print(asJson, output, [files[0]], [increment], survey: null);
-            return ExitCode.Ok;
-        }
-
-        var chain = BackupChain.Read(files);
         if (isQuick)
         {
             chain.CheckBytes();
-            Print(asJson, output, chain.Files, chain.Headers, survey: null);
-            return ExitCode.Ok;
+            Print(asJson, output, new Verified(chain.Backups, chain.Segments, chain.Last.Position, Survey: null));
+            return;
         }
 
         var folder = Path.Combine(scratch ?? Path.GetTempPath(), $"raftcluster-verify-{Guid.NewGuid():n}");
         try
         {
-            chain.Assemble(folder, upTo: null);
+            // The chain compares each file's position and state hash with the store's.
+            var position = chain.Assemble(folder);
             var survey = StoreSurvey.Of(folder);
-            if (survey.Position != chain.Headers[^1].Position)
-            {
-                throw new BackupException(
-                    $"{chain.Files[^1]} leads to revision {survey.Position.Revision} with state hash {survey.Position.StateHash}, and says "
-                        + $"revision {chain.Headers[^1].Revision} with {chain.Headers[^1].StateHash}"
-                );
-            }
-
-            var leaderless = RestoredReplicas.Gather(chain, folder, upTo: null);
+            var leaderless = RestoredReplicas.Gather(chain, folder, position.Revision);
             survey = survey with
             {
                 Tables = [.. survey.Tables, .. leaderless.Select(table => new TableRows(table.Name, table.Rows))],
             };
-            Print(asJson, output, chain.Files, chain.Headers, survey);
-            return ExitCode.Ok;
+            Print(asJson, output, new Verified(chain.Backups, chain.Segments, position, survey));
         }
         finally
         {
@@ -93,40 +91,25 @@ internal static class VerifiedBackup
         json.WriteEndObject();
     }
 
-    /// <summary>
-    /// If the file is an increment, verifies its checksums and returns its header; otherwise returns null.
-    /// </summary>
-    private static BackupHeader? VerifyIfIncrement(string file)
-    {
-        using var reader = BackupReader.Open(file);
-        if (!reader.Header.IsIncrement)
-        {
-            return null;
-        }
-
-        new IncrementReplay(reader, target: null).Run();
-        return reader.Header;
-    }
-
-    private static void Print(
-        bool asJson,
-        TextWriter output,
-        IReadOnlyList<string> files,
-        IReadOnlyList<BackupHeader> headers,
-        StoreSurvey? survey
-    )
+    private static void Print(bool asJson, TextWriter output, Verified verified)
     {
         if (asJson)
         {
-            output.WriteLine(Json(files, headers, survey));
+            output.WriteLine(Json(verified));
             return;
         }
 
-        for (var at = 0; at < files.Count; at++)
+        foreach (var file in verified.Backups)
         {
-            Print(output, files[at], headers[at]);
+            Print(output, file.Input, file.Header);
         }
 
+        if (verified.Segments > 0)
+        {
+            output.WriteLine($"segments   {verified.Segments}, up to revision {verified.Position.Revision}");
+        }
+
+        var survey = verified.Survey;
         if (survey is not null)
         {
             var tables = string.Join(", ", survey.Tables.Select(table => $"{table.Name} {table.Rows}"));
@@ -142,16 +125,16 @@ internal static class VerifiedBackup
         );
     }
 
-    private static void Print(TextWriter output, string file, BackupHeader header)
+    private static void Print(TextWriter output, BackupInput file, BackupHeader header)
     {
         var hash = header.StateHash;
-        output.WriteLine($"backup     {file}, {new FileInfo(file).Length} bytes");
+        output.WriteLine($"backup     {file.Name}, {file.Bytes} bytes");
         var kind = header switch
         {
             { IsIncrement: false } =>
                 $"full: {header.Files.Length} files, history from revision {header.OldestRevision} on",
-            _ when header.Since == header.Revision => $"increment: no revision behind {header.Since}",
-            _ => $"increment: revisions {header.Since + 1} to {header.Revision}",
+            _ when header.Since == header.Revision => $"{header.Kind}: no revision behind {header.Since}",
+            _ => $"{header.Kind}: revisions {header.Since + 1} to {header.Revision}",
         };
         output.WriteLine($"kind       {kind}{(header.HasReplicas ? "; all rows of the tables without a leader" : "")}");
         output.WriteLine($"of         cluster {header.Cluster}, {header.ClusterId}, epoch {header.Epoch}");
@@ -169,24 +152,29 @@ internal static class VerifiedBackup
         );
     }
 
-    private static string Json(IReadOnlyList<string> files, IReadOnlyList<BackupHeader> headers, StoreSurvey? survey) =>
+    private static string Json(Verified verified) =>
         OfflineJson.Write(json =>
         {
             json.WriteBoolean("sound", true);
             json.WriteStartArray("backups");
-            for (var at = 0; at < files.Count; at++)
+            foreach (var (input, header) in verified.Backups)
             {
                 json.WriteStartObject();
-                json.WriteString("file", files[at]);
-                json.WriteNumber("bytes", new FileInfo(files[at]).Length);
+                json.WriteString("file", input.Name);
+                json.WriteNumber("bytes", input.Bytes);
                 json.WritePropertyName("header");
-                json.WriteRawValue(headers[at].ToJson());
+                json.WriteRawValue(header.ToJson());
                 json.WriteEndObject();
             }
 
             json.WriteEndArray();
-            OfflineJson.Write(json, headers[^1].Position);
-            if (survey is not null)
+            if (verified.Segments > 0)
+            {
+                json.WriteNumber("segments", verified.Segments);
+            }
+
+            OfflineJson.Write(json, verified.Position);
+            if (verified.Survey is { } survey)
             {
                 json.WriteStartObject("tables");
                 foreach (var table in survey.Tables)
@@ -198,4 +186,12 @@ internal static class VerifiedBackup
                 json.WriteNumber("versions", survey.Versions);
             }
         });
+
+    /// <summary>What was verified. The survey is null if only the checksums were.</summary>
+    private sealed record Verified(
+        List<ChainFile> Backups,
+        int Segments,
+        AppliedPosition Position,
+        StoreSurvey? Survey
+    );
 }

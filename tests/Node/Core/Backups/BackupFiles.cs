@@ -79,7 +79,8 @@ internal static class BackupFiles
     {
         using var reader = BackupReader.Open(file);
         using var replay = HistoryReplay.Open(folder);
-        new IncrementReplay(reader, replay, upTo).Run();
+        new IncrementReplay(reader, replay, new RestoreTarget(upTo)).Run();
+        replay.Flush();
         return replay.Position;
     }
 }

@@ -21,6 +21,10 @@ public sealed class BackupFormatTests : IDisposable
         Golden.Matches("increment-1.hex", await IncrementAsync());
 
     [Fact]
+    public async Task A_segment_has_the_bytes_of_format_4() =>
+        Golden.Matches("segment-4.hex", await IncrementAsync(BackupHeader.Segment));
+
+    [Fact]
     public async Task Rows_without_a_leader_have_the_bytes_of_format_3()
     {
         var (written, read) = (new MemoryStream(), new MemoryStream());
@@ -91,8 +95,8 @@ public sealed class BackupFormatTests : IDisposable
         var whole = await FullAsync();
         Assert.Equal("b is not a backup: its header is wrong", Fault([.. "something else"u8], full: true));
         Assert.Equal(
-            "b is of format 4; this version reads 1 to 3",
-            Fault([.. whole[..8], 4, 0, 0, 0, .. whole[12..]], full: true)
+            "b is of format 5; this version reads 1 to 4",
+            Fault([.. whole[..8], 5, 0, 0, 0, .. whole[12..]], full: true)
         );
         Assert.Equal(
             $"b is cut short: it ends at byte {whole.Length - 1}, in the checksum of the whole backup",
@@ -178,7 +182,7 @@ public sealed class BackupFormatTests : IDisposable
         return written.ToArray();
     }
 
-    private static async Task<byte[]> IncrementAsync()
+    private static async Task<byte[]> IncrementAsync(string kind = BackupHeader.Increment)
     {
         var encoder = new IncrementEncoder();
         encoder.Add(new RecordedTransaction(7, 2, 8, 1_700_000_000_000_000), 2);
@@ -200,7 +204,7 @@ public sealed class BackupFormatTests : IDisposable
         encoder.End(new KeptOutcomeRecord(1_600_000_000_000_000, "first"u8.ToArray(), default));
         var written = new MemoryStream();
         using var writer = new BackupWriter(written);
-        var header = Header() with { Kind = BackupHeader.Increment, Since = 6, Files = default };
+        var header = Header() with { Kind = kind, Since = 6, Files = default };
         await writer.BeginAsync(header, TestContext.Current.CancellationToken);
         Assert.False(encoder.TryTake(out _));
         Assert.True(encoder.TryTakeLast(out var piece));

@@ -1,5 +1,5 @@
 using Microsoft.Extensions.Logging.Abstractions;
-using RaftCluster.Node.Core.Backups;
+using RaftCluster.Node.Core.Backups.Archive;
 using RaftCluster.Tests.Node.Core.Leases;
 using RaftCluster.Tests.Node.Http;
 using RaftCluster.Tests.StateMachine;
@@ -22,9 +22,10 @@ public sealed class BackupSchedulerTests : IDisposable
         follower.Consensus.IsCutOff = true;
         await leader.PutAsync("a", "1");
         var time = new Clock();
-        await using var keeper = BackupScheduler.Start(
+        await using var keeper = new BackupScheduler(
             follower.Backups,
-            new BackupSchedule(_folder.Path, TimeSpan.FromHours(1), 7, 0),
+            new FolderStore(_folder.Path),
+            new BackupSchedule(TimeSpan.FromHours(1), 7, 0),
             follower.Consensus,
             null,
             time,
@@ -39,7 +40,7 @@ public sealed class BackupSchedulerTests : IDisposable
         await PassUntilAsync(time, () => follower.Backups.Report!.Newest is not null);
         Assert.Equal(
             (leader.Store.Applied.Revision, null),
-            (follower.Backups.Report!.Newest!.Header.Revision, follower.Backups.Report.Error)
+            (follower.Backups.Report!.Newest!.Revision, follower.Backups.Report.Error)
         );
     }
 

@@ -3,6 +3,7 @@ using System.Text;
 using System.Text.RegularExpressions;
 using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Backups;
+using RaftCluster.Node.Core.Backups.Archive;
 using RaftCluster.Node.Host;
 using RaftCluster.Node.Operations.Metrics;
 using RaftCluster.Tests.Architecture;
@@ -154,10 +155,13 @@ public sealed partial class SeriesTests
         );
         node.Backups.Report = new BackupReport(
             "backups",
-            new BackupFolderFile("backups/b", Header(), 10),
+            ArchivedFile.Parse("backups/c-n1-e1-20260102T030405000Z-r7.raftbackup", "history", 10),
             DateTimeOffset.UnixEpoch,
             Error: null
-        );
+        )
+        {
+            Segments = new SegmentReport(TimeSpan.FromSeconds(1), TimeProvider.System, CaughtUpAt: 0),
+        };
         node.Consensus.Figures = new()
         {
             Lags = [new("n2", 5, 100, TimeSpan.FromSeconds(1))],
@@ -209,26 +213,6 @@ public sealed partial class SeriesTests
         await EtcdMetricsTests.CallAsync(node);
         return node;
     }
-
-    private static BackupHeader Header() =>
-        new()
-        {
-            Kind = BackupHeader.Full,
-            Cluster = "c",
-            ClusterId = "1",
-            Epoch = 1,
-            Node = "n1",
-            Product = "1",
-            CreatedAt = DateTimeOffset.UnixEpoch.AddHours(1),
-            Revision = 7,
-            OldestRevision = 1,
-            Index = 7,
-            Term = 1,
-            CurrentTerm = 1,
-            Time = 0,
-            StateHash = "0",
-            Members = [],
-        };
 
     [GeneratedRegex("^raftcluster_[a-z][a-z0-9_]*[a-z0-9]$")]
     private static partial Regex Name();

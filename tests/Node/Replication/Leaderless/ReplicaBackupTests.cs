@@ -144,7 +144,7 @@ public sealed class ReplicaBackupTests : IDisposable
     private static KeptRow FirstRowOf(string backup)
     {
         using var output = new MemoryStream();
-        BackupRows.Print(backup, output);
+        BackupRows.Print(BackupInput.Of(backup), output);
         ReadOnlySpan<byte> rows = output.ToArray();
         return ReplicaDump.ReadNext(ref rows)!.Value;
     }

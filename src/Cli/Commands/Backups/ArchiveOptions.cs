@@ -1,0 +1,78 @@
+using System.CommandLine;
+
+namespace RaftCluster.Cli;
+
+/// <summary>
+/// The options with which a command reaches and decrypts backups. <c>raftcluster-node</c> validates and uses them.
+/// </summary>
+internal sealed class ArchiveOptions
+{
+    private readonly List<Option<string?>> _texts =
+    [
+        Text(
+            "--s3-credentials",
+            "file",
+            "A bucket's credentials in AWS's format, or 'ambient' for this machine's role."
+        ),
+        Text("--s3-endpoint", "url", "The bucket's server. Default: Amazon's."),
+        Text("--s3-region", "name", "The bucket's region. Default: us-east-1."),
+    ];
+
+    private readonly Option<bool> _insecure = new("--insecure")
+    {
+        Description = "Allows an --s3-endpoint with plain HTTP on another machine.",
+    };
+
+    private readonly Option<string[]> _identities = new("--identity")
+    {
+        Description = "A file with age's private keys, for encrypted backups. It may be repeated.",
+        HelpName = "file",
+    };
+
+    /// <summary>Adds the options to a command.</summary>
+    /// <param name="command">The command.</param>
+    /// <param name="decrypts">Whether it reads files, and not only their names.</param>
+    /// <param name="choosesFiles">Whether it chooses the files that lead to a revision or a time.</param>
+    internal ArchiveOptions(Command command, bool decrypts, bool choosesFiles)
+    {
+        if (choosesFiles)
+        {
+            _texts.InsertRange(
+                0,
+                [
+                    Text("--to-revision", "revision", "Stops at this revision. Default: the newest one."),
+                    Text("--to-time", "time", "Stops at the last revision up to this time: 2027-01-31T17:59:00Z."),
+                    Text("--history", "name", "Chooses one of several histories, which 'backup list' shows."),
+                ]
+            );
+        }
+
+        _texts.ForEach(command.Add);
+        command.Add(_insecure);
+        if (decrypts)
+        {
+            command.Add(_identities);
+        }
+    }
+
+    /// <summary>Whether an argument names a bucket or a folder, and not a local file.</summary>
+    internal static bool IsArchive(string location) => IsUrl(location) || Directory.Exists(location);
+
+    /// <summary>The argument for a URL, a folder or a file. A full path can't be taken for an option.</summary>
+    internal static string ToArgument(string location) => IsUrl(location) ? location : Path.GetFullPath(location);
+
+    /// <summary>The specified options, as arguments of <c>raftcluster-node</c>.</summary>
+    internal IEnumerable<string> ToArguments(ParseResult parsed) =>
+        [
+            .. _texts
+                .Where(option => parsed.GetValue(option) is not null)
+                .Select(option => $"{option.Name}={parsed.GetValue(option)}"),
+            .. (parsed.GetValue(_identities) ?? []).Select(file => $"--identity={file}"),
+            .. (string[])(parsed.GetValue(_insecure) ? ["--insecure"] : []),
+        ];
+
+    private static bool IsUrl(string location) => location.Contains("://", StringComparison.Ordinal);
+
+    private static Option<string?> Text(string name, string value, string description) =>
+        new(name) { Description = description, HelpName = value };
+}

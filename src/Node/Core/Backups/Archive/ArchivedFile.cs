@@ -1,0 +1,97 @@
+using System.Globalization;
+using System.Text.RegularExpressions;
+
+namespace RaftCluster.Node.Core.Backups.Archive;
+
+/// <summary>A backup in a folder or a bucket, described by its name. No file must be opened to plan with it.</summary>
+/// <param name="Address">Its path or URL.</param>
+/// <param name="History">The history that it belongs to, as <see cref="BackupOwner.History"/> names it.</param>
+/// <param name="Prefix">Identifies the node that wrote it, as <see cref="BackupOwner.Prefix"/> does.</param>
+/// <param name="Kind">One of the kinds of <see cref="BackupHeader"/>.</param>
+/// <param name="CreatedAt">When it was made, rounded down to a millisecond.</param>
+/// <param name="Since">The revision that it builds on; null for a full backup.</param>
+/// <param name="Revision">The revision that it reaches.</param>
+/// <param name="Bytes">Its length.</param>
+internal sealed partial record ArchivedFile(
+    string Address,
+    string History,
+    string Prefix,
+    string Kind,
+    DateTimeOffset CreatedAt,
+    long? Since,
+    long Revision,
+    long Bytes
+)
+{
+    /// <summary>Its name, without the folder.</summary>
+    public string Name => Path.GetFileName(Address);
+
+    /// <summary>Whether it is a full backup.</summary>
+    public bool IsFull => Kind == BackupHeader.Full;
+
+    /// <summary>Whether it is a segment.</summary>
+    public bool IsSegment => Kind == BackupHeader.Segment;
+
+    /// <summary>Whether its name says that it is encrypted.</summary>
+    public bool IsEncrypted => Address.EndsWith(BackupFormat.EncryptedSuffix, StringComparison.Ordinal);
+
+    /// <summary>Whether its header was needed to know its history, and could not be read.</summary>
+    public bool IsUnreadable { get; init; }
+
+    /// <summary>Parses the name at the end of an address; null if it is not the name of a backup.</summary>
+    public static ArchivedFile? Parse(string address, string history, long bytes)
+    {
+        var parts = NamePattern().Match(Path.GetFileName(address)).Groups;
+        if (
+            !DateTimeOffset.TryParseExact(
+                parts["time"].ValueSpan,
+                "yyyyMMdd'T'HHmmssfff'Z'",
+                CultureInfo.InvariantCulture,
+                DateTimeStyles.AssumeUniversal,
+                out var createdAt
+            )
+        )
+        {
+            return null;
+        }
+
+        long? since = parts["since"].Success ? Number("since") : null;
+        var kind = (since, parts["segment"].Success) switch
+        {
+            (null, _) => BackupHeader.Full,
+            (_, true) => BackupHeader.Segment,
+            _ => BackupHeader.Increment,
+        };
+        return new(address, history, parts["prefix"].Value, kind, createdAt, since, Number("revision"), bytes);
+
+        long Number(string group) => long.Parse(parts[group].ValueSpan, CultureInfo.InvariantCulture);
+    }
+
+    /// <summary>Whether a folder's name is that of a history.</summary>
+    public static bool IsHistoryName(string name) => HistoryPattern().IsMatch(name);
+
+    /// <summary>Sorts files from the oldest to the newest. The clock decides only within one revision.</summary>
+    public static List<ArchivedFile> InOrder(IEnumerable<ArchivedFile> files) =>
+        [
+            .. files
+                .OrderBy(file => file.Revision)
+                .ThenBy(file => file.CreatedAt)
+                .ThenBy(file => file.Address, StringComparer.Ordinal),
+        ];
+
+    /// <summary>Whether a header is the one that this file's name and history promise.</summary>
+    public bool Matches(BackupHeader header) =>
+        BackupOwner.Of(header).History == History && Name == PreparedBackup.NameOf(header, IsEncrypted);
+
+    [GeneratedRegex(
+        """
+            ^(?<prefix>.+-e[0-9]+-)(?<time>[0-9]{8}T[0-9]{9}Z)-r(?<revision>[0-9]{1,18})
+            (\.raftbackup|-since(?<since>[0-9]{1,18})(\.raftbackup|(?<segment>\.raftsegment)))(\.age)?\z
+            """,
+        RegexOptions.IgnorePatternWhitespace | RegexOptions.ExplicitCapture
+    )]
+    private static partial Regex NamePattern();
+
+    [GeneratedRegex(@"^[^/]+-[0-9a-f]{16}-e[0-9]+\z")]
+    private static partial Regex HistoryPattern();
+}

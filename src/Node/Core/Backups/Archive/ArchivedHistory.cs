@@ -1,0 +1,159 @@
+using System.Globalization;
+
+namespace RaftCluster.Node.Core.Backups.Archive;
+
+/// <summary>Revisions that can be restored: those of a full backup, and of the files that follow without a gap.</summary>
+/// <param name="From">The first revision.</param>
+/// <param name="To">The last revision.</param>
+/// <param name="FromTime">The earliest time that can be restored.</param>
+/// <param name="ToTime">The latest one.</param>
+internal sealed record RestorableRange(long From, long To, DateTimeOffset FromTime, DateTimeOffset ToTime)
+{
+    /// <summary>Formats a time as RFC 3339.</summary>
+    public static string Format(DateTimeOffset time) =>
+        time.UtcDateTime.ToString(
+            time.Microsecond == 0 ? "yyyy-MM-dd'T'HH:mm:ss.fff'Z'" : "yyyy-MM-dd'T'HH:mm:ss.ffffff'Z'",
+            CultureInfo.InvariantCulture
+        );
+
+    /// <inheritdoc/>
+    public override string ToString() => $"revisions {From} to {To}, {Format(FromTime)} to {Format(ToTime)}";
+}
+
+/// <summary>The files of one history in an archive. It works out what they restore, from their names alone.</summary>
+internal sealed class ArchivedHistory
+{
+    private readonly List<ArchivedFile> _files;
+
+    /// <summary>Describes some files of one history, which may be of several nodes.</summary>
+    public ArchivedHistory(string name, IEnumerable<ArchivedFile> files)
+    {
+        Name = name;
+        _files = ArchivedFile.InOrder(files);
+        var spans = new RevisionSpans(_files);
+        foreach (var full in _files.Where(file => file.IsFull))
+        {
+            if (Ranges.Count == 0 || full.Revision > Ranges[^1].To)
+            {
+                var to = spans.ReachFrom(full.Revision);
+                var toTime = _files.Where(file => file.Revision >= full.Revision && file.Revision <= to).Max(TimeOf);
+                Ranges.Add(new RestorableRange(full.Revision, to, TimeOf(full), toTime));
+            }
+        }
+    }
+
+    /// <summary>The history's name.</summary>
+    public string Name { get; }
+
+    /// <summary>What can be restored, in order.</summary>
+    public List<RestorableRange> Ranges { get; } = [];
+
+    /// <summary>Groups the files of an archive by history.</summary>
+    public static List<ArchivedHistory> Of(IEnumerable<ArchivedFile> files) =>
+        [
+            .. files
+                .GroupBy(file => file.History)
+                .OrderBy(group => group.Key, StringComparer.Ordinal)
+                .Select(group => new ArchivedHistory(group.Key, group)),
+        ];
+
+    /// <summary>Chooses a full backup, and the files that lead from it to a target.</summary>
+    /// <param name="target">Where the restore stops.</param>
+    /// <param name="isBase">
+    /// Whether a full backup has nothing after the target. For a time only its header can prove that, because its
+    /// name has the time of another clock.
+    /// </param>
+    /// <returns>For a time, the files go on to the end of the range, and the replay finds where to stop.</returns>
+    /// <exception cref="BackupException">The target is in a gap, or outside the archive.</exception>
+    public List<ArchivedFile> Plan(RestoreTarget target, Func<ArchivedFile, bool> isBase)
+    {
+        var revision = target.Revision ?? _files[^1].Revision;
+        var range =
+            Ranges.FindLast(range =>
+                target.Time is { } time
+                    ? range.FromTime <= time && time <= range.ToTime
+                    : range.From <= revision && revision <= range.To
+            ) ?? throw Unreachable(target);
+        var end = target.Time is null ? revision : range.To;
+        bool IsWithinTarget(ArchivedFile file) => file.Revision <= end && !(TimeOf(file) > target.Time);
+
+        var full =
+            _files.FindLast(file => file.IsFull && file.Revision >= range.From && IsWithinTarget(file) && isBase(file))
+            ?? throw Unreachable(target);
+        List<ArchivedFile> plan = [full];
+
+        // The newest increment has the newest rows of tables without a leader, even if it adds no revision.
+        var increment = _files
+            .Skip(_files.IndexOf(full))
+            .LastOrDefault(file =>
+                file.Kind == BackupHeader.Increment
+                && IsWithinTarget(file)
+                && (file.Revision > full.Revision || file.Prefix == full.Prefix)
+            );
+        if (increment is not null)
+        {
+            var earlier = _files.Where(file => file.Revision < increment.Revision || file.Prefix == increment.Prefix);
+            Extend(plan, earlier.TakeWhile(file => file != increment), increment.Since!.Value, IsWithinTarget);
+            if (plan[^1].Revision >= increment.Since)
+            {
+                plan.Add(increment);
+            }
+        }
+
+        Extend(plan, _files, end, IsWithinTarget);
+        return plan;
+    }
+
+    /// <summary>The error for a target that the files don't reach.</summary>
+    public BackupException Unreachable(RestoreTarget target)
+    {
+        var reached = Ranges.LastOrDefault()?.To;
+        var problem =
+            target == default && _files.Find(file => file.Revision > reached) is { } afterGap
+                ? $"revisions {reached + 1} to {afterGap.Since} are missing before {afterGap.Address}"
+                : $"{target} can't be restored";
+        return new BackupException($"{problem}; {this}", ExitCode.Usage);
+    }
+
+    /// <inheritdoc/>
+    public override string ToString() =>
+        $"{Name} has {(Ranges.Count == 0 ? "no full backup" : string.Join(", and ", Ranges))}";
+
+    /// <summary>
+    /// The time that a file restores. A name has its time rounded down, but a full backup or an increment may have
+    /// a transaction from later in that millisecond.
+    /// </summary>
+    private static DateTimeOffset TimeOf(ArchivedFile file) => file.CreatedAt.AddMilliseconds(file.IsSegment ? 0 : 1);
+
+    /// <summary>Appends files to a plan until it reaches a revision, or no file continues it.</summary>
+    private static void Extend(
+        List<ArchivedFile> plan,
+        IEnumerable<ArchivedFile> files,
+        long revision,
+        Func<ArchivedFile, bool> isWithinTarget
+    )
+    {
+        var waiting = new Queue<ArchivedFile>(files.Where(file => !file.IsFull).OrderBy(file => file.Since));
+        var usable = new List<ArchivedFile>();
+        while (plan[^1].Revision is var reached && reached < revision)
+        {
+            while (waiting.TryPeek(out var file) && file.Since <= reached)
+            {
+                usable.Add(waiting.Dequeue());
+            }
+
+            usable.RemoveAll(file => file.Revision <= reached);
+            // An increment beyond the target would bring later rows of tables without a leader, so it comes last.
+            // Files of the full backup's node come first, because they are encrypted to the same keys.
+            var next = usable.MaxBy(file =>
+                (file.IsSegment || isWithinTarget(file), file.Prefix == plan[0].Prefix, file.Revision)
+            );
+            if (next is null)
+            {
+                return;
+            }
+
+            plan.Add(next);
+        }
+    }
+}

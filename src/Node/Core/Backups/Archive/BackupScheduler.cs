@@ -1,0 +1,297 @@
+using System.Threading.Channels;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Auditing;
+using RaftCluster.Node.Core.Backups.Age;
+using RaftCluster.Node.Platform.Configuration;
+using RaftCluster.Node.Platform.Faults;
+
+namespace RaftCluster.Node.Core.Backups.Archive;
+
+/// <summary>
+/// The background task that writes this node's full backups and increments into a folder or a bucket, and removes old
+/// files. It also owns the task of the <see cref="SegmentArchiver"/>.
+/// </summary>
+internal sealed partial class BackupScheduler : IAsyncDisposable
+{
+    /// <summary>The maximum delay before a failed backup is retried.</summary>
+    private static readonly TimeSpan _maxRetryDelay = TimeSpan.FromMinutes(1);
+
+    private static readonly TimeSpan _recipientsPollInterval = TimeSpan.FromSeconds(5);
+
+    private readonly BackupSource _source;
+    private readonly NodeArchive _archive;
+    private readonly BackupSchedule _schedule;
+    private readonly AuditLog? _audit;
+    private readonly TimeProvider _time;
+    private readonly ILogger _log;
+    private readonly Channel<bool> _wakeUps = Channel.CreateBounded<bool>(1);
+    private readonly CancellationTokenSource _stopping = new();
+    private readonly Task _running;
+    private int _failedBackups;
+
+    /// <summary>
+    /// Starts the tasks, and records each full backup and increment in the audit log, unless that is null.
+    /// </summary>
+    public BackupScheduler(
+        BackupSource source,
+        IBackupStore store,
+        BackupSchedule schedule,
+        IConsensus consensus,
+        AuditLog? audit,
+        TimeProvider time,
+        ILogger log
+    )
+    {
+        _source = source;
+        _archive = new NodeArchive(source, store, consensus, time, log);
+        _schedule = schedule;
+        _audit = audit;
+        _time = time;
+        _log = log;
+        source.Report = new BackupReport(store.Location, null, null, null)
+        {
+            IsEncrypted = schedule.Encryption is not null,
+            Segments = schedule.ArchiveEvery is { } every ? new SegmentReport(every, time, time.GetTimestamp()) : null,
+        };
+        var segments = new SegmentArchiver(source, _archive, schedule, () => _wakeUps.Writer.TryWrite(true), time, log);
+        _running = Task.WhenAll(
+            BackgroundTasks.RunAsync(
+                "scheduled backups",
+                OnFailure.Restart,
+                stop => Task.Run(() => RunAsync(stop), stop),
+                _stopping.Token
+            ),
+            schedule.ArchiveEvery is null
+                ? Task.CompletedTask
+                : BackgroundTasks.RunAsync("archived segments", OnFailure.Restart, segments.RunAsync, _stopping.Token)
+        );
+    }
+
+    /// <inheritdoc/>
+    public async ValueTask DisposeAsync()
+    {
+        await _stopping.CancelAsync().ConfigureAwait(false);
+        await _running.ConfigureAwait(false);
+        _stopping.Dispose();
+    }
+
+    private async Task RunAsync(CancellationToken token)
+    {
+        var needsListing = true;
+        while (true)
+        {
+            try
+            {
+                if (_wakeUps.Reader.TryRead(out _) || needsListing)
+                {
+                    await _archive.RefreshAsync(token).ConfigureAwait(false);
+                }
+
+                await BackUpIfDueAsync(token).ConfigureAwait(false);
+                needsListing = false;
+                await WaitAsync(TimeUntilNext(), token).ConfigureAwait(false);
+            }
+            catch (Exception failed) when (_archive.CanRetry(failed))
+            {
+                needsListing = true;
+                await Task.Delay(ReportFailure(OneLine.Of(failed)), _time, token).ConfigureAwait(false);
+            }
+        }
+    }
+
+    /// <summary>Waits for a pause, or until the archiver of segments wakes this loop.</summary>
+    private async Task WaitAsync(TimeSpan pause, CancellationToken token)
+    {
+        // Without segments, only this loop can notice new recipients.
+        var polls = _schedule is { Encryption: not null, ArchiveEvery: null } && pause > _recipientsPollInterval;
+        using var limit = new TimeLimit(polls ? _recipientsPollInterval : pause, _time, token);
+        try
+        {
+            await _wakeUps.Reader.WaitToReadAsync(limit.Token).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (!token.IsCancellationRequested)
+        {
+            // The pause is over.
+        }
+    }
+
+    private async Task BackUpIfDueAsync(CancellationToken token)
+    {
+        var recipients = _schedule.Encryption?.ReadRecipients();
+        var needsFull = NeedsFullNow(recipients);
+        if (!needsFull && TimeUntilNext() > TimeSpan.Zero)
+        {
+            ReportSuccess();
+            return;
+        }
+
+        _failedBackups++;
+        var made = await MakeAuditedAsync(needsFull, recipients, token).ConfigureAwait(false);
+        if (made.IsFull && recipients is not null)
+        {
+            _schedule.Encryption!.RecordFullBackup(recipients);
+        }
+
+        _failedBackups = 0;
+        ReportSuccess();
+        LogMade(_log, made.IsFull ? "a full backup" : "an increment", made.Address, made.Revision, made.Bytes);
+        if (made.IsFull)
+        {
+            var files = await _archive.RefreshAsync(token).ConfigureAwait(false);
+            var expired = BackupRetention.Expired(files, made.Prefix, _schedule.Keep, _schedule.RemovesOthers);
+            if (await _archive.RemoveAsync(expired, token).ConfigureAwait(false) is > 0 and var removed)
+            {
+                LogRemoved(_log, removed, _archive.Location);
+            }
+        }
+    }
+
+    /// <summary>Whether a full backup can't wait: there is none with the current keys, or segments have a gap.</summary>
+    private bool NeedsFullNow(AgeRecipients? recipients)
+    {
+        var ledger = _archive.Ledger;
+        if (
+            ledger.ArchivedRevision is not { } archived
+            || ledger.Newest!.IsEncrypted != (recipients is not null)
+            || (recipients is not null && !_schedule.Encryption!.HasFullBackupFor(recipients))
+        )
+        {
+            return true;
+        }
+
+        // A replica that is still behind the archive has dropped nothing that the archive needs.
+        if (_schedule.ArchiveEvery is null || archived > _source.Revision || _source.HasHistorySince(archived))
+        {
+            return false;
+        }
+
+        LogGap(_log, _archive.Location, archived);
+        return true;
+    }
+
+    /// <summary>
+    /// Makes a backup and records it in the audit log. If the record can't be written, no backup is made, and it is
+    /// retried like any other failure.
+    /// </summary>
+    private async Task<ArchivedFile> MakeAuditedAsync(
+        bool needsFull,
+        AgeRecipients? recipients,
+        CancellationToken token
+    )
+    {
+        if (_audit is null)
+        {
+            return await MakeAsync(needsFull, recipients, token).ConfigureAwait(false);
+        }
+
+        var entry = await _audit
+            .BeginAsync(AuditAction.OfNode("backup.scheduled", json => json.WriteString("folder", _archive.Location)))
+            .ConfigureAwait(false);
+        ArchivedFile made;
+        try
+        {
+            made = await MakeAsync(needsFull, recipients, token).ConfigureAwait(false);
+        }
+        catch (Exception failed) when (failed is not OperationCanceledException)
+        {
+            await _audit
+                .EndAsync(entry, AuditLog.NotApplied, json => json.WriteString("error", OneLine.Of(failed)))
+                .ConfigureAwait(false);
+            throw;
+        }
+
+        await _audit
+            .EndAsync(
+                entry,
+                AuditLog.Applied,
+                json =>
+                {
+                    json.WriteString("file", made.Address);
+                    json.WriteNumber("revision", made.Revision);
+                }
+            )
+            .ConfigureAwait(false);
+        return made;
+    }
+
+    private async Task<ArchivedFile> MakeAsync(bool needsFull, AgeRecipients? recipients, CancellationToken token)
+    {
+        await _archive.WaitForReadIndexAsync(token).ConfigureAwait(false);
+        await _source.EnterAsync(token).ConfigureAwait(false);
+        try
+        {
+            PreparedBackup? increment = null;
+            if (!needsFull && _archive.Ledger.Chain is { Count: > 0 } chain && chain.Count <= _schedule.Increments)
+            {
+                var leaderlessRows = await _source.CopiesAsync(token).ConfigureAwait(false);
+                increment = _source.PrepareIncrement(chain[^1].Revision, leaderlessRows, out _);
+            }
+
+            // Make a full backup if one is due, or if the history does not allow an increment.
+            using var backup = increment ?? await _source.PrepareFullAsync(token).ConfigureAwait(false);
+            _archive.Ledger.SetPendingFull(increment is null ? backup.Header.Revision : null);
+            _source.UpdateReport(report => report with { Upload = backup });
+            return await _archive.SaveAsync(backup, recipients, token).ConfigureAwait(false);
+        }
+        finally
+        {
+            _archive.Ledger.SetPendingFull(null);
+            _source.UpdateReport(report => report with { Upload = null });
+            _source.Leave();
+        }
+    }
+
+    /// <summary>The time until the next backup is due.</summary>
+    private TimeSpan TimeUntilNext()
+    {
+        // If the clock was set back, the backup is due at once.
+        var age = _time.GetUtcNow() - _archive.Ledger.Newest?.CreatedAt;
+        return age >= TimeSpan.Zero && age < _schedule.Every ? _schedule.Every - age.Value : TimeSpan.Zero;
+    }
+
+    private void ReportSuccess()
+    {
+        var newest = _archive.Ledger.Newest;
+        _source.UpdateReport(report =>
+            report with
+            {
+                Newest = newest,
+                Next = newest?.CreatedAt + _schedule.Every,
+                Error = null,
+            }
+        );
+    }
+
+    /// <returns>How long to wait until the next attempt.</returns>
+    private TimeSpan ReportFailure(string reason)
+    {
+        // Segments may be waiting for this loop, so it retries at their pace. But each failed backup costs a
+        // checkpoint and two audit lines, so those double the pause.
+        var pause = (_schedule.ArchiveEvery ?? _maxRetryDelay) * (1 << Math.Clamp(_failedBackups - 1, 0, 6));
+        pause = new[] { pause, _schedule.Every, _maxRetryDelay }.Min();
+        if (pause == _maxRetryDelay || reason != _source.Report!.Error)
+        {
+            LogFailed(_log, _archive.Location, Duration.Format(pause), reason);
+        }
+
+        _source.UpdateReport(report => report with { Error = reason, Next = _time.GetUtcNow() + pause });
+        return pause;
+    }
+
+    [LoggerMessage(1701, LogLevel.Information, "made {Kind}, {File}: up to revision {Revision}, {Bytes} bytes")]
+    private static partial void LogMade(ILogger log, string kind, string file, long revision, long bytes);
+
+    [LoggerMessage(1702, LogLevel.Error, "the backup into {Folder} FAILED, and is tried again in {Pause}: {Reason}")]
+    private static partial void LogFailed(ILogger log, string folder, string pause, string reason);
+
+    [LoggerMessage(1706, LogLevel.Information, "removed {Count} old backups from {Location}")]
+    private static partial void LogRemoved(ILogger log, int count, string location);
+
+    [LoggerMessage(
+        1707,
+        LogLevel.Warning,
+        "the archive in {Location} has a gap after revision {Revision}, because that history was dropped before it "
+            + "was saved: the node makes a full backup now"
+    )]
+    private static partial void LogGap(ILogger log, string location, long revision);
+}

@@ -1,0 +1,169 @@
+using RaftCluster.Node.Consensus.Log.Disk;
+using RaftCluster.Shared;
+
+namespace RaftCluster.Node.Core.Backups.Archive;
+
+/// <summary>
+/// Backups in a folder. Clear files are stored in the folder itself, and their headers name their history. A node
+/// can't read an encrypted file, so those are stored in a subfolder that is named after the history.
+/// </summary>
+internal sealed class FolderStore(string folder) : IBackupStore
+{
+    /// <inheritdoc/>
+    public string Location => folder;
+
+    /// <inheritdoc/>
+    public string AddressOf(string history, string name) =>
+        name.EndsWith(BackupFormat.EncryptedSuffix, StringComparison.Ordinal)
+            ? Path.Combine(folder, history, name)
+            : Path.Combine(folder, name);
+
+    /// <inheritdoc/>
+    public Task<List<ArchivedFile>> ListAsync(string? history, CancellationToken token)
+    {
+        var root = new DirectoryInfo(folder);
+        var files = root.EnumerateDirectories()
+            .Append(root)
+            .Where(each => ArchivedFile.IsHistoryName(each.Name) && (history is null || each.Name == history))
+            .SelectMany(each => FilesIn(each, each.Name).Where(file => each != root || file.IsEncrypted))
+            .Concat(
+                FilesIn(root, history: "")
+                    .Where(file => !file.IsEncrypted)
+                    .GroupBy(file => file.Prefix)
+                    .SelectMany(WithHistories)
+            );
+        return Task.FromResult(files.Where(file => history is null || file.History == history).ToList());
+    }
+
+    /// <inheritdoc/>
+    public async Task<long> WriteAsync(
+        string address,
+        long expectedBytes,
+        Func<Stream, Task> write,
+        CancellationToken token
+    )
+    {
+        var disk = LocalDisk.Instance;
+        var parent = Path.GetDirectoryName(address)!;
+        // Only PrepareAsync creates the folder itself, so that the node notices when it is removed.
+        if (!Directory.Exists(parent) && Directory.Exists(folder))
+        {
+            disk.CreateFolder(parent);
+            disk.SyncFolder(folder);
+        }
+
+        var temporaryPath = address + BackupFormat.Unfinished;
+        var file = new FileStream(temporaryPath, FileMode.CreateNew, FileAccess.Write, FileShare.Read);
+        try
+        {
+            long bytes;
+            await using (file)
+            {
+                await write(file).ConfigureAwait(false);
+                bytes = file.Length;
+            }
+
+            using (var written = disk.Open(temporaryPath, DiskOpen.ReadWrite))
+            {
+                written.Sync();
+            }
+
+            disk.Rename(temporaryPath, address);
+            disk.SyncFolder(parent);
+            return bytes;
+        }
+        catch
+        {
+            File.Delete(temporaryPath);
+            throw;
+        }
+    }
+
+    /// <inheritdoc/>
+    public Stream OpenRead(ArchivedFile file) => BackupInput.OpenFile(file.Address);
+
+    /// <inheritdoc/>
+    public Task DeleteAsync(ArchivedFile file, CancellationToken token)
+    {
+        // No sync: a file that returns after a crash is removed after the next full backup.
+        File.Delete(file.Address);
+        return Task.CompletedTask;
+    }
+
+    /// <inheritdoc/>
+    public Task PrepareAsync(BackupOwner owner, Func<ArchivedFile, bool> isAbandoned, CancellationToken token)
+    {
+        var existed = Directory.Exists(folder);
+        LocalDisk.Instance.CreateFolder(folder);
+        if (!existed)
+        {
+            // Backups contain all rows, so a new folder is private. An existing one keeps its permissions, because
+            // another user may fetch the backups.
+            PrivateFolder.RestrictToOwner(folder);
+        }
+
+        string[] folders = [folder, Path.Combine(folder, owner.History)];
+        foreach (var each in folders.Where(Directory.Exists))
+        {
+            foreach (var path in Directory.EnumerateFiles(each, $"{owner.Prefix}*{BackupFormat.Unfinished}"))
+            {
+                var address = path[..^BackupFormat.Unfinished.Length];
+                if (ArchivedFile.Parse(address, owner.History, bytes: 0) is { } file && isAbandoned(file))
+                {
+                    File.Delete(path);
+                }
+            }
+        }
+
+        return Task.CompletedTask;
+    }
+
+    /// <inheritdoc/>
+    public void Dispose() { }
+
+    private static IEnumerable<ArchivedFile> FilesIn(DirectoryInfo parent, string history) =>
+        parent
+            .EnumerateFiles()
+            // Exists reads the length too, so a file that another node removes meanwhile causes no error.
+            .Where(file => file.Exists)
+            .Select(file => ArchivedFile.Parse(file.FullName, history, file.Length))
+            .OfType<ArchivedFile>();
+
+    /// <summary>
+    /// Finds the history of clear files with one prefix. Usually the full backups are all of one history. Then the
+    /// other files belong to it too: their headers are not read, and a damaged one can't hide from a restore.
+    /// </summary>
+    private static IEnumerable<ArchivedFile> WithHistories(IEnumerable<ArchivedFile> files)
+    {
+        var backups = files.Where(file => !file.IsSegment).Select(WithHistoryOfHeader).ToList();
+        var segments = files.Where(file => file.IsSegment);
+        var histories = backups
+            .Where(file => file.IsFull && !file.IsUnreadable)
+            .Select(file => file.History)
+            .ToHashSet();
+        if (histories.Count == 1)
+        {
+            return backups.Concat(segments).Select(file => file with { History = histories.First() });
+        }
+
+        var all = backups.Concat(segments.Select(WithHistoryOfHeader)).ToList();
+        histories.UnionWith(all.Where(file => !file.IsUnreadable).Select(file => file.History));
+        return all.SelectMany(file =>
+            file.IsUnreadable ? histories.Select(history => file with { History = history }) : [file]
+        );
+    }
+
+    private static ArchivedFile WithHistoryOfHeader(ArchivedFile file)
+    {
+        try
+        {
+            using var reader = BackupReader.Open(file.Address);
+            return file with { History = BackupOwner.Of(reader.Header).History };
+        }
+        catch (Exception unreadable)
+            when (unreadable is BackupException or FileNotFoundException or UnauthorizedAccessException)
+        {
+            return file with { IsUnreadable = true };
+        }
+    }
+}

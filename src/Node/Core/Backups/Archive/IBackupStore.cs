@@ -1,0 +1,37 @@
+namespace RaftCluster.Node.Core.Backups.Archive;
+
+/// <summary>
+/// Where scheduled backups are stored: a folder or a bucket. Thread-safe. Every failure is an
+/// <see cref="IOException"/> or an <see cref="UnauthorizedAccessException"/>.
+/// </summary>
+internal interface IBackupStore : IDisposable
+{
+    /// <summary>The folder's path, or the bucket's URL.</summary>
+    string Location { get; }
+
+    /// <summary>The path or URL that a new file gets.</summary>
+    string AddressOf(string history, string name);
+
+    /// <summary>Lists the backups of one history, or of all if that is null. Other files are left out.</summary>
+    Task<List<ArchivedFile>> ListAsync(string? history, CancellationToken token);
+
+    /// <summary>Stores a file, which becomes visible only after its last byte.</summary>
+    /// <param name="address">From <see cref="AddressOf"/>.</param>
+    /// <param name="expectedBytes">An estimate of its length; 0 if there is none.</param>
+    /// <param name="write">Writes the content, asynchronously.</param>
+    /// <param name="token">Cancels it.</param>
+    /// <returns>Its length.</returns>
+    Task<long> WriteAsync(string address, long expectedBytes, Func<Stream, Task> write, CancellationToken token);
+
+    /// <summary>Opens a file. A bucket starts to fetch it at once, and reports a failure at the first read.</summary>
+    Stream OpenRead(ArchivedFile file);
+
+    /// <summary>Deletes a file, if it exists.</summary>
+    Task DeleteAsync(ArchivedFile file, CancellationToken token);
+
+    /// <summary>Makes the store ready for a node's writes, and removes the unfinished ones that a crash left.</summary>
+    /// <param name="owner">The node and its history.</param>
+    /// <param name="isAbandoned">Whether an unfinished file is the node's, and is no longer being written.</param>
+    /// <param name="token">Cancels it.</param>
+    Task PrepareAsync(BackupOwner owner, Func<ArchivedFile, bool> isAbandoned, CancellationToken token);
+}

@@ -1,0 +1,158 @@
+using System.Net;
+using Amazon;
+using Amazon.Runtime;
+using Amazon.RuntimeDependencies;
+using Amazon.S3;
+using Amazon.SecurityToken;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Platform.Configuration;
+
+namespace RaftCluster.Node.Core.Backups.S3;
+
+/// <summary>
+/// Sends requests with AWS's SDK. It adds timeouts and retries, and turns every failure into an
+/// <see cref="IOException"/> that names the object.
+/// </summary>
+internal sealed class S3Connection : IDisposable
+{
+    /// <summary>The size of a part of an upload. A larger request gets a timeout for each such part.</summary>
+    public const int PartBytes = 8 << 20;
+
+    private const int MaxAttempts = 4;
+    private static readonly TimeSpan _requestTimeout = TimeSpan.FromSeconds(60);
+    private static readonly TimeSpan _firstRetryDelay = TimeSpan.FromMilliseconds(100);
+
+    private readonly Lazy<AmazonS3Client> _client;
+    private readonly TimeProvider _time;
+
+    /// <summary>Reads the credentials. The client is created at the first request.</summary>
+    /// <exception cref="BackupException">The credentials file is missing or invalid.</exception>
+    public S3Connection(S3Options options, TimeProvider time, ILogger log)
+    {
+        var credentials = options.IsAmbient ? null : new S3Credentials(options.Credentials, time, log);
+        _client = new(() => CreateClient(options, credentials), LazyThreadSafetyMode.PublicationOnly);
+        _time = time;
+    }
+
+    /// <summary>Sends a request, and retries it after a transient failure.</summary>
+    /// <param name="address">The URL of the object or prefix, for error messages.</param>
+    /// <param name="send">Sends the request and reads its response.</param>
+    /// <param name="token">Cancels it.</param>
+    /// <param name="transferBytes">
+    /// The size of a piece of a long transfer. Only such a request is retried after a timeout, because its failure
+    /// would lose the whole transfer. Other callers report the timeout at once.
+    /// </param>
+    /// <exception cref="FileNotFoundException">The object does not exist.</exception>
+    /// <exception cref="IOException">Any other failure.</exception>
+    public async Task<T> SendAsync<T>(
+        string address,
+        Func<AmazonS3Client, CancellationToken, Task<T>> send,
+        CancellationToken token,
+        int? transferBytes = null
+    )
+    {
+        var timeout = _requestTimeout * Math.Max(1, (transferBytes ?? 0) / PartBytes);
+        for (var attempt = 1; ; attempt++)
+        {
+            using var limit = new TimeLimit(timeout, _time, token);
+            try
+            {
+                return await send(_client.Value, limit.Token).ConfigureAwait(false);
+            }
+            catch (Exception failure) when (failure is not OutOfMemoryException)
+            {
+                // The SDK throws many types for a broken response, also those of XML and of number formats.
+                token.ThrowIfCancellationRequested();
+                var isTimeout = limit.IsCancellationRequested;
+                if (attempt == MaxAttempts || (isTimeout ? transferBytes is null : IsPermanent(failure)))
+                {
+                    throw isTimeout
+                        ? new IOException($"{address}: no response within {Duration.Format(timeout)}")
+                        : Translate(address, failure);
+                }
+            }
+
+            await Task.Delay(_firstRetryDelay * attempt * attempt, _time, token).ConfigureAwait(false);
+        }
+    }
+
+    /// <inheritdoc/>
+    public void Dispose()
+    {
+        if (_client.IsValueCreated)
+        {
+            _client.Value.Dispose();
+        }
+    }
+
+    private static bool IsPermanent(Exception failure) =>
+        failure
+            is AmazonServiceException
+            {
+                StatusCode: >= HttpStatusCode.Ambiguous
+                    and < HttpStatusCode.InternalServerError
+                    and not (HttpStatusCode.RequestTimeout or HttpStatusCode.TooManyRequests),
+                ErrorCode: not ("RequestTimeout" or "RequestTimeTooSkewed" or "BadDigest")
+            };
+
+    private static IOException Translate(string address, Exception failure) =>
+        failure switch
+        {
+            AmazonServiceException { ErrorCode: "NoSuchKey" } => new FileNotFoundException(
+                $"{address} is not there",
+                address
+            ),
+            AmazonServiceException { StatusCode: > 0 } rejection => new S3RejectedException(
+                $"{address}: {(int)rejection.StatusCode} {rejection.ErrorCode}: {rejection.Message}"
+            ),
+            _ => new IOException($"{address}: {failure.GetBaseException().Message}"),
+        };
+
+    private static AmazonS3Client CreateClient(S3Options options, S3Credentials? credentials)
+    {
+        if (credentials is not null)
+        {
+            // Even with credentials and a region, the SDK would read ~/.aws for further settings.
+            var emptyFile = OperatingSystem.IsWindows() ? options.Credentials : "/dev/null";
+            Environment.SetEnvironmentVariable("AWS_CONFIG_FILE", emptyFile);
+            Environment.SetEnvironmentVariable("AWS_SHARED_CREDENTIALS_FILE", emptyFile);
+        }
+
+        var config = new AmazonS3Config
+        {
+            // The mode "auto", which a variable could select, asks the machine's metadata address for its region.
+            DefaultConfigurationMode = DefaultConfigurationMode.Standard,
+            IgnoreConfiguredEndpointUrls = true,
+            AllowAutoRedirect = false,
+            MaxErrorRetry = 0,
+            MaxStaleConnectionRetries = 0,
+            // Many servers other than Amazon's reject the SDK's default checksums. Uploads have Content-MD5.
+            RequestChecksumCalculation = RequestChecksumCalculation.WHEN_REQUIRED,
+            ResponseChecksumValidation = ResponseChecksumValidation.WHEN_REQUIRED,
+        };
+        if (options.Endpoint is { } endpoint)
+        {
+            config.ServiceURL = endpoint.AbsoluteUri;
+            config.AuthenticationRegion = options.Region;
+            config.ForcePathStyle = true;
+        }
+        else
+        {
+            config.RegionEndpoint = RegionEndpoint.GetBySystemName(options.Region);
+        }
+
+        if (credentials is not null)
+        {
+            return new AmazonS3Client(credentials, config);
+        }
+
+        // The roles of pods need this client. The SDK would load it by reflection, which a native build lacks.
+        GlobalRuntimeDependencyRegistry.Instance.RegisterSecurityTokenServiceClient(
+            context => new AmazonSecurityTokenServiceClient(context.SecurityTokenServiceClientContextData.Region)
+        );
+        return new AmazonS3Client(config);
+    }
+}
+
+/// <summary>The server has responded to a request with an error.</summary>
+internal sealed class S3RejectedException(string message) : IOException(message);

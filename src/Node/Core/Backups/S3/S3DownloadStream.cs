@@ -1,0 +1,125 @@
+using Amazon.S3;
+using Amazon.S3.Model;
+using RaftCluster.Node.Platform.Configuration;
+
+namespace RaftCluster.Node.Core.Backups.S3;
+
+/// <summary>
+/// Reads an object in ranges, and fetches the next range while the caller reads one. A failed request is retried for
+/// its range only. Reads block, because only the offline commands use it.
+/// </summary>
+internal sealed class S3DownloadStream : Stream
+{
+    private const int RangeBytes = 4 << 20;
+
+    private readonly S3Connection _connection;
+    private readonly S3Url _source;
+    private readonly long _length;
+    private readonly CancellationTokenSource _closed = new();
+    private Task<byte[]> _nextRange;
+    private ReadOnlyMemory<byte> _unread;
+    private long _position;
+
+    /// <summary>Starts to fetch an object of a known length.</summary>
+    public S3DownloadStream(S3Connection connection, S3Url source, long length)
+    {
+        _connection = connection;
+        _source = source;
+        _length = length;
+        _nextRange = Fetch(offset: 0);
+    }
+
+    /// <inheritdoc/>
+    public override bool CanRead => true;
+
+    /// <inheritdoc/>
+    public override bool CanSeek => false;
+
+    /// <inheritdoc/>
+    public override bool CanWrite => false;
+
+    /// <inheritdoc/>
+    public override long Length => _length;
+
+    /// <inheritdoc/>
+    public override long Position
+    {
+        get => _position;
+        set => throw new NotSupportedException();
+    }
+
+    /// <inheritdoc/>
+    public override int Read(Span<byte> buffer)
+    {
+        if (_unread.IsEmpty)
+        {
+            _unread = _nextRange.GetAwaiter().GetResult();
+            _nextRange = Fetch(_position + _unread.Length);
+        }
+
+        var count = Math.Min(buffer.Length, _unread.Length);
+        _unread.Span[..count].CopyTo(buffer);
+        _unread = _unread[count..];
+        _position += count;
+        return count;
+    }
+
+    /// <inheritdoc/>
+    public override int Read(byte[] buffer, int offset, int count) => Read(buffer.AsSpan(offset, count));
+
+    /// <inheritdoc/>
+    public override void Flush() { }
+
+    /// <inheritdoc/>
+    public override void Write(byte[] buffer, int offset, int count) => throw new NotSupportedException();
+
+    /// <inheritdoc/>
+    public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
+
+    /// <inheritdoc/>
+    public override void SetLength(long value) => throw new NotSupportedException();
+
+    /// <inheritdoc/>
+    protected override void Dispose(bool disposing)
+    {
+        if (disposing && !_closed.IsCancellationRequested)
+        {
+            _closed.Cancel();
+            // Nobody needs the range that was fetched ahead, or its failure.
+            ((Task)_nextRange)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing)
+                .GetAwaiter()
+                .GetResult();
+            _closed.Dispose();
+        }
+
+        base.Dispose(disposing);
+    }
+
+    private Task<byte[]> Fetch(long offset)
+    {
+        var count = (int)Math.Min(RangeBytes, _length - offset);
+        return count == 0
+            ? Task.FromResult<byte[]>([])
+            : _connection.SendAsync(
+                $"{_source}",
+                (client, stop) => ReadRangeAsync(client, offset, count, stop),
+                _closed.Token,
+                count
+            );
+    }
+
+    private async Task<byte[]> ReadRangeAsync(AmazonS3Client client, long offset, int count, CancellationToken token)
+    {
+        var request = new GetObjectRequest
+        {
+            BucketName = _source.Bucket,
+            Key = _source.Key,
+            ByteRange = new ByteRange(offset, offset + count - 1),
+        };
+        using var response = await client.GetObjectAsync(request, token).ConfigureAwait(false);
+        var bytes = new byte[count];
+        await response.ResponseStream.ReadExactlyAsync(bytes, token).ConfigureAwait(false);
+        return bytes;
+    }
+}

@@ -1,0 +1,116 @@
+using Amazon.S3.Model;
+using RaftCluster.Node.Core.Backups.Archive;
+using RaftCluster.Node.Platform.Configuration;
+
+namespace RaftCluster.Node.Core.Backups.S3;
+
+/// <summary>Backups in a bucket of S3, as objects named <c>PREFIX/HISTORY/NAME</c>.</summary>
+/// <param name="url">The bucket and the prefix.</param>
+/// <param name="connection">Sends the requests. The store owns it.</param>
+internal sealed class S3Store(S3Url url, S3Connection connection) : IBackupStore
+{
+    /// <inheritdoc/>
+    public string Location => url.ToString();
+
+    /// <inheritdoc/>
+    public string AddressOf(string history, string name) => $"{Location}/{history}/{name}";
+
+    /// <inheritdoc/>
+    public async Task<List<ArchivedFile>> ListAsync(string? history, CancellationToken token)
+    {
+        var files = new List<ArchivedFile>();
+        var request = new ListObjectsV2Request
+        {
+            BucketName = url.Bucket,
+            Prefix = history is null ? url.KeyPrefix : $"{url.KeyPrefix}{history}/",
+        };
+        do
+        {
+            var page = await connection
+                .SendAsync(Location, (client, stop) => client.ListObjectsV2Async(request, stop), token)
+                .ConfigureAwait(false);
+            files.AddRange((page.S3Objects ?? []).Select(each => Parse(each.Key, each.Size)).OfType<ArchivedFile>());
+            if (page.IsTruncated == true && string.IsNullOrEmpty(page.NextContinuationToken))
+            {
+                // A restore from a part of the list would end early.
+                throw new IOException($"{Location}: the server's list is incomplete, and can't be continued");
+            }
+
+            request.ContinuationToken = page.IsTruncated == true ? page.NextContinuationToken : null;
+        } while (request.ContinuationToken is not null);
+
+        return files;
+    }
+
+    /// <inheritdoc/>
+    public async Task<long> WriteAsync(
+        string address,
+        long expectedBytes,
+        Func<Stream, Task> write,
+        CancellationToken token
+    )
+    {
+        await using var upload = new S3UploadStream(connection, ObjectAt(address), expectedBytes);
+        await write(upload).ConfigureAwait(false);
+        await upload.CompleteAsync(token).ConfigureAwait(false);
+        return upload.Length;
+    }
+
+    /// <inheritdoc/>
+    public Stream OpenRead(ArchivedFile file) => new S3DownloadStream(connection, ObjectAt(file.Address), file.Bytes);
+
+    /// <inheritdoc/>
+    public Task DeleteAsync(ArchivedFile file, CancellationToken token) =>
+        connection.SendAsync(
+            file.Address,
+            (client, stop) => client.DeleteObjectAsync(url.Bucket, ObjectAt(file.Address).Key, stop),
+            token
+        );
+
+    /// <inheritdoc/>
+    public async Task PrepareAsync(BackupOwner owner, Func<ArchivedFile, bool> isAbandoned, CancellationToken token)
+    {
+        // One page is enough: this runs before each retry, so a node leaves few uploads at a time.
+        var request = new ListMultipartUploadsRequest
+        {
+            BucketName = url.Bucket,
+            Prefix = $"{url.KeyPrefix}{owner.History}/{owner.Prefix}",
+        };
+        try
+        {
+            var page = await connection
+                .SendAsync(Location, (client, stop) => client.ListMultipartUploadsAsync(request, stop), token)
+                .ConfigureAwait(false);
+            foreach (var upload in page.MultipartUploads ?? [])
+            {
+                if (Parse(upload.Key, bytes: 0) is { } file && isAbandoned(file))
+                {
+                    await connection
+                        .SendAsync(
+                            file.Address,
+                            (client, stop) =>
+                                client.AbortMultipartUploadAsync(url.Bucket, upload.Key, upload.UploadId, stop),
+                            token
+                        )
+                        .ConfigureAwait(false);
+                }
+            }
+        }
+        catch (S3RejectedException)
+        {
+            // Some servers and policies don't allow this. Unfinished uploads cost space, but harm no backup.
+        }
+    }
+
+    /// <inheritdoc/>
+    public void Dispose() => connection.Dispose();
+
+    private S3Url ObjectAt(string address) => url with { Key = url.KeyPrefix + address[(Location.Length + 1)..] };
+
+    private ArchivedFile? Parse(string key, long? bytes) =>
+        key.StartsWith(url.KeyPrefix, StringComparison.Ordinal)
+        && key[url.KeyPrefix.Length..].Split('/') is [var history, var name]
+        && ArchivedFile.IsHistoryName(history)
+            ? ArchivedFile.Parse(AddressOf(history, name), history, bytes ?? 0)
+            : null;
+}

@@ -1,0 +1,219 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Security.Cryptography;
+using Amazon.S3.Model;
+using RaftCluster.Node.Platform.Configuration;
+
+namespace RaftCluster.Node.Core.Backups.S3;
+
+/// <summary>
+/// Uploads an object from one buffer: a small one in one request, a large one in parts. The object exists only after
+/// <see cref="CompleteAsync"/>. The parts of a failed upload stay until <see cref="S3Store.PrepareAsync"/> aborts it.
+/// </summary>
+internal sealed class S3UploadStream(S3Connection connection, S3Url target, long expectedBytes) : Stream
+{
+    private readonly MemoryStream _buffer = new();
+    private readonly List<PartETag> _parts = [];
+    private string? _uploadId;
+    private long _length;
+
+    /// <inheritdoc/>
+    public override bool CanRead => false;
+
+    /// <inheritdoc/>
+    public override bool CanSeek => false;
+
+    /// <inheritdoc/>
+    public override bool CanWrite => true;
+
+    /// <summary>How many bytes were written.</summary>
+    public override long Length => _length;
+
+    /// <inheritdoc/>
+    public override long Position
+    {
+        get => _length;
+        set => throw new NotSupportedException();
+    }
+
+    /// <summary>
+    /// The size of a part. S3 allows 10,000 parts, and some servers want them equal. So the expected bytes fit into
+    /// the first 5,000, and the size doubles with each further 1,000 only where the estimate was too low.
+    /// </summary>
+    /// <param name="expectedBytes">The estimate of the object's length.</param>
+    /// <param name="earlierParts">How many parts come before this one.</param>
+    public static int PartBytes(long expectedBytes, int earlierParts)
+    {
+        var first = Math.Max(S3Connection.PartBytes, (expectedBytes / 5000) + 1);
+        return (int)Math.Min(1 << 30, first << Math.Max(0, (earlierParts / 1000) - 4));
+    }
+
+    /// <inheritdoc/>
+    public override async ValueTask WriteAsync(
+        ReadOnlyMemory<byte> buffer,
+        CancellationToken cancellationToken = default
+    )
+    {
+        _length += buffer.Length;
+        while (!buffer.IsEmpty)
+        {
+            var free = PartBytes(expectedBytes, _parts.Count) - (int)_buffer.Length;
+            if (free == 0)
+            {
+                await SendPartAsync(cancellationToken).ConfigureAwait(false);
+                continue;
+            }
+
+            var count = Math.Min(free, buffer.Length);
+            _buffer.Write(buffer.Span[..count]);
+            buffer = buffer[count..];
+        }
+    }
+
+    /// <inheritdoc/>
+    public override Task WriteAsync(byte[] buffer, int offset, int count, CancellationToken cancellationToken) =>
+        WriteAsync(buffer.AsMemory(offset, count), cancellationToken).AsTask();
+
+    /// <summary>Sends the rest, and makes the object visible.</summary>
+    public async Task CompleteAsync(CancellationToken token)
+    {
+        if (_uploadId is null)
+        {
+            await SendWholeAsync(token).ConfigureAwait(false);
+            return;
+        }
+
+        await SendPartAsync(token).ConfigureAwait(false);
+        var request = new CompleteMultipartUploadRequest
+        {
+            BucketName = target.Bucket,
+            Key = target.Key,
+            UploadId = _uploadId,
+            PartETags = _parts,
+        };
+        try
+        {
+            await connection
+                .SendAsync($"{target}", (client, stop) => client.CompleteMultipartUploadAsync(request, stop), token, 0)
+                .ConfigureAwait(false);
+        }
+        catch (S3RejectedException)
+        {
+            // If the first response was lost, the retry finds no upload, but the object is there.
+            if (!await ExistsAsync(token).ConfigureAwait(false))
+            {
+                throw;
+            }
+        }
+    }
+
+    /// <summary>Does nothing, because only the last part may be short.</summary>
+    public override void Flush() { }
+
+    /// <inheritdoc cref="Flush"/>
+    public override Task FlushAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    /// <inheritdoc/>
+    public override void Write(byte[] buffer, int offset, int count) => throw new NotSupportedException();
+
+    /// <inheritdoc/>
+    public override int Read(byte[] buffer, int offset, int count) => throw new NotSupportedException();
+
+    /// <inheritdoc/>
+    public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
+
+    /// <inheritdoc/>
+    public override void SetLength(long value) => throw new NotSupportedException();
+
+    /// <inheritdoc/>
+    protected override void Dispose(bool disposing)
+    {
+        _buffer.Dispose();
+        base.Dispose(disposing);
+    }
+
+    private Task<PutObjectResponse> SendWholeAsync(CancellationToken token) =>
+        connection.SendAsync(
+            $"{target}",
+            (client, stop) =>
+                client.PutObjectAsync(
+                    new PutObjectRequest
+                    {
+                        BucketName = target.Bucket,
+                        Key = target.Key,
+                        InputStream = BufferedBytes(),
+                        MD5Digest = BufferedMd5(),
+                        UseChunkEncoding = false,
+                        DisableDefaultChecksumValidation = true,
+                    },
+                    stop
+                ),
+            token
+        );
+
+    private async Task SendPartAsync(CancellationToken token)
+    {
+        _uploadId ??= (
+            await connection
+                .SendAsync(
+                    $"{target}",
+                    (client, stop) => client.InitiateMultipartUploadAsync(target.Bucket, target.Key, stop),
+                    token
+                )
+                .ConfigureAwait(false)
+        ).UploadId;
+        var number = _parts.Count + 1;
+        var part = await connection
+            .SendAsync(
+                $"{target}",
+                (client, stop) =>
+                    client.UploadPartAsync(
+                        new UploadPartRequest
+                        {
+                            BucketName = target.Bucket,
+                            Key = target.Key,
+                            UploadId = _uploadId,
+                            PartNumber = number,
+                            InputStream = BufferedBytes(),
+                            MD5Digest = BufferedMd5(),
+                            UseChunkEncoding = false,
+                            DisableDefaultChecksumValidation = true,
+                        },
+                        stop
+                    ),
+                token,
+                (int)_buffer.Length
+            )
+            .ConfigureAwait(false);
+        _parts.Add(new PartETag(number, part.ETag));
+        _buffer.SetLength(0);
+    }
+
+    private async Task<bool> ExistsAsync(CancellationToken token)
+    {
+        try
+        {
+            var found = await connection
+                .SendAsync(
+                    $"{target}",
+                    (client, stop) => client.GetObjectMetadataAsync(target.Bucket, target.Key, stop),
+                    token
+                )
+                .ConfigureAwait(false);
+            return found.ContentLength == _length;
+        }
+        catch (IOException)
+        {
+            return false;
+        }
+    }
+
+    private MemoryStream BufferedBytes() => new(_buffer.GetBuffer(), 0, (int)_buffer.Length, writable: false);
+
+    [SuppressMessage(
+        "Security",
+        "CA5351",
+        Justification = "Content-MD5 is the checksum that every server of S3 knows."
+    )]
+    private string BufferedMd5() =>
+        Convert.ToBase64String(MD5.HashData(_buffer.GetBuffer().AsSpan(0, (int)_buffer.Length)));
+}

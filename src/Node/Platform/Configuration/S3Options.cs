@@ -1,0 +1,82 @@
+using System.Text.RegularExpressions;
+
+namespace RaftCluster.Node.Platform.Configuration;
+
+/// <summary>How to reach a server of S3. The node and the offline commands have the same options for it.</summary>
+/// <param name="Endpoint">The server; null for Amazon's.</param>
+/// <param name="Region">The region that requests are signed for.</param>
+/// <param name="Credentials">The path of the credentials file, or the word <c>ambient</c>.</param>
+public sealed partial record S3Options(Uri? Endpoint, string Region, string Credentials)
+{
+    /// <summary>The region if none is specified.</summary>
+    public const string DefaultRegion = "us-east-1";
+
+    /// <summary>Whether the SDK may search for credentials.</summary>
+    public bool IsAmbient => Credentials == "ambient";
+
+    /// <summary>Reads and validates the options.</summary>
+    /// <param name="valueOf">Returns an option's text by its name without dashes; null if it is not specified.</param>
+    /// <param name="isInsecure">Whether plain HTTP may leave this machine.</param>
+    /// <param name="addError">Gets the name of an invalid option, and what is wrong with it.</param>
+    public static S3Options Read(Func<string, string?> valueOf, bool isInsecure, Action<string, string> addError)
+    {
+        Uri? endpoint = null;
+        if (valueOf("s3-endpoint") is { } text)
+        {
+            // The message does not repeat the text, which may have a password.
+            if (
+                !Uri.TryCreate(text, UriKind.Absolute, out endpoint)
+                || endpoint is not { Scheme: "http" or "https", UserInfo: "", Query: "", Fragment: "" }
+            )
+            {
+                addError("s3-endpoint", "is not a URL such as https://s3.example.com, without a user or a query");
+            }
+            else if (endpoint is { Scheme: "http", IsLoopback: false } && !isInsecure)
+            {
+                addError("s3-endpoint", $"{text} would carry all rows in clear: use https, or add --insecure");
+            }
+        }
+
+        var region = valueOf("s3-region") ?? DefaultRegion;
+        if (!RegionPattern().IsMatch(region))
+        {
+            addError("s3-region", $"'{region}' is not the name of a region, such as {DefaultRegion}");
+        }
+
+        var credentials = valueOf("s3-credentials") ?? "";
+        if (string.IsNullOrWhiteSpace(credentials))
+        {
+            addError("s3-credentials", "is missing: a bucket needs a credentials file, or the word ambient");
+        }
+
+        return new S3Options(endpoint, region, credentials);
+    }
+
+    [GeneratedRegex(@"^[A-Za-z0-9_-]{1,64}\z")]
+    private static partial Regex RegionPattern();
+}
+
+/// <summary>A place in a bucket: <c>s3://BUCKET/KEY</c>.</summary>
+/// <param name="Bucket">The bucket.</param>
+/// <param name="Key">An object's key or a prefix, without a slash at either end; empty for the whole bucket.</param>
+public sealed partial record S3Url(string Bucket, string Key)
+{
+    /// <summary>The syntax, for error messages.</summary>
+    public const string Form = "s3://BUCKET/PREFIX, of letters, digits, '-', '_', '.' and '='";
+
+    /// <summary>What the keys below this place start with. The slash keeps <c>prod</c> apart from <c>prod2</c>.</summary>
+    public string KeyPrefix => Key.Length == 0 ? "" : Key + "/";
+
+    /// <summary>Parses a URL, with or without a last slash; null if it is invalid.</summary>
+    public static S3Url? Parse(string text) =>
+        Pattern().Match(text) is { Success: true, Groups: var parts }
+            ? new S3Url(parts["bucket"].Value, parts["key"].Value.TrimStart('/'))
+            : null;
+
+    /// <inheritdoc/>
+    public override string ToString() => $"s3://{Bucket}/{Key}".TrimEnd('/');
+
+    // HTTP libraries remove the segments "." and ".." from a path, so a prefix may not have them.
+    [GeneratedRegex(@"^s3://(?<bucket>[A-Za-z0-9][A-Za-z0-9._-]*)(?<key>(/(?!\.\.?(/|\z))[A-Za-z0-9._=-]+)*)/?\z")]
+    private static partial Regex Pattern();
+}

@@ -1,0 +1,127 @@
+using Microsoft.Extensions.Logging.Abstractions;
+using RaftCluster.Node.Core.Backups;
+using RaftCluster.Node.Core.Backups.Age;
+using RaftCluster.Node.Core.Backups.Archive;
+using RaftCluster.Node.Core.Backups.S3;
+using RaftCluster.Node.Platform.Configuration;
+
+namespace RaftCluster.Node.Tools.Offline;
+
+/// <summary>
+/// The backups that an offline command was given: files in their order, or an archive in a folder or a bucket, from
+/// which the command chooses the files itself.
+/// </summary>
+internal sealed class BackupLocation : IDisposable
+{
+    private readonly OfflineArguments _arguments;
+    private readonly AgeIdentities _identities;
+    private readonly IBackupStore? _store;
+
+    /// <summary>The URL, if it names one object of the archive.</summary>
+    private readonly string? _object;
+
+    /// <summary>Reads the keys and the credentials that the arguments name.</summary>
+    /// <exception cref="BackupException">An argument, or a file that it names, is invalid.</exception>
+    public BackupLocation(OfflineArguments arguments)
+    {
+        _arguments = arguments;
+        _identities = AgeIdentities.Read(arguments.All("--identity"));
+        if (arguments.Positional.Find(word => IsUrl(word) || Directory.Exists(word)) is not { } location)
+        {
+            return;
+        }
+
+        if (arguments.Positional.Count > 1)
+        {
+            throw UsageError($"{location} is an archive: name it alone, or name only files");
+        }
+
+        if (!IsUrl(location))
+        {
+            _store = new FolderStore(Path.GetFullPath(location));
+            return;
+        }
+
+        var url = S3Url.Parse(location) ?? throw UsageError($"the URL is not {S3Url.Form}");
+        if (
+            url.Key.Split('/') is [.. var prefix, var history, _]
+            && ArchivedFile.Parse(location, history, 0) is not null
+        )
+        {
+            _object = location;
+            url = url with { Key = string.Join('/', prefix) };
+        }
+
+        var options = S3Options.Read(
+            name => arguments["--" + name],
+            arguments.Has("--insecure"),
+            (name, problem) => throw UsageError($"--{name} {problem}")
+        );
+        _store = new S3Store(url, new S3Connection(options, TimeProvider.System, NullLogger.Instance));
+    }
+
+    /// <summary>The options with a value that every command for backups takes.</summary>
+    public static string[] Options { get; } =
+    ["--s3-endpoint", "--s3-region", "--s3-credentials", "--history", "--identity"];
+
+    /// <summary>Whether the command chooses the files itself.</summary>
+    public bool IsArchive => _store is not null && _object is null;
+
+    /// <summary>The histories in the archive, or the one that <c>--history</c> names.</summary>
+    public async Task<List<ArchivedHistory>> ListAsync()
+    {
+        if (!IsArchive)
+        {
+            throw UsageError($"{_arguments.Positional[0]} is neither a folder nor the URL of an archive");
+        }
+
+        var all = ArchivedHistory.Of(await _store!.ListAsync(history: null, default).ConfigureAwait(false));
+        return _arguments["--history"] is not { } name
+            ? all
+            : [all.Find(each => each.Name == name) ?? throw UsageError($"there is no history {name}; {Describe(all)}")];
+    }
+
+    /// <summary>The files that were named one by one.</summary>
+    public async Task<List<BackupInput>> NamedFilesAsync()
+    {
+        if (_store is null)
+        {
+            return _arguments.Positional.ConvertAll(path => BackupInput.Of(path, _identities));
+        }
+
+        var address = _object ?? throw UsageError($"{_store.Location} is an archive: name one file in it");
+        var files = await _store.ListAsync(address.Split('/')[^2], default).ConfigureAwait(false);
+        return [InputOf(files.Find(file => file.Address == address) ?? throw new FileNotFoundException(null, address))];
+    }
+
+    /// <summary>The full backup, and the files on top of it, that lead to a target.</summary>
+    /// <exception cref="BackupException">The files don't reach the target, or the history is ambiguous.</exception>
+    public async Task<BackupChain> ChainAsync(RestoreTarget target)
+    {
+        if (!IsArchive)
+        {
+            return BackupChain.OfFiles(await NamedFilesAsync().ConfigureAwait(false), target);
+        }
+
+        var histories = await ListAsync().ConfigureAwait(false);
+        if (histories is not [var history])
+        {
+            throw UsageError(Describe(histories) + (histories.Count > 1 ? "; choose one with --history NAME" : ""));
+        }
+
+        var plan = history.Plan(target, full => target.Time is null || !target.Excludes(InputOf(full).ReadHeader()));
+        return new BackupChain(plan.ConvertAll(InputOf), target);
+    }
+
+    /// <inheritdoc/>
+    public void Dispose() => _store?.Dispose();
+
+    private static bool IsUrl(string word) => word.Contains("://", StringComparison.Ordinal);
+
+    private static BackupException UsageError(string message) => new(message, ExitCode.Usage);
+
+    private BackupInput InputOf(ArchivedFile file) => BackupInput.Of(_store!, file, _identities);
+
+    private string Describe(List<ArchivedHistory> histories) =>
+        histories.Count == 0 ? $"{_store!.Location} has no scheduled backups" : string.Join("; ", histories);
+}

@@ -1,0 +1,101 @@
+using RaftCluster.Node.Core.Backups;
+using RaftCluster.Node.Core.Backups.Archive;
+using RaftCluster.Node.Core.Backups.S3;
+using RaftCluster.Node.Platform.Configuration;
+
+namespace RaftCluster.Tests.Node.Core.Backups.Archive;
+
+/// <summary>
+/// What is decided from names alone. A file is written as its node's letter and its revisions: <c>a5</c> is a full
+/// backup, <c>a5-9</c> a segment, and <c>a5+9</c> an increment. Each is a second younger than the one before it.
+/// </summary>
+public sealed class ArchivePlanTests
+{
+    [Theory]
+    [InlineData("a1 a1-3 a3-5", null, "a1 a1-3 a3-5")]
+    [InlineData("a1 a1-3 a4 a3-5", null, "a4 a3-5")]
+    [InlineData("a1 a1-3 a4 a3-5", 2L, "a1 a1-3")]
+    [InlineData("a1 a1-3 b2-6 a5-8", null, "a1 a1-3 b2-6 a5-8")]
+    [InlineData("a1 b1-4 a1-3 a3-5", null, "a1 a1-3 a3-5")]
+    [InlineData("a1 a1-3 a1+4 a3-5 a4+6", 5L, "a1 a1+4 a3-5")]
+    [InlineData("a1 a1+1 a1-2", null, "a1 a1+1 a1-2")]
+    [InlineData("a1 a1+6", 3L, "a1 a1+6")]
+    [InlineData("a9 a1 a1-3", null, "a9")]
+    public void Plan_leads_from_the_newest_full_backup_to_the_target(string files, long? revision, string plan) =>
+        Assert.Equal(plan, Describe(HistoryOf(files).Plan(new RestoreTarget(revision), _ => true)));
+
+    [Theory]
+    [InlineData("a1 a1-3 a4-5", null, "revisions 4 to 4 are missing before")]
+    [InlineData("a1 a1-3 a6", 4L, "revision 4 can't be restored")]
+    [InlineData("a1 a1-3", 4L, "has revisions 1 to 3")]
+    [InlineData("a1-3", null, "has no full backup")]
+    public void Target_in_a_gap_or_beyond_the_archive_is_rejected(string files, long? revision, string message) =>
+        Assert.Contains(
+            message,
+            Assert.Throws<BackupException>(() => HistoryOf(files).Plan(new RestoreTarget(revision), _ => true)).Message,
+            StringComparison.Ordinal
+        );
+
+    [Fact]
+    public void Full_backup_of_a_slow_clock_gives_way_to_an_earlier_one()
+    {
+        var history = HistoryOf("a1 a1-3 a4 a3-5");
+        var target = new RestoreTarget(Time: history.Ranges[0].ToTime);
+        Assert.Equal("a1 a1-3 a3-5", Describe(history.Plan(target, full => full.Revision < 4)));
+    }
+
+    [Theory]
+    [InlineData("a1 a1-3 a4 a3-5 a7", 2, true, "a1 a1-3")]
+    [InlineData("b1 b1-3 b3-5 a4 a7", 2, true, "b1 b1-3")]
+    [InlineData("b1 b1-3 a4 a7", 2, false, "")]
+    [InlineData("b1 b1-3 a4", 2, true, "")]
+    [InlineData("a1 a1+1 b1 a1", 1, true, "a1 a1+1")]
+    public void Retention_removes_what_the_retained_backups_cover(string files, int keep, bool all, string expired) =>
+        Assert.Equal(
+            expired,
+            Describe(BackupRetention.Expired(ArchivedFile.InOrder(Parse(files)), "a-e1-", keep, all))
+        );
+
+    [Theory]
+    [InlineData(0L, 0L)]
+    [InlineData(1L << 40, 1L << 40)]
+    [InlineData(0L, 500L << 30)]
+    public void Ten_thousand_parts_hold_a_large_backup(long expected, long actual)
+    {
+        var sizes = Enumerable.Range(0, 10_000).Select(part => (long)S3UploadStream.PartBytes(expected, part)).ToList();
+        Assert.True(sizes.Min() >= 8 << 20 && sizes.Sum() >= actual);
+    }
+
+    [Theory]
+    [InlineData("--backup-url s3://b/p --s3-credentials c --backup-folder f", "only one of them")]
+    [InlineData("--backup-url s3://b/p", "--s3-credentials is missing")]
+    [InlineData("--backup-url s3://b/../p --s3-credentials c", "is not s3://BUCKET/PREFIX")]
+    [InlineData("--backup-url s3://b --s3-credentials c --s3-endpoint http://s3.invalid", "add --insecure")]
+    [InlineData("--backup-url s3://b --s3-credentials c --s3-endpoint https://u:p@s3.invalid", "without a user")]
+    [InlineData("--backup-folder f --s3-region r", "requires --backup-url")]
+    [InlineData("--archive-every 1s", "requires --backup-folder or --backup-url")]
+    public void Wrong_options_are_rejected(string options, string message)
+    {
+        var read = OptionReader.Read($"--node n1 --data d {options}".Split(' '), new Dictionary<string, string>());
+        Assert.Contains(message, Assert.IsType<OptionsRead.Faulty>(read).Errors.Single(), StringComparison.Ordinal);
+    }
+
+    private static ArchivedHistory HistoryOf(string files) => new("history", Parse(files));
+
+    private static IEnumerable<ArchivedFile> Parse(string files) =>
+        files
+            .Split(' ')
+            .Select(
+                (file, second) =>
+                {
+                    var revisions = file[1..].Split('-', '+');
+                    var since = revisions.Length > 1 ? $"-since{revisions[0]}" : "";
+                    var kind = file.Contains('-', StringComparison.Ordinal) ? "raftsegment" : "raftbackup";
+                    var name = $"{file[0]}-e1-20270101T0000{second:d2}000Z-r{revisions[^1]}{since}.{kind}";
+                    return ArchivedFile.Parse($"{file}/{name}", "history", bytes: 1)!;
+                }
+            );
+
+    private static string Describe(IEnumerable<ArchivedFile> files) =>
+        string.Join(' ', files.Select(file => Path.GetDirectoryName(file.Address)));
+}

@@ -1,0 +1,113 @@
+using System.Text.Json;
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Backups;
+using RaftCluster.Node.Core.Backups.Archive;
+using RaftCluster.Node.Core.Consistency;
+using RaftCluster.Node.Tools.Offline;
+using RaftCluster.StateMachine;
+using RaftCluster.Tests.EndToEnd.Cluster;
+using RaftCluster.Tests.Node.Http;
+using RaftCluster.Tests.Node.Platform.Security;
+
+namespace RaftCluster.Tests.Node.Core.Backups.Archive;
+
+/// <summary>A node in this process, whose scheduled backups a test starts and stops.</summary>
+internal sealed class ArchivingNode(TestNode node) : IAsyncDisposable
+{
+    /// <summary>One full backup, and then segments at a pace that only tests can choose.</summary>
+    public static readonly BackupSchedule Continuous = new(TimeSpan.FromHours(24), Keep: 7, Increments: 0)
+    {
+        ArchiveEvery = TimeSpan.FromMilliseconds(20),
+        RemovesOthers = true,
+    };
+
+    private BackupScheduler? _scheduler;
+
+    public TestNode Node => node;
+
+    public LogLines Log { get; } = new();
+
+    public BackupReport Report => node.Backups.Report!;
+
+    public static async Task<ArchivingNode> CreateAsync(History? history = null) =>
+        new(
+            await TestNode.LeaderAsync(
+                history: history,
+                prepare: made => made.Consensus.EntryTime = () => UnixTime.ToMicroseconds(DateTimeOffset.UtcNow)
+            )
+        );
+
+    /// <summary>Runs <c>raftcluster-node backup</c>.</summary>
+    public static async Task<CommandRun> RunAsync(params string[] words)
+    {
+        using var output = new StringWriter();
+        using var error = new StringWriter();
+        var code = await BackupCommand.RunAsync(words, output, error);
+        return new CommandRun(code, output.ToString(), error.ToString());
+    }
+
+    public void Start(IBackupStore store, BackupSchedule? schedule = null) =>
+        _scheduler = new(node.Backups, store, schedule ?? Continuous, node.Consensus, null, TimeProvider.System, Log);
+
+    /// <summary>Writes a row, and waits until the archive has it.</summary>
+    public async Task<AppliedPosition> ArchiveAsync(string key, string value = "value")
+    {
+        await node.PutAsync(key, value);
+        await CatchUpAsync();
+        return node.Store.Applied;
+    }
+
+    public Task CatchUpAsync() =>
+        UntilAsync(report =>
+            report is { AnyError: null, Newest: not null }
+            && report.Segments!.ArchivedRevision == node.Store.Applied.Revision
+        );
+
+    public Task UntilAsync(Func<BackupReport, bool> holds) =>
+        Eventually.HoldsAsync(
+            "the status changes",
+            TimeSpan.Zero,
+            () => Task.FromResult(holds(Report)),
+            () => $"{Report}"
+        );
+
+    public async Task StopAsync()
+    {
+        await (_scheduler?.DisposeAsync() ?? default);
+        _scheduler = null;
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await StopAsync();
+        await node.DisposeAsync();
+    }
+}
+
+/// <summary>The result of an offline command.</summary>
+internal sealed record CommandRun(int Code, string Output, string Error)
+{
+    /// <summary>The output of a command that must have succeeded.</summary>
+    public JsonElement Json
+    {
+        get
+        {
+            Assert.True(Code == 0, Error);
+            return JsonDocument.Parse(Output).RootElement;
+        }
+    }
+
+    /// <summary>Asserts that the command has arrived at a position.</summary>
+    public void Reaches(AppliedPosition position) =>
+        Assert.Equal(
+            (position.Revision, position.StateHash.ToString()),
+            (Json.GetProperty("revision").GetInt64(), Json.GetProperty("stateHash").GetString())
+        );
+
+    /// <summary>Asserts that the command has failed, with a text in its message.</summary>
+    public void Fails(int code, string text)
+    {
+        Assert.Contains(text, Error, StringComparison.Ordinal);
+        Assert.Equal(code, Code);
+    }
+}

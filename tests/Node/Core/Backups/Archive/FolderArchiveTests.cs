@@ -1,0 +1,290 @@
+using RaftCluster.Node.Consensus;
+using RaftCluster.Node.Core.Backups.Archive;
+using RaftCluster.Node.Core.Consistency;
+using RaftCluster.StateMachine;
+using RaftCluster.Tests.Node.Core.Backups.Age;
+using RaftCluster.Tests.StateMachine;
+using static RaftCluster.Tests.Node.Core.Backups.Archive.ArchivingNode;
+using ExitCode = RaftCluster.Node.ExitCode;
+
+namespace RaftCluster.Tests.Node.Core.Backups.Archive;
+
+/// <summary>Continuous backups into a folder, and restores that choose their files.</summary>
+public sealed class FolderArchiveTests : IAsyncLifetime
+{
+    private readonly TemporaryFolder _folder = new();
+    private readonly FolderStore _store;
+    private ArchivingNode _node = null!;
+    private int _restores;
+
+    public FolderArchiveTests() => _store = new FolderStore(Backups);
+
+    private string Backups => _folder.Sub("backups");
+
+    private string Data => _folder.Sub($"data{_restores}");
+
+    public async ValueTask InitializeAsync() => _node = await CreateAsync();
+
+    public async ValueTask DisposeAsync()
+    {
+        await _node.DisposeAsync();
+        _store.Dispose();
+        _folder.Dispose();
+    }
+
+    [Fact]
+    public async Task Restore_by_time_stops_at_the_last_revision_that_is_not_later()
+    {
+        await StartAsync();
+        var positions = new List<AppliedPosition>();
+        for (var at = 0; at < 6; at++)
+        {
+            await _node.Node.PutAsync($"key{at}", "value");
+            positions.Add(_node.Node.Store.Applied);
+            await (at % 3 == 2 ? _node.CatchUpAsync() : Task.CompletedTask);
+        }
+
+        await _node.StopAsync();
+        (await RestoreAsync()).Reaches(positions[^1]);
+        (await RestoreAsync("--to-revision", $"{positions[1].Revision}")).Reaches(positions[1]);
+        foreach (var time in new[] { positions[1].Time, positions[2].Time, positions[4].Time - 1 })
+        {
+            (await RestoreAsync("--to-time", TimeText(time))).Reaches(positions.FindLast(each => each.Time <= time));
+        }
+
+        (await RunAsync("verify", Backups, "--json", "--scratch", _folder.Path)).Reaches(positions[^1]);
+        var range = Assert.Single(await RangesAsync());
+        (await RestoreAsync("--to-time", range.GetProperty("toTime").GetString()!)).Reaches(positions[^1]);
+        Assert.Equal(ExitCode.Ok, (await RestoreAsync("--to-time", range.GetProperty("fromTime").GetString()!)).Code);
+        (await RestoreAsync("--to-time", "2999-01-01T00:00:00+01:00")).Fails(ExitCode.Usage, "has revisions");
+        (await RestoreAsync("--to-time", "2020-01-01T00:00:00Z")).Fails(ExitCode.Usage, "has revisions");
+        (await RestoreAsync("--to-time", "2999-01-01T00:00:00")).Fails(ExitCode.Usage, "with an offset");
+    }
+
+    [Theory]
+    [InlineData("missing", 1, ExitCode.Usage)]
+    [InlineData("changed", 1, ExitCode.Corrupt)]
+    [InlineData("emptied", 2, ExitCode.Corrupt)]
+    [InlineData("replaced", 2, ExitCode.Corrupt)]
+    public async Task Bad_segment_stops_a_restore_with_a_name_and_leaves_nothing(string damage, int which, int code)
+    {
+        await StartAsync();
+        var first = await _node.ArchiveAsync("a");
+        await _node.ArchiveAsync("b");
+        await _node.ArchiveAsync("c");
+        await _node.StopAsync();
+        var segments = Directory.GetFiles(Backups, "*.raftsegment").Order(StringComparer.Ordinal).ToList();
+        var bytes = File.ReadAllBytes(segments[damage == "replaced" ? 0 : which]);
+        bytes[^50] ^= (byte)(damage == "changed" ? 1 : 0);
+        File.WriteAllBytes(segments[which], damage == "emptied" ? [] : bytes);
+        if (damage == "missing")
+        {
+            File.Delete(segments[which++]);
+        }
+
+        (await RestoreAsync()).Fails(code, segments[which]);
+        Assert.False(Directory.Exists(Data));
+        (await RestoreAsync("--to-revision", $"{first.Revision}")).Reaches(first);
+    }
+
+    [Fact]
+    public async Task One_segment_catches_up_after_a_restart()
+    {
+        await StartAsync();
+        await _node.ArchiveAsync("a");
+        await _node.StopAsync();
+        await _node.Node.PutAsync("b", "1");
+        await _node.Node.PutAsync("c", "1");
+        await StartAsync();
+        Assert.Equal((1, 2), (Count("*.raftbackup"), Count("*.raftsegment")));
+        Assert.Single(await RangesAsync());
+    }
+
+    [Fact]
+    public async Task Dropped_history_causes_a_full_backup_and_a_second_range()
+    {
+        await StartAsync();
+        await _node.ArchiveAsync("a");
+        await _node.StopAsync();
+        await _node.Node.PutAsync("b", "1");
+        var lost = _node.Node.Store.Applied;
+        var kept = (await _node.Node.PutAsync("c", "1")).Revision;
+        await _node.Node.SendAsync("POST", "/v1/compact", $"{{\"revision\":{kept}}}", "Content-Type: application/json");
+        await StartAsync();
+        var last = await _node.ArchiveAsync("d");
+        (await RestoreAsync()).Reaches(last);
+        Assert.Equal(2, (await RangesAsync()).Length);
+        Assert.Contains(_node.Log.Lines, line => line.Contains("has a gap", StringComparison.Ordinal));
+        (await RestoreAsync("--to-time", TimeText(lost.Time))).Fails(ExitCode.Usage, ", and revisions");
+    }
+
+    [Fact]
+    public async Task Removed_folder_is_filled_again_with_a_full_backup()
+    {
+        await StartAsync();
+        await _node.ArchiveAsync("a");
+        Directory.Delete(Backups, recursive: true);
+        var last = await _node.ArchiveAsync("b");
+        await _node.UntilAsync(report => File.Exists(report.Newest!.Address));
+        (await RestoreAsync()).Reaches(last);
+    }
+
+    [Fact]
+    public async Task Tables_without_a_leader_come_from_the_newest_file_that_has_them()
+    {
+        await _node.Node.SendAsync("PUT", "/v1/tables/early", """{"leaderless":{}}""");
+        await _node.Node.SendAsync("PUT", "/v1/tables/early/rows/a", "{}");
+        await StartAsync();
+        await _node.StopAsync();
+
+        // This row makes no revision, so only the time tells the increment from the full backup.
+        await _node.Node.SendAsync("PUT", "/v1/tables/early/rows/b", "{}");
+        _node.Start(_store, Continuous with { Every = TimeSpan.FromMilliseconds(20), Increments = 10_000 });
+        await _node.UntilAsync(report => report.Newest is { IsFull: false });
+        await _node.StopAsync();
+        await StartAsync();
+        await _node.Node.SendAsync("PUT", "/v1/tables/late", """{"leaderless":{}}""");
+        await _node.ArchiveAsync("a");
+
+        var restore = await RestoreAsync();
+        var early = restore.Json.GetProperty("leaderless").GetProperty("early");
+        Assert.Equal(2, early.GetProperty("rows").GetInt32());
+        Assert.Equal(_node.Report.Newest!.Address, early.GetProperty("file").GetString());
+        Assert.Contains("late has no leader and is empty", restore.Error, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Restored_cluster_in_the_same_place_begins_another_history()
+    {
+        await StartAsync();
+        await _node.ArchiveAsync("a");
+        var old = await _node.ArchiveAsync("b");
+        await using var restored = await CreateAsync(new History(0x99, Epoch: 2));
+        restored.Start(_store, Continuous with { Keep = 1 });
+        await restored.ArchiveAsync("c");
+
+        (await RestoreAsync()).Fails(ExitCode.Usage, "choose one with --history");
+        (await RestoreAsync("--history", _node.Node.Backups.Owner.History)).Reaches(old);
+        (await RestoreAsync("--history", restored.Node.Backups.Owner.History)).Reaches(restored.Node.Store.Applied);
+    }
+
+    [Fact]
+    public async Task Cluster_that_starts_empty_leaves_the_earlier_files_alone()
+    {
+        await StartAsync();
+        var old = await _node.ArchiveAsync("a");
+        await _node.StopAsync();
+        await using var empty = await CreateAsync();
+        empty.Start(_store, Continuous with { Keep = 1 });
+        await empty.UntilAsync(report => report.Error is not null);
+        await empty.Node.PutAsync("x", "1");
+        await empty.Node.PutAsync("y", "1");
+        var next = empty.Report.Next;
+        await empty.UntilAsync(report => report.Next > next + TimeSpan.FromMilliseconds(40));
+
+        Assert.Contains("of an earlier cluster", empty.Report.Error, StringComparison.Ordinal);
+        (await RestoreAsync()).Reaches(old);
+    }
+
+    [Fact]
+    public async Task Lag_stays_low_in_an_idle_cluster_which_makes_no_segments()
+    {
+        await StartAsync();
+        var caughtUp = _node.Report.Segments!.CaughtUpAt;
+        await _node.UntilAsync(report => report.Segments!.CaughtUpAt > caughtUp);
+        Assert.Equal(0, Count("*.raftsegment"));
+        var backup = (await _node.Node.GetAsync("/v1/cluster")).Json.GetProperty("backup");
+        Assert.Equal(_node.Node.Store.Applied.Revision, backup.GetProperty("archivedRevision").GetInt64());
+    }
+
+    [Fact]
+    public async Task Nothing_is_written_in_clear_when_the_recipients_are_gone()
+    {
+        await StartEncryptedAsync();
+        await _node.ArchiveAsync("a", "MARKED");
+        File.WriteAllText(_folder.Sub("recipients"), "");
+        await _node.Node.PutAsync("b", "MARKED");
+        await _node.UntilAsync(report =>
+            report.Segments!.Error?.Contains("no public key", StringComparison.Ordinal) == true
+        );
+        File.Delete(_folder.Sub("recipients"));
+        await _node.UntilAsync(report =>
+            report.Segments!.Error?.Contains("no public key", StringComparison.Ordinal) == false
+        );
+        File.WriteAllText(_folder.Sub("recipients"), AgeFiles.PublicKey);
+        var last = await _node.ArchiveAsync("c", "MARKED");
+        await _node.StopAsync();
+
+        Assert.True(_node.Report.IsEncrypted);
+        Assert.All(
+            Directory.GetFiles(Backups, "*", SearchOption.AllDirectories),
+            file =>
+            {
+                Assert.EndsWith(".age", file, StringComparison.Ordinal);
+                Assert.Equal(-1, File.ReadAllBytes(file).AsSpan().IndexOf("MARKED"u8));
+            }
+        );
+        (await RestoreAsync()).Fails(ExitCode.Usage, ".raftbackup.age");
+        Assert.False(Directory.Exists(Data));
+        (await RestoreAsync(Identity(AgeFiles.PrivateKey))).Reaches(last);
+    }
+
+    [Theory, InlineData(false), InlineData(true)]
+    public async Task New_recipients_begin_with_a_full_backup(bool restarts)
+    {
+        await StartEncryptedAsync();
+        var before = await _node.ArchiveAsync("a");
+        var full = _node.Report.Newest!;
+        await (restarts ? _node.StopAsync() : Task.CompletedTask);
+        File.WriteAllText(_folder.Sub("next"), AgeFiles.OtherPublicKey);
+        await _node.Node.PutAsync("b", "1");
+        File.Move(_folder.Sub("next"), _folder.Sub("recipients"), overwrite: true);
+        await (restarts ? StartEncryptedAsync(AgeFiles.OtherPublicKey) : Task.CompletedTask);
+        await _node.UntilAsync(report => report.Newest!.Revision > full.Revision);
+        var after = await _node.ArchiveAsync("c");
+
+        var oldKey = Identity(AgeFiles.PrivateKey);
+        var newKey = Identity(AgeFiles.OtherPrivateKey);
+        (await RestoreAsync(newKey, "--to-time", TimeText(after.Time))).Reaches(after);
+        (await RestoreAsync(newKey, "--to-revision", $"{before.Revision}")).Fails(ExitCode.Usage, full.Address);
+        (await RestoreAsync(newKey, oldKey, "--to-time", TimeText(before.Time))).Reaches(before);
+        Assert.Equal(2, Count("*.raftbackup.age"));
+    }
+
+    private static string TimeText(long microseconds) =>
+        RestorableRange.Format(UnixTime.FromMicroseconds(microseconds));
+
+    private async Task StartAsync(BackupSchedule? schedule = null)
+    {
+        _node.Start(_store, schedule);
+        await _node.CatchUpAsync();
+    }
+
+    private Task StartEncryptedAsync(string recipient = AgeFiles.PublicKey)
+    {
+        File.WriteAllText(_folder.Sub("recipients"), recipient);
+        return StartAsync(Continuous with { Encryption = new(_folder.Sub("recipients"), _folder.Path) });
+    }
+
+    private string Identity(string key)
+    {
+        File.WriteAllText(_folder.Sub(key[^8..]), key);
+        return $"--identity={_folder.Sub(key[^8..])}";
+    }
+
+    private int Count(string pattern) => Directory.GetFiles(Backups, pattern, SearchOption.AllDirectories).Length;
+
+    private async Task<System.Text.Json.JsonElement[]> RangesAsync() =>
+        [
+            .. (await RunAsync("list", Backups, "--json"))
+                .Json.GetProperty("histories")[0]
+                .GetProperty("ranges")
+                .EnumerateArray(),
+        ];
+
+    private Task<CommandRun> RestoreAsync(params string[] words)
+    {
+        _restores++;
+        return RunAsync(["restore", Backups, "--data", Data, "--node", "r1", "--json", .. words]);
+    }
+}
