@@ -14,6 +14,8 @@ internal static partial class FileSync
     // On macOS fsync leaves the data in the drive's cache.
     private const int FullSync = 51;
 
+    private const int NotSupportedOnMacOS = 45;
+
     /// <summary>Syncs a file or a folder to disk.</summary>
     /// <param name="file">The open file.</param>
     /// <param name="name">The file's name, for the exception message.</param>
@@ -52,12 +54,14 @@ internal static partial class FileSync
 
     private static int CallNativeSync(SafeFileHandle file, bool dataOnly)
     {
-        if (!dataOnly)
+        if (OperatingSystem.IsMacOS())
         {
-            return FSync(file);
+            // Some file systems, such as network shares, have only fsync.
+            var result = FCntl(file, FullSync);
+            return result == -1 && Marshal.GetLastPInvokeError() == NotSupportedOnMacOS ? FSync(file) : result;
         }
 
-        return OperatingSystem.IsMacOS() ? FCntl(file, FullSync) : FDataSync(file);
+        return dataOnly ? FDataSync(file) : FSync(file);
     }
 
     [LibraryImport("libc", EntryPoint = "fsync", SetLastError = true)]
