@@ -49,7 +49,8 @@ app.MapPost(
         }
         catch (FencedException)
         {
-            // This process stood still for longer than the lock lives. Nothing was written, so the caller may ask again.
+            // This process stood still for longer than the lock lives. Nothing was written, so the caller may ask
+            // again.
             return Results.Conflict();
         }
     }

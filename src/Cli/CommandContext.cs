@@ -71,10 +71,13 @@ internal sealed class CommandContext(
             }
         };
 
-    /// <summary>As <see cref="Action"/>, for a command that speaks to the cluster.</summary>
-    /// <param name="terminal">Where it reads from and writes to.</param>
+    /// <summary>
+    /// Wraps a command's action as <see cref="Action"/> does, and also gives it a client that is connected to the
+    /// cluster.
+    /// </summary>
+    /// <param name="terminal">The command's input and output.</param>
     /// <param name="globals">The options that every command knows.</param>
-    /// <param name="action">What it does.</param>
+    /// <param name="action">The command's action, which returns the exit code.</param>
     /// <param name="tune">Adjusts the client's options; null keeps the defaults.</param>
     internal static Func<ParseResult, CancellationToken, Task<int>> ClientAction(
         Terminal terminal,

@@ -198,7 +198,7 @@ internal sealed class GlobalOptions
 
         foreach (var unreadable in read.Unreadable)
         {
-            terminal.Error.WriteLine($"raftctl: {file}: {unreadable}; the others count.");
+            terminal.Error.WriteLine($"raftctl: {file}: {unreadable}; the other certificates are used.");
         }
 
         return read.Certificates;

@@ -11,10 +11,12 @@ internal static class Raftctl
     internal static async Task<int> RunAsync(string[] args, Terminal terminal, CancellationToken cancellation)
     {
         // Accept the common forms 'raftctl help put' and 'raftctl version'.
-        args =
-            args is ["help", .. var about] ? [.. about, "--help"]
-            : args is ["version"] ? ["--version"]
-            : args;
+        args = args switch
+        {
+            ["help", .. var about] => [.. about, "--help"],
+            ["version"] => ["--version"],
+            _ => args,
+        };
         var parsed = Root(terminal).Parse(args, Grammar);
         if (LockCommand.MeansList(parsed))
         {
@@ -25,10 +27,16 @@ internal static class Raftctl
         var error =
             RunningCommand.Validate(parsed)
             ?? (parsed.Errors.Count > 0 ? null : ParseErrors.OfValue(parsed, terminal.IsPiped));
-        string[] errors =
-            error is not null ? [error]
-            : parsed.Errors.Count > 0 ? [.. ParseErrors.Of(parsed)]
-            : [];
+        string[] errors = [];
+        if (error is not null)
+        {
+            errors = [error];
+        }
+        else if (parsed.Errors.Count > 0)
+        {
+            errors = [.. ParseErrors.Of(parsed)];
+        }
+
         if (errors.Length > 0)
         {
             foreach (var message in errors)

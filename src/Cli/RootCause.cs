@@ -4,7 +4,8 @@ namespace RaftCluster.Cli;
 internal static class RootCause
 {
     /// <summary>
-    /// The innermost message. Below a timeout there is only the runtime's account of how it closed the connection.
+    /// Returns the innermost exception's message. It stops at a timeout, whose inner exceptions only describe how the
+    /// connection was closed.
     /// </summary>
     internal static string Of(Exception failure) =>
         failure switch

@@ -78,10 +78,12 @@ public partial class RaftClusterClient
         catch (Exception failed) when (failed is HttpRequestException or SocketException or OperationCanceledException)
         {
             cancellation.ThrowIfCancellationRequested();
-            var what =
-                failed is not OperationCanceledException ? failed.GetBaseException().Message
-                : hasStarted ? "it fell silent"
-                : "it did not start in time";
+            var what = failed switch
+            {
+                not OperationCanceledException => failed.GetBaseException().Message,
+                _ when hasStarted => "it fell silent",
+                _ => "it did not start in time",
+            };
             throw new ClusterUnavailableException(
                 $"No complete backup came from {endpoint.Authority}: {what}.",
                 endpoint,

@@ -8,7 +8,10 @@ public partial class RaftClusterClient
     /// <summary>The key that health checks read. It need not exist: "not found" also counts as success.</summary>
     private const string HealthKey = "health";
 
-    /// <summary>Cached, because nodes write each rejection to their audit log.</summary>
+    /// <summary>
+    /// Whether the token may not read <see cref="HealthKey"/>. It is remembered, because nodes write each rejection to
+    /// their audit log.
+    /// </summary>
     private volatile bool _isHealthKeyForbidden;
 
     /// <summary>Makes the read of a health check.</summary>
@@ -33,7 +36,7 @@ public partial class RaftClusterClient
             : throw new RaftClusterException(response.Failure, endpoint: null);
     }
 
-    /// <summary>Makes that read at one node, once.</summary>
+    /// <summary>Makes the read of a health check at one node, without retries.</summary>
     /// <returns>The node that responded; null if it rejected the read.</returns>
     internal async Task<Source?> ProbeAtAsync(Uri endpoint, ReadOptions options, CancellationToken cancellation)
     {

@@ -2,7 +2,7 @@ using System.Text.Json;
 
 namespace RaftCluster.Client;
 
-/// <content>Who leads, by an operator's will.</content>
+/// <content>Leadership transfer, failover and draining.</content>
 public partial class RaftClusterClient
 {
     /// <summary>Transfers leadership to another node.</summary>

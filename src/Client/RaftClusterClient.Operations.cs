@@ -6,7 +6,7 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace RaftCluster.Client;
 
-/// <content>What an operator does.</content>
+/// <content>Compaction and node diagnostics, for operators.</content>
 public partial class RaftClusterClient
 {
     /// <summary>Drops history below a revision, on every node; never current rows.</summary>

@@ -313,7 +313,7 @@ public partial class RaftClusterClient : IDisposable
 
     internal RaftClusterOptions Options => _dispatcher.Options;
 
-    /// <summary>Null in a mock too.</summary>
+    /// <summary>The application's logger factory; null if there is none, or if this client is a mock.</summary>
     internal Microsoft.Extensions.Logging.ILoggerFactory? LoggerFactory => _dispatcher?.Options.LoggerFactory;
 
     /// <summary>

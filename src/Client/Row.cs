@@ -33,14 +33,14 @@ public sealed record Row(
     public TimeSpan? TimeLeft { get; init; }
 
     /// <summary>
-    /// The <see cref="WriteOptions.Resolve"/> that replaces this version. Null in a list, while other versions are
-    /// open, or if the table needs none.
+    /// The value to pass as <see cref="WriteOptions.Resolve"/> to replace this version. Null in a listing, while the
+    /// row has a conflict, or if the table does not use contexts.
     /// </summary>
     public string? Context { get; init; }
 
     /// <summary>
-    /// How many other versions are open, which <see cref="RaftClusterClient.Conflicts"/> shows. A list of a shared
-    /// table has 0.
+    /// The number of other concurrent versions, which <see cref="RaftClusterClient.Conflicts"/> lists. Always 0 in a
+    /// listing of a shared table.
     /// </summary>
     public int Conflicts { get; init; }
 
@@ -85,14 +85,14 @@ public sealed record Row<T>(string Key, T Value, long Revision, long Version, lo
     public TimeSpan? TimeLeft { get; init; }
 
     /// <summary>
-    /// The <see cref="WriteOptions.Resolve"/> that replaces this version. Null in a list, while other versions are
-    /// open, or if the table needs none.
+    /// The value to pass as <see cref="WriteOptions.Resolve"/> to replace this version. Null in a listing, while the
+    /// row has a conflict, or if the table does not use contexts.
     /// </summary>
     public string? Context { get; init; }
 
     /// <summary>
-    /// How many other versions are open, which <see cref="RaftClusterClient.Conflicts"/> shows. A list of a shared
-    /// table has 0.
+    /// The number of other concurrent versions, which <see cref="RaftClusterClient.Conflicts"/> lists. Always 0 in a
+    /// listing of a shared table.
     /// </summary>
     public int Conflicts { get; init; }
 }
@@ -111,8 +111,8 @@ public sealed record Source(string? Node, string? Leader, long? Revision, long? 
 public sealed record GetResult(Row? Row, Source Source)
 {
     /// <summary>
-    /// The <see cref="WriteOptions.Resolve"/> of this read. In a merged table without a leader a missing row has one
-    /// too.
+    /// The value to pass as <see cref="WriteOptions.Resolve"/> to replace what this read saw. In a table without a
+    /// leader that merges conflicts, a missing row has one too.
     /// </summary>
     public string? Context { get; init; }
 }

@@ -123,8 +123,17 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
         lock (_gate)
         {
             var sample = _others[node] = ToSample(clock);
-            _reported = confirmed is { } time ? ToSample(time) : _reported;
-            _isConfirmed = _isConfirmed || OthersNear(_offset, now) + (Distance(wall, _offset) <= _limit ? 1 : 0) >= 2;
+            if (confirmed is { } time)
+            {
+                _reported = ToSample(time);
+            }
+
+            if (!_isConfirmed)
+            {
+                var agreeingClocks = OthersNear(_offset, now) + (Distance(wall, _offset) <= _limit ? 1 : 0);
+                _isConfirmed = agreeingClocks >= 2;
+            }
+
             return TimeSpan.FromTicks(sample.Offset - _offset);
         }
 
@@ -160,11 +169,13 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
 
     private long ChooseOffset(long wall, long now)
     {
+        // The target is the local wall clock, or the median of all nodes if the local clock is far from it.
         var median = MedianOffset(wall, now);
         var target =
             median is { } medianOffset && Distance(wall, medianOffset) > Math.Min(NearMedianTicks, _limit)
                 ? medianOffset
                 : wall;
+        // A small difference is corrected at once if that moves toward the median, and gradually otherwise.
         if (Distance(target, _offset) <= _limit)
         {
             _jump = null;
@@ -173,11 +184,13 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
                 : _offset + Math.Clamp(target - _offset, -MaxSlew(now), MaxSlew(now));
         }
 
+        // A large difference is followed at once if cluster time was never confirmed, or if the machine was suspended.
         if ((median is not null && !_isConfirmed) || HasSlept(target, now))
         {
             return target;
         }
 
+        // Any other jump is followed only after it has lasted for JumpHoldTime.
         if (_jump is not { } jump || Distance(target, jump.Ahead) > _limit)
         {
             _jump = jump = (target, now);
@@ -192,12 +205,15 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
     /// </summary>
     private bool HasSlept(long target, long now)
     {
+        // The log's time is well ahead of cluster time and supports the target: the other nodes ran while this one
+        // stood still.
         var history = History().UtcTicks - now;
         if (history - _offset > _limit && target - history > -_limit)
         {
             return true;
         }
 
+        // Otherwise the jump must match the new suspension time that the operating system reports.
         var slept = Slept().Ticks;
         if (Distance(target - _offset, slept - _slept) > _limit)
         {
@@ -235,7 +251,10 @@ public sealed class ClusterClock(TimeProvider local, TimeSpan limit) : TimeProvi
         return Math.Clamp(BreakTie(earlier, later, now), earlier, later);
     }
 
-    /// <summary>Decides between the two clocks in the middle.</summary>
+    /// <summary>
+    /// Chooses an offset when the median lies between two clocks. It prefers the confirmed time that another node
+    /// reported, and then the current offset.
+    /// </summary>
     private long BreakTie(long earlier, long later, long now)
     {
         if (_reported is { } reported && (reported.IsRecent(now) || !_isConfirmed))

@@ -45,8 +45,8 @@ public sealed record ConfiguredMember(Member Member, MemberRole Role, Promotion 
 public sealed class ClusterConfiguration : IEquatable<ClusterConfiguration>
 {
     /// <summary>
-    /// The state version of a new cluster in which some member has not reported its own yet. It allows no more than 0
-    /// does.
+    /// The state version of a new cluster in which some member has not reported its own yet. Like 0, it allows only the
+    /// entry formats that every node can apply.
     /// </summary>
     public const int Undecided = 1;
 
@@ -83,7 +83,10 @@ public sealed class ClusterConfiguration : IEquatable<ClusterConfiguration>
     /// </summary>
     public ulong Origin { get; init; }
 
-    /// <summary>Whether the <see cref="Origin"/> is in the log before every write. Its lowest bit says so.</summary>
+    /// <summary>
+    /// Whether the <see cref="Origin"/> was logged before the cluster's first write. The origin's lowest bit records
+    /// this.
+    /// </summary>
     public bool OriginPrecedesWrites => (Origin & 1) == 1;
 
     /// <summary>The members that vote.</summary>

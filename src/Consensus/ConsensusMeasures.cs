@@ -62,7 +62,7 @@ public sealed class ConsensusMeasures
             Proposal.TooNew => ProposalEnd.TooNew,
             Proposal.Unknown => ProposalEnd.Unknown,
             Proposal.NoRoom => ProposalEnd.NoRoom,
-            _ => throw new StateMachine.InvariantException($"a proposal has no answer like {response}"),
+            _ => throw new StateMachine.InvariantException($"unknown outcome of a proposal: {response}"),
         };
 }
 

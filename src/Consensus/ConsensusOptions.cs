@@ -69,7 +69,9 @@ public sealed record ConsensusOptions
     /// <summary>The state version that every node can apply, even if it has reported none.</summary>
     public const int FirstVersion = 2;
 
-    /// <summary>The value that is used for <see cref="FirstVersion"/>.</summary>
+    /// <summary>
+    /// The state version that is assumed for a cluster that never raised it. It defaults to <see cref="FirstVersion"/>.
+    /// </summary>
     internal int FirstStateVersion { get; init; } = FirstVersion;
 
     /// <summary>

@@ -144,7 +144,8 @@ public sealed record ConsensusStatus(
     public string? RebuildReason { get; init; }
 
     /// <summary>
-    /// Why it gives no vote yet. That is also so for a voter that has come to a running cluster with an empty folder.
+    /// Why the node does not vote yet: it is being rebuilt, or it is a voter that joined a running cluster with an
+    /// empty folder. Null if neither applies.
     /// </summary>
     public string? Rebuilding =>
         RebuildReason ?? (IsNew && HasBegun && Role != Role.Learner ? "its folder was empty" : null);

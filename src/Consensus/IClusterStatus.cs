@@ -19,7 +19,10 @@ public interface IClusterStatus
         }
     }
 
-    /// <summary>The state version of <see cref="Status"/> alone, which is cheap enough for each write.</summary>
+    /// <summary>
+    /// The newest entry format that may be proposed. It is the same as in <see cref="Status"/>, but cheap enough to
+    /// read for each write.
+    /// </summary>
     int StateVersion { get; }
 
     /// <summary>

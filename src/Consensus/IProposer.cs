@@ -61,7 +61,8 @@ public interface IProposer
     /// The transactions as <see cref="EntryCodec"/> encodes them; must stay unchanged.
     /// </param>
     /// <param name="wait">
-    /// How long the leader may take. It should end before the deadline, because any response says more than none.
+    /// How long the leader may take. It should end before the caller's deadline, so that the leader's response arrives
+    /// in time and the outcome need not be unknown.
     /// </param>
     /// <param name="cancellation">Cancelled when the caller waits no longer.</param>
     /// <returns>

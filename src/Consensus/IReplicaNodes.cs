@@ -86,7 +86,9 @@ internal interface IReplicaHandler
     /// <returns>Why the removal must wait; null when it may be made.</returns>
     ValueTask<string?> PrepareRemovalAsync(string node, CancellationToken cancellation);
 
-    /// <summary>Has a member hand its partitions of placed tables over, before it is removed.</summary>
+    /// <summary>
+    /// Makes a member transfer its partitions of placed tables to other members, before it is removed.
+    /// </summary>
     /// <inheritdoc cref="PrepareVoteChangeAsync"/>
     ValueTask<RemovalWait?> PrepareLeavingAsync(string node, bool isAlive, CancellationToken cancellation);
 

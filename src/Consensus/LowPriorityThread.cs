@@ -15,7 +15,8 @@ internal sealed partial class LowPriorityThread(string name, Action run) : IDisp
     private const int Niceness = 10;
 
     /// <summary>
-    /// A thread that is woken again within this time waits as long, so that one run serves several wakes.
+    /// If the thread is woken within this time after a run, it first waits this long, so that one run serves several
+    /// wakes.
     /// </summary>
     private static readonly TimeSpan _coalescingDelay = TimeSpan.FromMilliseconds(5);
 

@@ -29,7 +29,9 @@ public abstract record MemberChange(string Id)
     /// <param name="StateVersion">The new state version.</param>
     internal sealed record Raise(int StateVersion) : MemberChange("")
     {
-        /// <summary>How far a cluster that has no state version yet may go beyond what is requested.</summary>
+        /// <summary>
+        /// The highest version to which a cluster without a state version may be raised, even beyond the requested one.
+        /// </summary>
         public int MaximumIfNew { get; init; } = int.MaxValue;
 
         /// <summary>Whether the cluster has no write, and none is proposed until this is decided.</summary>

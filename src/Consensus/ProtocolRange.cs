@@ -12,8 +12,11 @@ internal readonly record struct ProtocolRange(ushort Lowest, ushort Highest)
     public static ProtocolRange Local { get; } = new(4, Newest);
 
     /// <summary>The newest protocol that both speak; null when there is none.</summary>
-    public ushort? NewestCommon(ProtocolRange other) =>
-        Math.Min(Highest, other.Highest) is var common && common >= Math.Max(Lowest, other.Lowest) ? common : null;
+    public ushort? NewestCommon(ProtocolRange other)
+    {
+        var newest = Math.Min(Highest, other.Highest);
+        return newest >= Math.Max(Lowest, other.Lowest) ? newest : null;
+    }
 
     /// <inheritdoc/>
     public override string ToString() => Lowest == Highest ? $"protocol {Highest}" : $"protocols {Lowest} to {Highest}";

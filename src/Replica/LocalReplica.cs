@@ -129,9 +129,10 @@ public sealed class LocalReplica : IAsyncDisposable
     internal Task DiscardAsync(long write, CancellationToken cancellation) =>
         _store.WriteAsync(() => _store.Outbox.Discard(write), cancellation);
 
-    /// <returns>Whether there was anything to store.</returns>
+    /// <returns>Whether any change remained to be stored after rebasing.</returns>
     private bool Add(List<ReplicaChange> changes)
     {
+        // A row that the app writes twice without reading it again is rebased on its own earlier write.
         var all = changes.ConvertAll(one => one.Earlier?.Rebase(one, _store.Rows.ShapeOf(one.Table)) ?? one);
         all.RemoveAll(static change => change.IsEmpty);
         var rows = all.Count <= Outbox.MaxRows ? ReplicaChange.ToJson(all) : null;

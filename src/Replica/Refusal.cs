@@ -3,7 +3,8 @@ using System.Text.Json;
 namespace RaftCluster.Replica;
 
 /// <summary>
-/// The reason why a write was rejected. The device stores it in the same JSON format as the cluster's response.
+/// The reason why a write was rejected. The device stores it in the same JSON format as the cluster's response. "Out of
+/// step" means that the device and the cluster disagree about which uploads were applied.
 /// </summary>
 internal sealed record Refusal(string Code, string? Detail, ReplicaKey? Row, IReadOnlyList<string> Columns)
 {

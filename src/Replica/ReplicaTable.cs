@@ -129,7 +129,7 @@ public sealed class ReplicaTable<T>
 
     private byte[] JsonOf(T value)
     {
-        // Our own writer, since the app's options may indent, or escape each letter outside ASCII.
+        // Use this library's JSON writer, because the app's options may indent, or escape every non-ASCII letter.
         var json = RowJson.Write(writer => JsonSerializer.Serialize(writer, value, _type));
         return json is [(byte)'{', ..] ? json : throw new ArgumentException("A row is a JSON object.", nameof(value));
     }

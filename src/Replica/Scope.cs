@@ -1,6 +1,6 @@
 namespace RaftCluster.Replica;
 
-/// <summary>The rows of a table whose keys begin with a prefix.</summary>
+/// <summary>A set of rows that a device keeps in sync: those of one table whose keys start with a prefix.</summary>
 internal sealed record Scope(string Table, string Prefix)
 {
     private const int Max = 16;

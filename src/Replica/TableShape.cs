@@ -41,8 +41,8 @@ internal sealed class TableShape
     public string Text { get; }
 
     /// <summary>
-    /// The text of a definition's shape. It has the definition's revision, because equal columns may show old rows
-    /// differently: a column that was dropped and added again has other values in them.
+    /// Returns the text that identifies a definition's columns. It includes the definition's revision, because equal
+    /// columns may present old rows differently: a column that was dropped and added again has other values in them.
     /// </summary>
     public static string TextOf(JsonElement definition, long? revision)
     {

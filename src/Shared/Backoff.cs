@@ -14,7 +14,10 @@ internal static class Backoff
         return ticks < max.Ticks ? TimeSpan.FromTicks((long)ticks) : max;
     }
 
-    /// <summary>Between half and all of that delay, so that callers that failed together retry apart.</summary>
+    /// <summary>
+    /// Returns a random delay between half and all of the plain backoff, so that callers that failed together retry at
+    /// different times.
+    /// </summary>
     /// <param name="retries">How many delays came before this one.</param>
     /// <param name="first">The first delay.</param>
     /// <param name="max">The maximum delay.</param>

@@ -1,6 +1,9 @@
 namespace RaftCluster.StateMachine;
 
-/// <summary>The entry format in which each feature first appears.</summary>
+/// <summary>
+/// The entry format in which each feature first appears. A node must not use a feature until the cluster's state
+/// version has reached that format, because older members could not apply it.
+/// </summary>
 public static class EntryFormats
 {
     /// <summary>The oldest format that has transactions of several operations. Every release reads it.</summary>
@@ -33,7 +36,9 @@ public static class EntryFormats
     /// <summary>The oldest format that has <see cref="Operation.TrimLease"/>.</summary>
     public const byte OfTrimmedLeases = 5;
 
-    /// <summary>The oldest format whose readers know that a site may hold back the writes at its homes.</summary>
+    /// <summary>
+    /// The oldest format whose readers know that a site may block the writes to the shared rows whose home it is.
+    /// </summary>
     public const byte OfHeldHomes = 5;
 
     /// <summary>
@@ -41,7 +46,10 @@ public static class EntryFormats
     /// </summary>
     public const byte OfCopiesApart = 5;
 
-    /// <summary>The oldest format whose readers stamp a site's writes with its spare origin.</summary>
+    /// <summary>
+    /// The oldest format whose readers stamp a site's writes with its spare origin: a second id that the site uses
+    /// while it may have lost some of its earlier writes.
+    /// </summary>
     public const byte OfSpareOrigin = 6;
 
     /// <summary>The oldest format whose readers know that a shared row's version may be on a client's lease.</summary>
@@ -71,10 +79,15 @@ public static class EntryFormats
     /// <summary>The oldest format whose readers know that a table's rows may be on some of the members.</summary>
     public const byte OfPlacement = 5;
 
-    /// <summary>The oldest format whose readers know merged rows with branches.</summary>
+    /// <summary>
+    /// The oldest format whose readers know merged rows with branches, in which each concurrent write keeps its own
+    /// state of the row.
+    /// </summary>
     public const byte OfBranches = 5;
 
-    /// <summary>The oldest format whose readers know that the expiry of a row without a leader can be moved.</summary>
+    /// <summary>
+    /// The oldest format whose readers know that the expiry of a row of a table without a leader can be changed.
+    /// </summary>
     public const byte OfMovedExpiry = 5;
 
     /// <summary>The oldest format whose readers accept the announcement of a retried write without a leader.</summary>
@@ -112,6 +125,8 @@ public static class EntryFormats
     /// <summary>The oldest format that has <see cref="Operation.Import"/>.</summary>
     public const byte OfImports = 5;
 
-    /// <summary>The oldest format whose readers all open a store of format 3.</summary>
+    /// <summary>
+    /// The oldest entry format whose readers can all open the newest format (3) of the row store on disk.
+    /// </summary>
     public const byte OfNewestStore = 4;
 }

@@ -6,9 +6,9 @@ namespace RaftCluster.StateMachine;
 /// </summary>
 /// <example>
 /// <code>
-/// while (walk.NextTransaction())
+/// while (changes.NextTransaction())
 /// {
-///     while (walk.NextChange()) { … walk.Kind, walk.Key, walk.ReadAfter() … }
+///     while (changes.NextChange()) { … changes.Kind, changes.Key, changes.ReadAfter() … }
 /// }
 /// </code>
 /// </example>

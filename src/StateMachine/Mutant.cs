@@ -122,7 +122,11 @@ public static class Mutant
     /// <summary>Selects the mutant. Called once, at startup.</summary>
     /// <param name="name">The mutant; null for none.</param>
     /// <param name="localClock">The node's own clock.</param>
-    public static void Begin(string? name, Func<long> localClock) => (_active, LocalClock) = (name, localClock);
+    public static void Begin(string? name, Func<long> localClock)
+    {
+        _active = name;
+        LocalClock = localClock;
+    }
 
     /// <summary>Whether the named mutant is enabled.</summary>
     public static bool Is(string name) => _active == name;

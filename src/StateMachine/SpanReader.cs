@@ -46,8 +46,12 @@ internal ref struct SpanReader(ReadOnlySpan<byte> source, string what)
     }
 
     /// <summary>Reads length:u16 and bytes. A length of 65,535 means that the real length follows as a u32.</summary>
-    public ReadOnlySpan<byte> Key(string field) =>
-        Slice(U16(field) is < ushort.MaxValue and var length ? length : U32(field), field);
+    public ReadOnlySpan<byte> Key(string field)
+    {
+        var shortLength = U16(field);
+        var length = shortLength < ushort.MaxValue ? shortLength : U32(field);
+        return Slice(length, field);
+    }
 
     /// <summary>Returns a reader of the same bytes, positioned at an offset.</summary>
     public readonly SpanReader At(int offset)
@@ -109,8 +113,8 @@ internal ref struct SpanReader(ReadOnlySpan<byte> source, string what)
     }
 
     /// <summary>
-    /// The message comes in two parts, because joining them for every field that is read would cost more than reading
-    /// it.
+    /// Throws unless the condition holds. The field and the message are separate, because joining them for every field
+    /// that is read would cost more than reading it.
     /// </summary>
     private readonly void Require([DoesNotReturnIf(false)] bool condition, string field, string message)
     {

@@ -74,7 +74,7 @@ internal static class BundleCommand
                         ? context.Fail(
                             ExitCodes.Unavailable,
                             "unreachable",
-                            $"no node could be reached; {file} says no more than that",
+                            $"no node could be reached; {file} contains only that error",
                             "Name the nodes with --endpoints or RAFT_ENDPOINTS."
                         )
                         : ExitCodes.Ok;
@@ -141,7 +141,7 @@ internal static class BundleCommand
         }
         catch (RaftClusterException failed)
         {
-            bundle[name] = $"not to be had: {failed.Message}\n";
+            bundle[name] = $"request failed: {failed.Message}\n";
         }
     }
 

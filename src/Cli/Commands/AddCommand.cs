@@ -109,7 +109,7 @@ internal static class AddCommand
             var number = text.Trim().Trim('\uFEFF');
             return number != text && decimal.TryParse(number, NumberStyles.Float, CultureInfo.InvariantCulture, out _)
                 ? $"The value is {number} with a line end, a space or a byte-order mark beside it; echo writes a line "
-                    + $"end. Put it again without."
+                    + $"end. Put the number again without it."
                 : null;
         }
         catch (RaftClusterException)

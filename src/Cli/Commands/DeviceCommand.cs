@@ -88,7 +88,7 @@ internal static class DeviceCommand
                     if (code == ExitCodes.Ok)
                     {
                         await terminal.Error.WriteLineAsync(
-                            "If a forgotten replica returns without the response to its only upload, that is applied again."
+                            "If a forgotten replica never received the response to its only upload, that upload is applied again when it returns."
                         );
                     }
 

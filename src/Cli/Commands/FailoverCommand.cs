@@ -26,13 +26,10 @@ internal static class FailoverCommand
                 globals,
                 async (context, client) =>
                 {
-                    if (
-                        (
-                            context.Parsed.GetValue(to)
-                            ?? await BestCandidateAsync(client, context.Nodes, context.Cancellation)
-                        )
-                        is not { } node
-                    )
+                    var node =
+                        context.Parsed.GetValue(to)
+                        ?? await BestCandidateAsync(client, context.Nodes, context.Cancellation);
+                    if (node is null)
                     {
                         return context.Fail(
                             ExitCodes.Unavailable,
@@ -64,16 +61,21 @@ internal static class FailoverCommand
         var views = await Task.WhenAll(
             endpoints.Select(at => NodeView.QueryAsync(client, at, _timeLimit, cancellation))
         );
-        return
+        // If no node reported its status and one denied access, report the denial.
+        if (
             views.All(view => view.Status is null)
             && views.FirstOrDefault(view => view.Denied is not null) is { Denied: { } denied }
-            ? throw denied
-            : views
-                .Select(view => view.Status)
-                .Where(status => status is { Drained: false, Rebuilding: null })
-                .OrderByDescending(status => status!.LastIndex)
-                .ThenBy(status => status!.Node, StringComparer.Ordinal)
-                .FirstOrDefault()
-                ?.Node;
+        )
+        {
+            throw denied;
+        }
+
+        return views
+            .Select(view => view.Status)
+            .Where(status => status is { Drained: false, Rebuilding: null })
+            .OrderByDescending(status => status!.LastIndex)
+            .ThenBy(status => status!.Node, StringComparer.Ordinal)
+            .FirstOrDefault()
+            ?.Node;
     }
 }

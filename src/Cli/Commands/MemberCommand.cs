@@ -264,6 +264,7 @@ internal static class MemberCommand
                 + $"and 'raftctl member add {gone}' make room for it; then start it with an empty folder and --join.";
         }
 
+        // n voters tolerate (n - 1) / 2 failures. Check whether one voter fewer would tolerate less.
         if (
             members.Any(member => member.Id == replacement && member.Role == "voter")
             && (voters - 2) / 2 < (voters - 1) / 2

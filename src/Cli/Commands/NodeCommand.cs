@@ -13,7 +13,7 @@ internal static class NodeCommand
                 terminal,
                 globals,
                 "drain",
-                "Has a node hand over and not lead, also after a restart; it votes and replicates.",
+                "Makes a node give up leadership and never lead, even after a restart. It still votes and replicates.",
                 drained: true
             ),
             Change(terminal, globals, "undrain", "Lets a drained node lead again.", drained: false),

@@ -146,8 +146,14 @@ internal static class StatusCommand
 
             foreach (var view in report.Views.Where(view => view.Status is null))
             {
+                var problem = view switch
+                {
+                    { IsForeign: true } => "is none of these",
+                    { Denied: not null } => "refuses to say",
+                    _ => "is unreachable",
+                };
                 await context.Terminal.Error.WriteLineAsync(
-                    $"raftctl: {view.Id ?? view.Url.Authority} {(view.IsForeign ? "is none of these" : view.Denied is not null ? "refuses to say" : "is unreachable")}: {view.Failure}"
+                    $"raftctl: {view.Id ?? view.Url.Authority} {problem}: {view.Failure}"
                 );
             }
         }
@@ -244,10 +250,12 @@ internal static class StatusCommand
             .AddColumns(withAddress ? ["http"] : []);
         foreach (var view in report.Views)
         {
-            var free =
-                view.Status?.Disk is not { } disk ? "-"
-                : disk.Low ? $"[red]{Bytes.Format(disk.Free)}[/]"
-                : Bytes.Format(disk.Free);
+            var free = view.Status?.Disk switch
+            {
+                null => "-",
+                { Low: true } low => $"[red]{Bytes.Format(low.Free)}[/]",
+                var disk => Bytes.Format(disk.Free),
+            };
             string[] address = withAddress ? [AddressOf(view)] : [];
             _ = table.AddRow([
                 .. Names(report, view),

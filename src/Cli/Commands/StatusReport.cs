@@ -67,7 +67,10 @@ internal sealed record NodeView(string? Id, Uri Url, ClusterStatus? Status, stri
 /// <summary>The views of all nodes, and the conclusions from comparing them.</summary>
 internal sealed record StatusReport(ImmutableArray<NodeView> Views, string? Leader, long Commit, bool ReplicasDiffer)
 {
-    /// <summary>The state version of this release's nodes.</summary>
+    /// <summary>
+    /// The newest state version that this release's nodes support. The state version determines which log and storage
+    /// formats a cluster uses.
+    /// </summary>
     internal const int NewestStateVersion = 6;
 
     internal static StatusReport Of(ImmutableArray<NodeView> views)

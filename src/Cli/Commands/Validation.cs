@@ -23,7 +23,7 @@ internal static class Validation
         }
     }
 
-    /// <summary>An argument's value, or nothing.</summary>
+    /// <summary>Returns an argument's value, or the default if it is omitted or malformed.</summary>
     internal static T? Given<T>(this CommandResult result, Argument<T> argument)
     {
         try

@@ -17,6 +17,7 @@ internal static class WriteReport
     {
         bool? replayed = result.Replayed ? true : null;
         context.Outcome = result is PutResult.Written or PutResult.Accepted ? Outcome.Applied : Outcome.NotApplied;
+        // A conflicting write replaces nothing: it adds a version beside the others.
         changed = result.Conflicts > 0 && changed == "replaced" ? "added" : changed;
         var line = result switch
         {

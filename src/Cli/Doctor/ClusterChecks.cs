@@ -250,18 +250,32 @@ internal static class ClusterChecks
             reporting.Count == 1
                 ? $"{Ms(Math.Abs(reporting[0].ClockOffsetMs))} apart from this machine's, give or take {Ms(reporting[0].UncertaintyMs)}"
                 : $"{slowest.Name}'s and {fastest.Name}'s are {Ms(apart)} apart, give or take {Ms(uncertainty)}; {Ms(limit)} is too much (--max-clock-skew)";
+        // Judge only the part of the difference that measurement error can't explain.
         apart = reporting.Count == 1 ? 0 : Math.Max(0, apart - uncertainty);
-        yield return apart >= limit
-            ? new Finding(
+        if (apart >= limit)
+        {
+            yield return new Finding(
                 Severity.Critical,
                 check,
                 null,
                 message,
                 "Set the clocks, by NTP or chrony: history goes by what most of them say, and a node that starts with a clock behind its history waits."
-            )
-        : apart >= limit / 10
-            ? new Finding(Severity.Warning, check, null, message, "See that NTP or chrony runs and is in step on both.")
-        : new Finding(Severity.Good, check, null, message);
+            );
+        }
+        else if (apart >= limit / 10)
+        {
+            yield return new Finding(
+                Severity.Warning,
+                check,
+                null,
+                message,
+                "See that NTP or chrony runs and is in step on both."
+            );
+        }
+        else
+        {
+            yield return new Finding(Severity.Good, check, null, message);
+        }
     }
 
     private static IEnumerable<Finding> Versions(IReadOnlyList<Patient> patients)
@@ -282,7 +296,7 @@ internal static class ClusterChecks
                     "; ",
                     versions.Select(group => $"{string.Join(", ", group.Select(patient => patient.Name))}: {group.Key}")
                 ),
-                "Right while nodes are being replaced one by one; otherwise bring the older ones up."
+                "This is normal during a rolling upgrade; otherwise upgrade the older nodes."
             );
         }
         else if (versions.Count == 1)

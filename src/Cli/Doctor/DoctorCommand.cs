@@ -13,7 +13,7 @@ internal static class DoctorCommand
 
     internal static Command Create(Terminal terminal, GlobalOptions globals)
     {
-        var all = new Option<bool>("--all") { Description = "Also shows what is in order. --json always does." };
+        var all = new Option<bool>("--all") { Description = "Also shows the checks that passed. --json always does." };
         var command = new Command(
             "doctor",
             "Checks every node, and says what is wrong and what to do. Exit code: 0 all is well, 1 warnings, 2 critical."

@@ -293,45 +293,53 @@ internal static class NodeChecks
 
         var left = certificate.NotAfter - report.Now;
         var message = $"{certificate.Subject} holds until {certificate.NotAfter:u}";
-        yield return left <= TimeSpan.Zero || certificate.NotBefore > report.Now
-            ? new Finding(
+        if (left <= TimeSpan.Zero || certificate.NotBefore > report.Now)
+        {
+            yield return new Finding(
                 Severity.Critical,
                 check,
                 patient.Name,
                 $"{message}, from {certificate.NotBefore:u} on: not now",
                 "Replace it."
-            )
-        : left < _expiresSoon
-            ? new Finding(
+            );
+        }
+        else if (left < _expiresSoon)
+        {
+            yield return new Finding(
                 Severity.Warning,
                 check,
                 patient.Name,
                 $"{message}: {left.TotalDays:0} days",
                 "Replace it before."
-            )
-        : new Finding(Severity.Good, check, patient.Name, message);
+            );
+        }
+        else
+        {
+            yield return new Finding(Severity.Good, check, patient.Name, message);
+        }
     }
 
     private static IEnumerable<Finding> Backups(Patient patient)
     {
         if (patient.View.Status?.Backup is { } backup)
         {
-            yield return backup.Error is { } error
-                ? new Finding(
+            yield return backup switch
+            {
+                { Error: { } error } => new Finding(
                     Severity.Warning,
                     "backup",
                     patient.Name,
                     $"the backups in {backup.Folder} fail: {error}",
                     $"Until that is mended, the newest one is {(backup.At is { } at ? $"of {at:u}" : "none at all")}: 'raftctl backup save' makes one elsewhere."
-                )
-            : backup.At is null
-                ? new Finding(
+                ),
+                { At: null } => new Finding(
                     Severity.Note,
                     "backup",
                     patient.Name,
                     $"none in {backup.Folder} yet: the first one is being made"
-                )
-            : new Finding(Severity.Good, "backup", patient.Name, $"made in {backup.Folder}");
+                ),
+                _ => new Finding(Severity.Good, "backup", patient.Name, $"made in {backup.Folder}"),
+            };
         }
     }
 

@@ -143,10 +143,17 @@ internal static class ParseErrors
             ? Options(at)
             : [.. command.Subcommands.Where(each => !each.Hidden).Select(each => each.Name)];
         var meant = names.Select(name => (Name: name, Distance: Distance(name, word))).MinBy(each => each.Distance);
-        var proposal =
-            _otherNames.TryGetValue(word, out var other) && names.Contains(other.Split(' ')[0]) ? other
-            : meant.Name is not null && meant.Distance <= Math.Max(1, word.Length / 3) ? meant.Name
-            : null;
+        // Prefer another program's name for the same thing, then a close spelling.
+        string? proposal = null;
+        if (_otherNames.TryGetValue(word, out var other) && names.Contains(other.Split(' ')[0]))
+        {
+            proposal = other;
+        }
+        else if (meant.Name is not null && meant.Distance <= Math.Max(1, word.Length / 3))
+        {
+            proposal = meant.Name;
+        }
+
         return $"'{path}' has no {(isOption ? "option" : "command")} '{word}'"
             + (proposal is null ? "" : $"; did you mean '{proposal}'?");
     }
@@ -191,10 +198,12 @@ internal static class ParseErrors
             _ => ("the value", typeof(object), []),
         };
         type = Nullable.GetUnderlyingType(type) ?? type;
-        var wanted =
-            type.IsEnum ? "one of " + string.Join(", ", Enum.GetNames(type)).ToLowerInvariant()
-            : type == typeof(bool) ? "true or false"
-            : "an integer, as 1000";
+        var wanted = type switch
+        {
+            { IsEnum: true } => "one of " + string.Join(", ", Enum.GetNames(type)).ToLowerInvariant(),
+            _ when type == typeof(bool) => "true or false",
+            _ => "an integer, as 1000",
+        };
         return $"{name} is {wanted}, not '{(words is [.., var last] ? last.Value : "")}'";
     }
 

@@ -39,6 +39,7 @@ internal static class CommandWords
             begin = end + 1;
         }
 
+        // The raw command line also has the program's own name in front.
         var own = parts.Count - words.Count;
         for (var at = Math.Max(0, own); at < parts.Count; at++)
         {

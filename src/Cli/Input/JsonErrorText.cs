@@ -27,7 +27,7 @@ internal static class JsonErrorText
         }
         else if (what.StartsWith("'0xEF'", StringComparison.Ordinal))
         {
-            what = "most likely a byte-order mark, as a file has that was put together of others";
+            what = "most likely a byte-order mark, as in a file that was concatenated from several";
         }
 
         return malformed is { LineNumber: { } line, BytePositionInLine: { } place }

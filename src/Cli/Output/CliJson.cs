@@ -4,6 +4,7 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Cli;
 
+// Each record named *Line is one line of a command's --json output. Scripts depend on the property names.
 internal sealed record FailureLine(
     string Error,
     string Message,

@@ -35,7 +35,9 @@ internal static class RowText
     internal static string Shown(string key) =>
         KeyText.HasBytes(key) ? Encoding.UTF8.GetString(KeyText.ToBytes(key)) : key;
 
-    /// <summary>A table's row as a JSON line: its value is the JSON it is.</summary>
+    /// <summary>
+    /// Formats a table's row as a JSON line, with the value embedded as JSON rather than as a string.
+    /// </summary>
     internal static JsonRowLine JsonLine(Row row, bool withValue, Source? source = null) =>
         new(
             row.Key,
@@ -139,7 +141,7 @@ internal static class RowText
             )
         );
 
-    /// <summary>Text as it is for a program, and <see cref="Printable"/> for a terminal.</summary>
+    /// <summary>Escapes text with <see cref="Printable"/> on a terminal, and leaves it unchanged for a pipe.</summary>
     internal static string Shown(Terminal terminal, string text) =>
         terminal.IsInteractive ? Printable(text, keepsLines: true) : text;
 

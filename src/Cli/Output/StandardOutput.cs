@@ -47,10 +47,12 @@ internal sealed class StandardOutput : Stream
     /// <param name="loss">How undeliverable output is handled.</param>
     internal static StandardOutput Open(int descriptor, OutputLossPolicy loss)
     {
-        var windows =
-            !OperatingSystem.IsWindows() ? null
-            : descriptor == Descriptors.Output ? Console.OpenStandardOutput()
-            : Console.OpenStandardError();
+        Stream? windows = null;
+        if (OperatingSystem.IsWindows())
+        {
+            windows = descriptor == Descriptors.Output ? Console.OpenStandardOutput() : Console.OpenStandardError();
+        }
+
         return new StandardOutput(descriptor, windows)
         {
             OutputLossPolicy = loss,

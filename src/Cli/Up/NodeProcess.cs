@@ -71,7 +71,7 @@ internal sealed class NodeProcess : IDisposable
     {
         if (!OperatingSystem.IsWindows() && !Exited.IsCompleted)
         {
-            // It may be gone by now, which is what was wanted.
+            // The process may have exited meanwhile, which is fine.
             Posix.Send(Pid, Posix.SIGTERM);
         }
     }

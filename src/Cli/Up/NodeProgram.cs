@@ -14,13 +14,14 @@ internal sealed record NodeProgram(string FileName, string? Assembly)
     /// <exception cref="UpRejectedException">The node was not built beside raftctl.</exception>
     internal static NodeProgram Find()
     {
-        // The build puts it into a folder of its own; a test has it beside itself.
+        // The build puts the node program in the subfolder "node". Tests have it in their own folder.
         string[] folders = [Path.Combine(AppContext.BaseDirectory, "node"), AppContext.BaseDirectory];
         foreach (var folder in folders)
         {
             var assembly = Path.Combine(folder, Name + ".dll");
             var program = Path.Combine(folder, OperatingSystem.IsWindows() ? Name + ".exe" : Name);
-            // The host that runs this very process certainly has the runtime; a program has to look for one.
+            // Prefer the dotnet host of this process, which certainly has the runtime. A native launcher would have to
+            // search for one.
             if (File.Exists(assembly) && Host() is { } host)
             {
                 return new NodeProgram(host, assembly);
@@ -53,7 +54,7 @@ internal sealed record NodeProgram(string FileName, string? Assembly)
             .. (string[])(layout.Site is null ? [] : ["--site", layout.Site]),
             "--log-level",
             logLevel,
-            // Its end of the pipe is closed when raftctl ends, however it ends.
+            // The node exits when its standard input closes, which happens however raftctl ends.
             "--exit-with-parent",
         ]);
         start.RedirectStandardInput = true;

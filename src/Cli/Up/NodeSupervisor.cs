@@ -125,7 +125,7 @@ internal sealed class NodeSupervisor(
 
     public void Dispose() => Process.Dispose();
 
-    /// <summary>Twice as long for each time in a row that the node ended soon after its start.</summary>
+    /// <summary>Returns the delay before a restart. It doubles with each consecutive exit soon after a start.</summary>
     internal static TimeSpan PauseBefore(int earlyExits) =>
         Backoff.Of(Math.Max(earlyExits - 1, 0), _firstPause, _maxPause);
 

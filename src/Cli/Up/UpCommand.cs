@@ -100,7 +100,8 @@ internal static class UpCommand
             var layout = ClusterLayout.Open(wish);
             Ports.MustBeFree(layout);
             var program = NodeProgram.Find();
-            // Only now: a start that is rejected leaves no layout behind that would bind the next one.
+            // Save only after all checks, so that a failed start leaves no layout that the next one would have to
+            // match.
             layout.Save();
             var events = Channel.CreateUnbounded<UpEvent>(new UnboundedChannelOptions { SingleReader = true });
             var telling = Reporter(context, layout).ReportAsync(events.Reader);
@@ -151,7 +152,10 @@ internal static class UpCommand
         }
     }
 
-    /// <summary>A node that recovers a large log takes its time; --timeout may ask for more than the minute.</summary>
+    /// <summary>
+    /// Returns how long the cluster may take to become ready: a minute, because recovering a large log is slow, or a
+    /// longer --timeout.
+    /// </summary>
     private static TimeSpan ReadyWithin(CommandContext context) =>
         context.Timeout > TimeSpan.FromMinutes(1) ? context.Timeout : TimeSpan.FromMinutes(1);
 

@@ -56,7 +56,7 @@ internal enum Phase
 }
 
 /// <summary>One node at one moment.</summary>
-/// <param name="Place">Where it is.</param>
+/// <param name="Place">The node's id, addresses and data folder.</param>
 /// <param name="Pid">Its process; the last one when it does not run.</param>
 /// <param name="Phase">What the process does.</param>
 /// <param name="Restarts">How often it was started again.</param>

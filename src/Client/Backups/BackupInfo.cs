@@ -44,8 +44,8 @@ public sealed record BackupInfo
     public required string StateHash { get; init; }
 
     /// <summary>
-    /// The files that follow: the store's, and in format 2 the rows of tables without a leader. An increment has only
-    /// those.
+    /// The files that the backup contains: the store's and, from format 2 on, the rows of tables without a leader. An
+    /// incremental backup has only the latter.
     /// </summary>
     public IReadOnlyList<BackupFileInfo> Files
     {

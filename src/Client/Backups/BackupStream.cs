@@ -59,7 +59,7 @@ internal sealed class BackupStream : IDisposable
         _tail = seen[certain..];
     }
 
-    /// <summary>Stops the enumeration.</summary>
+    /// <summary>Verifies the checksums after the last byte, and returns the result.</summary>
     /// <param name="digest">
     /// The SHA-256 of the complete backup as the node reported it; null if it reported none.
     /// </param>

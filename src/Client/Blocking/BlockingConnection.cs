@@ -28,6 +28,7 @@ internal sealed class BlockingConnection(BlockingSocket socket, Stream stream) :
     {
         socket.Timer = timer;
         stream.Write(HeadOf(request));
+        // With "Expect: 100-continue", wait for the node's approval before sending the body.
         var response = request.Headers.ExpectContinue == true ? ReadResponse() : null;
         if (response is { StatusCode: not HttpStatusCode.Continue })
         {

@@ -112,6 +112,8 @@ internal sealed class AttemptTimer : IDisposable
             return;
         }
 
+        // Probe the node once the attempt has been quiet for an interval, and abandon the attempt if the node turns out
+        // to be silent.
         var isWatched = mayBeUploading || _monitor.HasAlternative(_endpoint);
         var isQuiet = Time.GetElapsedTime(lastProgressAt) >= _monitor.Interval;
         var isOverdue = Time.GetElapsedTime(lastProgressAt) >= usualPause * PausesUntilQuiet;

@@ -120,13 +120,14 @@ internal sealed partial class ClientTelemetry
     internal void ObserveLeader(string? leader, long? term)
     {
         var known = Volatile.Read(ref _knownLeader);
-        if (
-            leader is null
-            || term is not { } now
-            || now <= known?.Term
-            || Interlocked.CompareExchange(ref _knownLeader, new Lead(leader, now), known) != known
-        )
+        if (leader is null || term is not { } now || now <= known?.Term)
         {
+            return;
+        }
+
+        if (Interlocked.CompareExchange(ref _knownLeader, new Lead(leader, now), known) != known)
+        {
+            // A concurrent response has recorded a leader first.
             return;
         }
 

@@ -112,29 +112,39 @@ internal sealed class Dispatcher(
                 throw failures.AsException();
             }
 
+            // 1. Send one attempt, in a batch if possible.
             var limit = IdleLimit(call, endpoint, timeout, remaining);
             var limits = LimitsOf(call, limit, outlasts ? Timeouts.Endless : remaining);
             var batched = isUnbatched ? null : await GetBatcher().TryAsync(call, endpoint, limit, cancellation);
             // An idempotency key is bound to one form of the write, batched or single. Once the key may have been used,
             // the node would take the other form for a different write.
             isUnbatched |= batched is null && !failures.MayBeApplied;
-            var attempt =
-                batched
-                ?? (
-                    isUnbatched
-                        ? await TryAsync(call, endpoint, limits, cancellation)
-                        : new Attempt.NotSent(
-                            "it rejected the batch that contained this request",
-                            new InvalidOperationException("the key may be of a batch's item")
-                        )
+            Attempt attempt;
+            if (batched is not null)
+            {
+                attempt = batched;
+            }
+            else if (isUnbatched)
+            {
+                attempt = await TryAsync(call, endpoint, limits, cancellation);
+            }
+            else
+            {
+                attempt = new Attempt.NotSent(
+                    "it rejected the batch that contained this request",
+                    new InvalidOperationException("the key may be of a batch's item")
                 );
+            }
+
             trace.Attempted(endpoint, attempt);
+            // 2. If the cluster was restored and has rejected the session token, retry once with its new token.
             if (call.FollowsSession && TryResetSession(call.Session, attempt))
             {
                 call = call with { Session = session.Token, FollowsSession = false };
                 continue;
             }
 
+            // 3. Return or throw, unless the attempt should be retried.
             switch (RetryPolicy.Decide(call.Kind, attempt))
             {
                 // An earlier attempt is known to be applied, so that outcome overrides any later failure.
@@ -156,6 +166,7 @@ internal sealed class Dispatcher(
                     throw Unknown(attempt, endpoint);
             }
 
+            // 4. Record the failure, switch to another node, and back off.
             failures.Record(endpoint, attempt, RetryPolicy.MayHaveApplied(call.Kind, attempt));
             call = failures.MayBeApplied && call.IsRepeat != true ? call with { IsRepeat = true } : call;
             if (!RetryPolicy.IsRateLimited(attempt))

@@ -78,15 +78,19 @@ internal sealed class Failures
         };
     }
 
-    private string Summary() =>
-        (
-            _last.Values.Any(attempt => attempt is Attempt.Answered) ? "No node served it: "
-            : _last.Values.Any(attempt => attempt is Attempt.Lost { Cause: TimeoutException })
-                ? "No node responded in time: "
-            : "No node could be reached: "
-        )
-        + string.Join("; ", _last.Select(Line))
-        + ".";
+    private string Summary() => SummaryPrefix() + string.Join("; ", _last.Select(Line)) + ".";
+
+    private string SummaryPrefix()
+    {
+        if (_last.Values.Any(attempt => attempt is Attempt.Answered))
+        {
+            return "No node served it: ";
+        }
+
+        return _last.Values.Any(attempt => attempt is Attempt.Lost { Cause: TimeoutException })
+            ? "No node responded in time: "
+            : "No node could be reached: ";
+    }
 
     private static string Line(KeyValuePair<Uri, Attempt> at) =>
         at.Value switch

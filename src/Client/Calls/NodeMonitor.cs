@@ -94,6 +94,7 @@ internal sealed class NodeMonitor(RaftClusterOptions options, HttpMessageInvoker
             && HasWitness(node, own.SentAt, static probe => probe.HasLeader)
         )
         {
+            // The node responds but has no leader, while another node has one.
             node.IsCutOff = true;
         }
 

@@ -51,11 +51,11 @@ internal static class RetryPolicy
                 Verdict.Retry,
             (Attempt.Answered response, CallKind.Write) => AfterWrite(response),
             // Where a plain write's outcome stays unknown, a retry with the idempotency key finds it out.
-            (Attempt.Answered response, CallKind.RepeatableWrite) => AfterWrite(response)
-                is var verdict
-                    and not Verdict.Unknown
-                ? verdict
-                : Verdict.Retry,
+            (Attempt.Answered response, CallKind.RepeatableWrite) => AfterWrite(response) switch
+            {
+                Verdict.Unknown => Verdict.Retry,
+                var verdict => verdict,
+            },
             _ => throw new ArgumentOutOfRangeException(nameof(attempt), attempt, null),
         };
 

@@ -60,13 +60,13 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
             throw new ArgumentException("A row has a time to live or a lease, not both.", nameof(options));
         }
 
-        var target =
-            $"{path}/{KeyPath.Encode(key, _isOpaque)}"
-            + (
-                options.TimeToLive is { } time ? TtlQuery(time)
-                : options.Lease is { } lease ? $"?lease={Text(lease)}"
-                : ""
-            );
+        var query = options switch
+        {
+            { TimeToLive: { } time } => TtlQuery(time),
+            { Lease: { } lease } => $"?lease={Text(lease)}",
+            _ => "",
+        };
+        var target = $"{path}/{KeyPath.Encode(key, _isOpaque)}" + query;
         if (options.IsImport)
         {
             target += target.Contains('?', StringComparison.Ordinal) ? "&import=true" : "?import=true";
@@ -257,6 +257,8 @@ internal sealed class RowCalls(string name, string path, Dispatcher dispatcher, 
 
         switch (response.Status)
         {
+            // Without a replica count, 202 means that only the leader has the write. With one, a table without a leader
+            // has applied it.
             case HttpStatusCode.Accepted when response.Headers.Copies is null:
                 return new DeleteResult.Accepted { Replayed = replayed };
             case HttpStatusCode.PreconditionFailed:

@@ -8,11 +8,15 @@ namespace RaftCluster.Client;
 /// </summary>
 internal sealed class SessionTracker
 {
-    /// <summary>A token starts with its format and the cluster's id, which a restore regenerates.</summary>
+    /// <summary>
+    /// The length of a token's prefix that identifies the history: its format, and the cluster's id, which a restore
+    /// regenerates.
+    /// </summary>
     private const int HistoryLength = 12;
 
     /// <summary>
-    /// A random marker follows, which each new cluster generates. Only the tokens of an empty node may lack it.
+    /// The length of that prefix with the random marker that follows it, which each new cluster generates. Only the
+    /// tokens of an empty node may lack the marker.
     /// </summary>
     private const int MarkedHistoryLength = 17;
 

@@ -117,6 +117,7 @@ internal sealed class WriteBatcher(TimeProvider time, Func<Call, Uri, TimeSpan, 
     {
         lock (lane)
         {
+            // While a batch is in flight, let the next one fill up, unless it is full or has waited long enough.
             if (
                 lane.InFlight == MaxInFlight
                 || (lane.InFlight > 0 && lane.Queue.Count < MaxItems && !IsLate(lane, endpoint))

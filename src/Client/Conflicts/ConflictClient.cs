@@ -210,6 +210,8 @@ public sealed class ConflictClient
             return "";
         }
 
+        // Use the expiry of the versions that equal the new value, or else of all versions. Null means no expiry, and 0
+        // an explicit "never".
         var taken = standing.Where(version => IsSame(version.Value, value)).ToList();
         var left = (taken.Count > 0 ? taken : standing).Select(static version => version.TtlMs).ToList();
         if (left.Contains(null))

@@ -53,6 +53,7 @@ public sealed class DeviceCatalog
                 yield return device;
             }
 
+            // Appending a character gives a start just after the page's last key.
             target = $"{Rows}&start={page[^1].Key}0";
         }
     }

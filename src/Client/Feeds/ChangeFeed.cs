@@ -53,6 +53,7 @@ public class ChangeFeed : IAsyncEnumerable<ChangeEvent>
     {
         var outage = new FeedOutage(_dispatcher, _query.Patience);
         var hasStarted = false;
+        // Each iteration connects to one node, and reads its feed until the node closes it or the connection fails.
         while (true)
         {
             cancellationToken.ThrowIfCancellationRequested();

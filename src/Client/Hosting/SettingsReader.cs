@@ -6,7 +6,7 @@ using Microsoft.Extensions.Options;
 namespace RaftCluster.Client;
 
 /// <summary>
-/// Reads settings from a section and a connection string. Unlike .NET's binder it refuses unknown names.
+/// Reads settings from a configuration section and a connection string. Unlike .NET's binder, it rejects unknown names.
 /// </summary>
 internal static class SettingsReader
 {

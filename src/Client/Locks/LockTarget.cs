@@ -24,12 +24,14 @@ internal static class LockTarget
         {
             foreach (var guard in guards)
             {
-                _ =
-                    guard.Table == guards[0].Table
-                        ? target
-                            .Append("&guard=")
-                            .Append(Uri.EscapeDataString(Prefixes.Checked(guard.Prefix, "A guard", nameof(options))))
-                        : throw new ArgumentException("A lock guards rows of one table.", nameof(options));
+                if (guard.Table != guards[0].Table)
+                {
+                    throw new ArgumentException("A lock guards rows of one table.", nameof(options));
+                }
+
+                _ = target
+                    .Append("&guard=")
+                    .Append(Uri.EscapeDataString(Prefixes.Checked(guard.Prefix, "A guard", nameof(options))));
             }
 
             _ = target.Append("&guard-table=").Append(Uri.EscapeDataString(guards[0].Table));

@@ -160,6 +160,7 @@ internal sealed class Claim : IAsyncDisposable
 
     private static T[]? OrNone<T>(T[] items) => items.Length == 0 ? null : items;
 
+    // Every third of the claim's duration, sends the pending verdicts and extends the claim.
     private async Task ExtendLoopAsync()
     {
         try

@@ -123,6 +123,7 @@ public sealed partial class SubscriptionClient
     {
         var taker = new ClaimPoller(_calls, _path, options ?? new());
         var time = _calls.Dispatcher.Time;
+        // Start with one event, and adapt the batch size to the worker's speed.
         for (var max = 1; ; )
         {
             await using var claim = await taker.TakeAsync(max, cancellationToken);

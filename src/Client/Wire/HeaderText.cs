@@ -29,7 +29,9 @@ internal static class HeaderText
         );
     }
 
-    /// <summary>As <see cref="Of"/>; null for no text, or none but spaces.</summary>
+    /// <summary>
+    /// Validates and trims a header value as <see cref="Of"/> does. Returns null for null or blank text.
+    /// </summary>
     internal static string? OrNone(string? text, string what)
     {
         if (text is null)
@@ -73,8 +75,11 @@ internal static class HeaderText
         };
 
     /// <summary>Adds a received header to a response, without validation.</summary>
-    internal static void PutReceived(this HttpResponseMessage response, string name, string value) =>
-        _ =
-            response.Headers.TryAddWithoutValidation(name, value)
-            || response.Content.Headers.TryAddWithoutValidation(name, value);
+    internal static void PutReceived(this HttpResponseMessage response, string name, string value)
+    {
+        if (!response.Headers.TryAddWithoutValidation(name, value))
+        {
+            _ = response.Content.Headers.TryAddWithoutValidation(name, value);
+        }
+    }
 }

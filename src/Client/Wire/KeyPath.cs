@@ -38,7 +38,7 @@ internal static class KeyPath
             throw new ArgumentException("The key has a NUL, which a URL can't carry.", nameof(key));
         }
 
-        // Intermediaries fold "/./", "/../" and "//" as they like; a slash that is spelled %2F is left alone.
+        // Proxies may normalize "/./", "/../" and "//", but they leave a percent-encoded slash or dot alone.
         var fold = HasFoldableSegment(key);
         if (!fold && key.Length <= longest && !key.AsSpan().ContainsAnyExcept(_plain))
         {

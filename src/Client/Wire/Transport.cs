@@ -51,6 +51,7 @@ internal sealed class Transport : IDisposable
     /// <summary>Sends a request whose response will be read completely. Inside a blocking call it blocks.</summary>
     internal Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, Uri endpoint, AttemptTimer timer)
     {
+        // Blocking connections can't go through a proxy. The hint is empty unless one applies.
         if (!BlockingCalls.IsEnabled || _blocking is null || OutsideProxy.ErrorHint(endpoint).Length > 0)
         {
             return Http.SendAsync(request, timer.Token);

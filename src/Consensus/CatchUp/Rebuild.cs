@@ -142,6 +142,7 @@ internal sealed partial class Rebuild(
 
     private async Task RebuildAsync(CancellationToken token)
     {
+        // Each failed attempt has already waited, so the loop needs no delay.
         while (!await HasCaughtUpAsync(token).ConfigureAwait(false)) { }
 
         Volatile.Write(ref _lostUpTo, storage.Applied.Revision);
@@ -165,6 +166,8 @@ internal sealed partial class Rebuild(
     private async Task<bool> HasCaughtUpAsync(CancellationToken token)
     {
         var leader = await leaders.WaitAsync(token).ConfigureAwait(false);
+        // Ask the leader for a read index, which it returns only after a majority has confirmed it. Then adopt its
+        // term.
         if (
             peers.Find(leader.Id) is not { Link: { } link } peer
             || await FollowerReadIndex.GetAsync(link, token).ConfigureAwait(false) is not { } readIndex
@@ -175,6 +178,7 @@ internal sealed partial class Rebuild(
             return false;
         }
 
+        // Wait until this node has applied the leader's log as it was at that moment.
         using var limit = new CancellationTokenSource(options.ElectionTimeout * 10, time);
         using var expiry = CancellationTokenSource.CreateLinkedTokenSource(token, limit.Token);
         try

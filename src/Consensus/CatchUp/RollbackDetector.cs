@@ -28,7 +28,10 @@ internal sealed partial class RollbackDetector(
     private volatile VoteFloor _floor = VoteFloor.None;
     private volatile Loss? _loss;
 
-    /// <summary>What a candidate needs for this node's vote.</summary>
+    /// <summary>
+    /// What a candidate needs for this node's vote: a log with the known committed entry, and a term later than any in
+    /// which this node may have voted and forgotten it.
+    /// </summary>
     public VoteFloor Floor => _floor;
 
     /// <summary>Why this node's rows are older than they once were; null when they are not.</summary>
@@ -43,13 +46,15 @@ internal sealed partial class RollbackDetector(
         var seen = testimony.Seen;
         lock (_gate)
         {
-            // This also restrains a rolled-back majority, whose witness has restarted and remembers nothing about those
-            // nodes.
+            // Require every candidate to have what the witness knows to be committed. This also works when a majority
+            // was rolled back and the witness has restarted, so that it remembers nothing about those nodes.
             if (sharesHistory && _floor.Committed.IsBefore(testimony.Committed))
             {
                 _floor = _floor with { Committed = testimony.Committed };
             }
 
+            // No rollback to report: the node is being rebuilt anyway, or it still has the term and the entry that the
+            // witness saw.
             if (!isComplete() || (votes.Term >= seen.Term && log.LastIndex >= seen.Index))
             {
                 return;

@@ -54,10 +54,12 @@ internal sealed partial class SnapshotInstall(
 
             // Store the configuration first. It is committed, so a node can safely use it even before it has the rows.
             configurations.StoreCommitted(incoming.Manifest.Configuration);
+            // Switch to the new rows. The old folder is deleted when its last reader has released it.
             var before = folders.Current;
             folders.SwitchToReceived();
             var released = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
             machine.SwitchTo(folders.Current, released.SetResult);
+            // Restart the log at the snapshot, and publish the new position, while no entry can be appended.
             using (await raft.HoldAppendsAsync().ConfigureAwait(false))
             {
                 if (folders.Pointer.IsLogBehind(log))
@@ -69,8 +71,10 @@ internal sealed partial class SnapshotInstall(
                 revisions.Advance(position.Revision);
             }
 
+            // Make Raft use the snapshot's list of members.
             await raft.Adopt().ConfigureAwait(false);
 
+            // Wait for the deletion only if no reader still uses the old rows.
             var removal = RemoveAsync(before, released.Task);
             if (released.Task.IsCompleted)
             {

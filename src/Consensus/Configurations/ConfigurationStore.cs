@@ -49,11 +49,18 @@ internal sealed class ConfigurationStore
     public static ConfigurationStore Open(IDisk disk, string data, Action<int, string> stop)
     {
         var path = Path.Combine(data, FileName);
-        ConfigurationAt[] known =
-            SmallFile.Read(disk, path) is not { } bytes ? []
-            : NewerFormat(bytes) is { } newer ? throw new NewerFormatException(path, 0, newer)
-            : Decode(bytes)
-                ?? throw new LogDamageException(path, 0, index: null, "it does not say who the members are");
+        if (SmallFile.Read(disk, path) is not { } bytes)
+        {
+            return new ConfigurationStore(disk, path, [], stop);
+        }
+
+        if (NewerFormat(bytes) is { } newer)
+        {
+            throw new NewerFormatException(path, 0, newer);
+        }
+
+        var known =
+            Decode(bytes) ?? throw new LogDamageException(path, 0, index: null, "it does not say who the members are");
         return new ConfigurationStore(disk, path, known, stop);
     }
 
@@ -165,6 +172,8 @@ internal sealed class ConfigurationStore
 
     private static byte[] Encode(ConfigurationAt[] known)
     {
+        // The layout: magic (8 bytes), version (4), count (4); for each configuration its index (8), term (8), length
+        // (4) and bytes; a checksum (8).
         var payloads = known.Select(one => ConfigurationCodec.Encode(one.Configuration)).ToArray();
         var bytes = new byte[8 + 4 + 4 + payloads.Sum(payload => 8 + 8 + 4 + payload.Length) + 8];
         Magic.CopyTo(bytes);
@@ -210,7 +219,8 @@ internal sealed class ConfigurationStore
         {
             for (var left = BinaryPrimitives.ReadInt32LittleEndian(bytes[12..]); left > 0; left--)
             {
-                var (index, _) = (reader.Int64(), reader.Int64());
+                var index = reader.Int64();
+                _ = reader.Int64(); // The term.
                 if (ConfigurationCodec.NewerFormat(reader.Bytes(reader.Length())) is { } newer)
                 {
                     return $"a configuration of format {newer} at index {index}";

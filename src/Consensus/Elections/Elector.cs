@@ -24,8 +24,8 @@ internal sealed partial class Elector(
 ) : ICandidate, IAsyncDisposable
 {
     /// <summary>
-    /// A vote is retried, because a leader's own heartbeat round may confirm its leadership just as it is asked to step
-    /// down.
+    /// How often a vote request is passed to Raft. It is retried because, on a leader, a heartbeat round may confirm
+    /// the leadership just as the request should make it step down.
     /// </summary>
     private const int MaxTries = 5;
 
@@ -139,16 +139,20 @@ internal sealed partial class Elector(
         for (var tries = 1; ; tries++)
         {
             var verdict = Locked(() => rules.Respond(request, View, contact.Now));
+            // A pre-vote or a rejection changes no state, so the rules' verdict is the response.
             if (verdict != Verdict.Vote)
             {
                 return Reply(raft.Term, verdict == Verdict.Agree);
             }
 
+            // A real vote goes to the library, which stores it. The library would reject it while it remembers a recent
+            // leader.
             raft.ForgetLeaderContact();
             var vote = await raft.OnVoteAsync(candidate, request.Term, request.LastIndex, request.LastTerm, token)
                 .ConfigureAwait(false);
             if (vote.Value)
             {
+                // Give the candidate time to win before this node campaigns itself.
                 lock (_gate)
                 {
                     rules.HoldBack(contact.Now);
@@ -172,11 +176,13 @@ internal sealed partial class Elector(
         var votes = new TaskCompletionSource<string[]>(TaskCreationOptions.RunContinuationsAsynchronously);
         lock (_gate)
         {
+            // Each voter's link calls this method, and all calls for one term share one election.
             if (_election is { } begun && begun.Term == term)
             {
                 return begun.Votes.Task;
             }
 
+            // The node is stopping, or a later election has started: no votes.
             if (_timer is null || _election?.Term > term)
             {
                 return Task.FromResult<string[]>([]);
@@ -184,7 +190,8 @@ internal sealed partial class Elector(
 
             _election?.Votes.TrySetResult([]);
             _election = (term, votes);
-            _currentPoll = poll = rules.BeginElection(term, View, contact.Now);
+            poll = rules.BeginElection(term, View, contact.Now);
+            _currentPoll = poll;
         }
 
         SendPoll(poll);
@@ -248,7 +255,8 @@ internal sealed partial class Elector(
                         break;
                     case Step.Ask { Poll: var poll }:
                         Announce(poll.Kind == PollKind.PreVote, view);
-                        return _currentPoll = poll;
+                        _currentPoll = poll;
+                        return poll;
                     case Step.Stand { ClearedBy: var poll } when _campaigning.IsCompleted:
                         Announce(poll.Kind == PollKind.RollCall, view);
                         _campaigning = StartChange(() => raft.CampaignAsync(poll.Request.Term, _stopping.Token));
@@ -301,6 +309,7 @@ internal sealed partial class Elector(
             )
             {
                 ballot = reply.Response == (byte)PreVoteResult.Accepted ? Ballot.Yes : Ballot.No;
+                // Step down if a voter is in a later term. The response to a pre-vote never changes the term.
                 if (poll.Request.Kind != VoteKind.Before && reply.Term > poll.Request.Term)
                 {
                     OnLaterTerm(reply.Term);
@@ -321,6 +330,7 @@ internal sealed partial class Elector(
         Evaluate();
     }
 
+    // Counts and logs a campaign, once, at its first step.
     private void Announce(bool isNewCampaign, in NodeView view)
     {
         if (!isNewCampaign)

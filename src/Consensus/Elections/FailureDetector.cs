@@ -54,6 +54,7 @@ internal sealed partial class FailureDetector(
         }
     }
 
+    // Probes the leader once. Returns true to probe again; false if it is alive, was replaced, or was reported as gone.
     private async Task<bool> IsInconclusiveAsync(Member leader, IPeerLink link, CancellationToken token)
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(token);

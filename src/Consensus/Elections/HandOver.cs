@@ -164,6 +164,7 @@ internal sealed class HandOver(
         return await OutcomeAsync(successor.Member, successor.Link!).ConfigureAwait(false);
     }
 
+    // Waits for the election that the successor has started, and reports who won it.
     private async ValueTask<LeadershipResult> OutcomeAsync(Member successor, IPeerLink link)
     {
         using var limit = new CancellationTokenSource(options.ElectionTimeout);
@@ -202,6 +203,7 @@ internal sealed class HandOver(
         }
     }
 
+    // Waits until the successor has the log up to the index on its disk. Returns false if the timeout expires first.
     private async ValueTask<bool> WaitForMatchAsync(
         PeerMember successor,
         long term,

@@ -67,8 +67,8 @@ internal sealed partial class LeaderReachability(
         }
         catch (PeerUnavailableException lost)
         {
-            // A request that was sent may only be slow. Its connection is closed now, and the next probe needs a new
-            // one.
+            // Count a failure only if connecting failed while the leader's messages still arrive. A request that was
+            // sent may only be slow; its connection is closed now, so the next probe tests a new one.
             var counts = !lost.IsSent && contact.SinceLastContact < options.ElectionTimeout;
             var why = $"it receives the leader's messages, but can't connect to it: {lost.Message}";
             _failure = new Failure(leader, counts ? count + 1 : count, why);
@@ -80,8 +80,8 @@ internal sealed partial class LeaderReachability(
     }
 
     /// <summary>
-    /// Hands over if a majority of the voters can't connect to this node. Fewer could not elect one of their own
-    /// without reaching it.
+    /// On a leader, hands over if a majority of the voters report that they can't connect to it. A minority is not
+    /// enough, because it could not elect a new leader by itself.
     /// </summary>
     private async Task YieldIfUnreachableAsync(CancellationToken token)
     {

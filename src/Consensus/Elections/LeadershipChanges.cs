@@ -58,6 +58,7 @@ internal sealed partial class LeadershipChanges(
     /// <inheritdoc cref="ILeadership.FailOverAsync"/>
     public async ValueTask<LeadershipResult> FailOverAsync(CancellationToken cancellation)
     {
+        // A failover is only for a cluster without a working leader.
         if (await LiveLeaderAsync(cancellation).ConfigureAwait(false) is { } alive)
         {
             return alive.Id == options.Self.Id
@@ -70,6 +71,7 @@ internal sealed partial class LeadershipChanges(
             return new LeadershipResult.Refused($"{options.Self.Id} {rejection}");
         }
 
+        // Keep campaigning until some node leads, or the caller cancels.
         try
         {
             while (true)
@@ -113,6 +115,7 @@ internal sealed partial class LeadershipChanges(
                 Log.Drained(logger, drained ? "drained: it avoids leadership" : "no longer drained");
             }
 
+            // If no other node can lead, undo the drain.
             if (
                 drained
                 && await HandOverAsync(null, cancellation).ConfigureAwait(false) is LeadershipResult.Refused rejected

@@ -37,9 +37,9 @@ internal static class ForwardedProposals
     }
 
     /// <summary>
-    /// Frames can't express a full disk. If that rejected the whole batch, the result is null: the follower then
-    /// forwards the request itself, and gets the reason. A single rejected item is reported as overloaded, so it may be
-    /// retried.
+    /// Replaces the rejections for a full disk, which the response frame can't encode. If the whole batch was rejected,
+    /// the result is null: the follower then forwards the original request, and gets the reason. A single rejected
+    /// transaction is reported as overloaded, so that it may be retried.
     /// </summary>
     private static Proposal[]? WithoutDiskFullRejections(Proposal[] responses)
     {

@@ -157,6 +157,7 @@ internal sealed class ForwardingQueue(IPeerLink to, long maxWaitingBytes)
             }
             else
             {
+                // Nothing was sent, so the caller may safely forward the request in another way.
                 batches[at].TrySetResult(null);
             }
         }

@@ -32,15 +32,16 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
         var configurations = storage.Configurations;
         var rows = storage.Rows;
         var logger = loggers.CreateLogger("RaftCluster.Consensus");
-        var stopOnStoreFailure = StopOnStoreFailure = (code, why) =>
-            stop(code, code == ExitCode.Corrupt ? storage.RecordDamage(why) : why);
+        StopOnStoreFailure = (code, why) => stop(code, code == ExitCode.Corrupt ? storage.RecordDamage(why) : why);
+        var stopOnStoreFailure = StopOnStoreFailure;
         var time = Clock = new ClusterClock(machineTime, options.MaximumClockSkew)
         {
             History = () => UnixTime.FromMicroseconds(rows.Applied.Time),
             Slept = SystemUptime.Slept(machineTime),
         };
 
-        // The core, on connections to the other nodes.
+        // The core, with real connections. The identity is what this node sends when it connects: its lineage (which
+        // history it has), and its testimony (what it has seen of the other node, which reveals a rolled-back folder).
         var clocks = new PeerClocks(time, options.MaximumClockSkew, logger);
         var identity = new PeerIdentity(
             options.ClusterId,
@@ -250,7 +251,8 @@ internal sealed partial class ConsensusParts : IAsyncDisposable
 
     private static Lineage LineageOf(ConsensusOptions options, NodeStorage storage)
     {
-        // Up to the first version, a new cluster may yet draw its origin.
+        // While the state version is still the first one, a new cluster may yet draw its random origin, so the history
+        // id is not final.
         var committed = storage.Committed.Configuration;
         var isFinal = committed.StateVersion > ConsensusOptions.FirstVersion;
         return storage.FirstWrite.LineageAt(storage.Rows.Applied) with

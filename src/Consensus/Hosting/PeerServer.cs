@@ -71,10 +71,12 @@ internal sealed partial class PeerServer(
         }
     }
 
+    // Performs the handshake, and then responds to one frame after another.
     private async Task ServeFramesAsync(ConnectionContext connection)
     {
         var input = connection.Transport.Input;
         var output = connection.Transport.Output;
+        // The first frame is the hello. Reject a caller that is unknown, incompatible or removed.
         if (await ReadAsync(input, connection.ConnectionClosed).ConfigureAwait(false) is not { } first)
         {
             return;
@@ -100,6 +102,7 @@ internal sealed partial class PeerServer(
             return;
         }
 
+        // Admit the connection, and close the caller's older one for the same channel.
         connection.Features.Get<IPeerAdmission>()?.Admit();
         _rejected.TryRemove(hello.From, out _);
         var key = (hello.From, hello.Channel);
@@ -121,6 +124,7 @@ internal sealed partial class PeerServer(
         );
         try
         {
+            // Complete the handshake: process what the caller has seen of this node, and send the welcome.
             var protocol = identity.Protocols.NewestCommon(hello.Protocols)!.Value;
             identity.Testified?.Invoke(hello.From, hello.Lineage, hello.Testimony);
             var welcome = new Frame.WelcomeBody(
@@ -143,6 +147,8 @@ internal sealed partial class PeerServer(
                     throw new ConnectionAbortedException("superseded by a newer connection");
                 }
 
+                // The membership and the history (lineage) can change while the connection is open, so check them for
+                // each frame.
                 if (
                     callers.Of(hello.From, hello.Configuration) is not CallerStanding.Answered
                     || hello.Lineage.Contradicts(identity.Lineage())
@@ -151,6 +157,7 @@ internal sealed partial class PeerServer(
                     throw new ConnectionAbortedException("it is rejected now, and is told why when it connects again");
                 }
 
+                // A snapshot replaces the first entries, so record from the sender when its history began.
                 if (frame.Kind == FrameKind.SnapshotInstall)
                 {
                     identity.Inherit?.Invoke(hello.Lineage);

@@ -14,8 +14,9 @@ using LogEntry = RaftCluster.Node.Consensus.Log.LogEntry;
 namespace RaftCluster.Node.Consensus.Hosting;
 
 /// <summary>
-/// Elections, replication, read indexes and changes of members, wired once. It has no rows, snapshots or sockets, so
-/// the node and the simulations run the same core.
+/// Creates and connects the components for elections, replication, read indexes and membership changes, and receives
+/// the leader's append requests. It has no rows, snapshots or sockets, so the node and the simulations run the same
+/// core.
 /// </summary>
 internal sealed partial class RaftCore : IAsyncDisposable
 {
@@ -267,12 +268,11 @@ internal sealed partial class RaftCore : IAsyncDisposable
             var result = await ReceiveAppendAsync(leader, request, entries, token).ConfigureAwait(false);
             if (recovery != RecoveryStage.TermUnknown || knowsRecovery)
             {
+                // A node whose folder was rolled back reports that it is catching up, like one that is being rebuilt.
+                var isRolledBack = recovery == RecoveryStage.Done && RollbackDetector.Reason is not null;
                 return new AppendReply(result.Term, result.Value.LastIndex, (byte)result.Value.Result)
                 {
-                    Recovery =
-                        recovery == RecoveryStage.Done && RollbackDetector.Reason is not null
-                            ? RecoveryStage.CatchingUp
-                            : recovery,
+                    Recovery = isRolledBack ? RecoveryStage.CatchingUp : recovery,
                     CannotCall = Reachability.UnreachableReason(leader) is not null,
                 };
             }
@@ -378,6 +378,8 @@ internal sealed partial class RaftCore : IAsyncDisposable
 
             if (isAccepted)
             {
+                // Compare the state hash with the leader's, and remember how far the leader was, to detect a later
+                // rollback of it.
                 States.CheckLeaderState(leader, request.State);
                 Peers.Find(leader)?.Watermark.Raise(request.Term, request.Committed);
             }

@@ -84,6 +84,7 @@ internal sealed class StatusReport(
             var leader = known.LeaderIn(term);
             var role = known.RoleUnder(leader);
             var rebuilding = !rebuild.IsComplete || rollback.Reason is not null;
+            // Every request reads this, so reuse the last instance while nothing has changed.
             var cached = Volatile.Read(ref _leadership);
             if (
                 cached is null
@@ -139,7 +140,13 @@ internal sealed class StatusReport(
     /// <summary>Counts a change of leader. A period without a leader is not a change.</summary>
     public void CountLeader(string? leader)
     {
-        if (leader is not null && Interlocked.Exchange(ref _lastLeader, leader) is var before && before != leader)
+        if (leader is null)
+        {
+            return;
+        }
+
+        var previous = Interlocked.Exchange(ref _lastLeader, leader);
+        if (previous != leader)
         {
             options.Measures.LeaderChanges.Add();
         }

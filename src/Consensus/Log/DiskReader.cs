@@ -77,7 +77,8 @@ internal static class DiskReader
         return true;
     }
 
-    // A new array for every load: payloads are handed out as slices of it, and live as long as anyone holds them.
+    // Reads the bytes at the offset into the window, unless it has them already. Each read gets a new array, because
+    // the payloads that callers keep are slices of it.
     private static void Load(Segment segment, long at, int count, long end, ref Memory<byte> window, ref long start)
     {
         if (at < start || at + count > start + window.Length)

@@ -22,7 +22,8 @@ internal static class LogFaults
             : $"the log broke: {thrown.GetType().Name}: {thrown.Message}";
 
     /// <summary>
-    /// Ends the process; or, when a test's delegate returns, makes the exception that callers get instead.
+    /// Calls the handler that ends the process. If the handler returns, as in tests, the result is the exception for
+    /// callers.
     /// </summary>
     public static LogFailedException Stop(Action<int, string> fatal, Exception thrown)
     {

@@ -24,7 +24,7 @@ internal static class LogFolder
     public static string SegmentName(long sequence) =>
         sequence.ToString("x16", CultureInfo.InvariantCulture) + Extension;
 
-    /// <summary>Whether a data folder's log is not there: neither entries nor a vote.</summary>
+    /// <summary>Whether a data folder has neither log segments nor a vote file.</summary>
     public static bool IsGone(IDisk disk, string data)
     {
         var folder = Path.Combine(data, Name);

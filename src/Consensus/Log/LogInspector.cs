@@ -67,6 +67,7 @@ public static class LogInspector
     internal static IEnumerable<LogFinding> Read(string folder, IDisk disk)
     {
         var segments = LogFolder.Segments(disk, folder);
+        // The segments before the last reset of the log are void.
         var begin = segments.LastOrDefault(sequence => IsReset(disk, folder, sequence));
 
         // Each segment's end is recorded in the next one's header, so the scan reads one header ahead.

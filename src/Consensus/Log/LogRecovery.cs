@@ -47,6 +47,7 @@ internal sealed class LogRecovery
     {
         var recovery = new LogRecovery(disk, folder);
         var segments = recovery.OpenAll();
+        // The log was reset after a snapshot in this segment, so the earlier ones are no longer part of it.
         var begin = Math.Max(0, segments.FindLastIndex(segment => segment.Header.IsReset));
         recovery.Void = segments[..begin];
         for (var i = begin; i < segments.Count; i++)
@@ -104,6 +105,7 @@ internal sealed class LogRecovery
         return header;
     }
 
+    // Adds one segment's entries to the index. The next segment is null for the last one.
     private void Replay(Segment segment, Segment? next)
     {
         if (Index.Segments.Count == 0)
@@ -119,6 +121,7 @@ internal sealed class LogRecovery
             $"it continues after index {segment.Header.BaseIndex} of term {segment.Header.BaseTerm}, and the log before it ends at {Terms.Last} of term {Terms.LastTerm}"
         );
 
+        // Read records up to the end that the next segment's header states, or up to a sync mark or unreadable bytes.
         var scan = new SegmentScan(segment.File, segment.Salt);
         var limit = next?.Header.PreviousEnd ?? long.MaxValue;
         var at = (long)SegmentHeader.RecordsBegin;

@@ -14,7 +14,9 @@ internal sealed class SegmentFactory(
     Action<Exception> failed
 ) : IDisposable
 {
-    /// <summary>A new node waits until its first segment is zeroed and synced, so that one is short.</summary>
+    /// <summary>
+    /// The size of the first segment. It is small, because a new node waits until that file is zeroed and synced.
+    /// </summary>
     private readonly int _firstBytes = Math.Max(options.SegmentBytes / 8, SegmentedLogOptions.MinimumSegmentBytes);
 
     private readonly string _sparePath = Path.Combine(folder, LogFolder.Spare);

@@ -61,14 +61,20 @@ internal readonly record struct SegmentHeader(
     /// The format version of an intact header that only a newer version of this code writes; null for none.
     /// </summary>
     /// <param name="source">The file's beginning.</param>
-    public static int? NewerVersion(ReadOnlySpan<byte> source) =>
-        source.Length >= Bytes
-        && source[..8].SequenceEqual(Magic)
-        && XxHash3.HashToUInt64(source[..64]) == BinaryPrimitives.ReadUInt64LittleEndian(source[64..])
-        && BinaryPrimitives.ReadInt32LittleEndian(source[8..]) is var version
-        && version > VersionWithReset
-            ? version
-            : null;
+    public static int? NewerVersion(ReadOnlySpan<byte> source)
+    {
+        var isIntact =
+            source.Length >= Bytes
+            && source[..8].SequenceEqual(Magic)
+            && XxHash3.HashToUInt64(source[..64]) == BinaryPrimitives.ReadUInt64LittleEndian(source[64..]);
+        if (!isIntact)
+        {
+            return null;
+        }
+
+        var version = BinaryPrimitives.ReadInt32LittleEndian(source[8..]);
+        return version > VersionWithReset ? version : null;
+    }
 
     /// <summary>Reads a header.</summary>
     /// <param name="source">The file's beginning, at least <see cref="Bytes"/> when the file has them.</param>

@@ -2,6 +2,7 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Consensus.Log;
 
+// This part resets the log after a snapshot: at once in memory, and then on disk by the writer thread.
 public sealed partial class SegmentedLog
 {
     // Guarded by the lock: the reset that the writer has yet to perform, and the segments that it makes void.
@@ -18,9 +19,9 @@ public sealed partial class SegmentedLog
             ThrowIfUnusable();
             Invariant.Holds(
                 index >= 1 && term >= 1 && _terms.TermAt(index) != term,
-                "a log that has the entry is kept"
+                "the log is reset only to an entry that it lacks"
             );
-            Invariant.Holds(_pendingReset is null, "a log begins anew once at a time");
+            Invariant.Holds(_pendingReset is null, "only one reset of the log runs at a time");
             _pendingReset = reset = new NewBeginning(
                 index,
                 term,

@@ -3,6 +3,7 @@ using RaftCluster.StateMachine;
 
 namespace RaftCluster.Node.Consensus.Log;
 
+// This part reads entries: recent ones from memory, and older ones from the segment files, outside the lock.
 public sealed partial class SegmentedLog
 {
     /// <inheritdoc/>
@@ -51,6 +52,7 @@ public sealed partial class SegmentedLog
             var start = segment.OffsetOf(next);
             var end = segment.End;
             var offsets = new List<uint> { start };
+            // Collect the offsets up to the last requested entry, or up to the first one that exceeds the byte budget.
             for (var index = next + 1; ; index++)
             {
                 if (index > until)
@@ -75,6 +77,7 @@ public sealed partial class SegmentedLog
 
     private void ReadRecent(long next, long last, ref long budget, List<LogEntry> entries)
     {
+        // Count the entries that fit into the budget. The first entry of a read is returned whatever its size.
         var until = next;
         for (; until <= last; until++)
         {

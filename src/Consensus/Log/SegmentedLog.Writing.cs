@@ -1,5 +1,6 @@
 namespace RaftCluster.Node.Consensus.Log;
 
+// This part writes the pending entries in batches, with one sync each, and deletes compacted segments.
 public sealed partial class SegmentedLog
 {
     private readonly SegmentFactory _factory;
@@ -99,6 +100,7 @@ public sealed partial class SegmentedLog
         lock (_gate)
         {
             _callerIsWriting = false;
+            // The writer thread may have postponed a removal of segments, so request it again.
             _dropRequested |= _dropBefore > 0 && _index.HasBefore(_dropBefore);
 
             if (_waitsForPulse || HasWork)
@@ -148,6 +150,8 @@ public sealed partial class SegmentedLog
         {
             while (_callerIsWriting || !HasWork)
             {
+                // After MarkAfter without a new batch, write the sync mark. If it is written already, wait without a
+                // timeout.
                 var batches = _batches;
                 _writerWaits = true;
                 _waitsForPulse = _callerIsWriting || _markedAfter == batches;
@@ -162,6 +166,7 @@ public sealed partial class SegmentedLog
                 }
             }
 
+            // Close after a failure, or when the log is stopping and no work is left.
             work = Work.Write;
             reset = _pendingReset;
             if (_failure is not null || (_stopping && _pending.Count == 0 && !_dropRequested && reset is null))
@@ -239,7 +244,7 @@ public sealed partial class SegmentedLog
         }
     }
 
-    /// <summary>Ends the process. When a test's delegate returns, ends the log.</summary>
+    /// <summary>Ends the process. If the handler returns, as in tests, the log rejects all later calls.</summary>
     private void Fail(Exception thrown)
     {
         lock (_gate)

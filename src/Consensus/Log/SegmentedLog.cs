@@ -127,9 +127,11 @@ public sealed partial class SegmentedLog : IRaftLog
         {
             truncatedWaiters = AddMissing(entries, committed);
             stored = WaitForSync(last, onWriter: true);
+            // If the writer thread is idle, write on this thread, which saves a thread switch.
             if (_pending.Count > 0 && _writerWaits && !_callerIsWriting && _pendingReset is null)
             {
-                writesHere = _callerIsWriting = true;
+                writesHere = true;
+                _callerIsWriting = true;
                 TakePending();
             }
             else

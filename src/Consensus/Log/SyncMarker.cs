@@ -35,17 +35,28 @@ internal sealed class SyncMarker(IDisk disk, string folder, Func<bool> applies) 
     /// <summary>Reads the marker of a data folder.</summary>
     /// <returns>Null when it is missing or unreadable.</returns>
     /// <exception cref="DiskException">The disk failed.</exception>
-    public static SyncedUpTo? Read(IDisk disk, string folder) =>
-        SmallFile.Read(disk, Path.Combine(folder, FileName)) is { Length: >= Bytes } bytes
-        && bytes.AsSpan(0, 8).SequenceEqual(Magic)
-        && SmallFile.HasValidChecksum(bytes.AsSpan(0, Bytes))
-        && BinaryPrimitives.ReadInt64LittleEndian(bytes.AsSpan(8)) == Version
-            ? new SyncedUpTo(
-                BinaryPrimitives.ReadInt64LittleEndian(bytes.AsSpan(16)),
-                BinaryPrimitives.ReadUInt64LittleEndian(bytes.AsSpan(24)),
-                BinaryPrimitives.ReadInt64LittleEndian(bytes.AsSpan(32))
-            )
-            : null;
+    public static SyncedUpTo? Read(IDisk disk, string folder)
+    {
+        if (SmallFile.Read(disk, Path.Combine(folder, FileName)) is not { Length: >= Bytes } bytes)
+        {
+            return null;
+        }
+
+        var isValid =
+            bytes.AsSpan(0, 8).SequenceEqual(Magic)
+            && SmallFile.HasValidChecksum(bytes.AsSpan(0, Bytes))
+            && BinaryPrimitives.ReadInt64LittleEndian(bytes.AsSpan(8)) == Version;
+        if (!isValid)
+        {
+            return null;
+        }
+
+        return new SyncedUpTo(
+            BinaryPrimitives.ReadInt64LittleEndian(bytes.AsSpan(16)),
+            BinaryPrimitives.ReadUInt64LittleEndian(bytes.AsSpan(24)),
+            BinaryPrimitives.ReadInt64LittleEndian(bytes.AsSpan(32))
+        );
+    }
 
     /// <summary>Removes the marker durably, when the log is recreated.</summary>
     /// <exception cref="DiskException">The disk failed.</exception>
@@ -104,13 +115,20 @@ internal sealed class SyncMarker(IDisk disk, string folder, Func<bool> applies) 
             return;
         }
 
-        var error =
-            last.Header.Sequence < recorded.Sequence
-                ? $"it is the last file, and segment {recorded.Sequence:x16} was written after it"
-            : last.Salt != recorded.Salt ? "it is not the file that this node wrote last: is it an older copy?"
-            : last.End < recorded.End
-                ? $"nothing can be read from here on, though the log was synced up to offset {recorded.End}"
-            : null;
+        string? error = null;
+        if (last.Header.Sequence < recorded.Sequence)
+        {
+            error = $"it is the last file, and segment {recorded.Sequence:x16} was written after it";
+        }
+        else if (last.Salt != recorded.Salt)
+        {
+            error = "it is not the file that this node wrote last: is it an older copy?";
+        }
+        else if (last.End < recorded.End)
+        {
+            error = $"nothing can be read from here on, though the log was synced up to offset {recorded.End}";
+        }
+
         if (error is not null)
         {
             throw new LogDamageException(last.File.Path, last.End, index + 1, error);

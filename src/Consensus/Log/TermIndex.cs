@@ -39,7 +39,14 @@ internal sealed class TermIndex
         while (low < high)
         {
             var middle = (low + high + 1) >>> 1;
-            (low, high) = _runs[middle].First <= index ? (middle, high) : (low, middle - 1);
+            if (_runs[middle].First <= index)
+            {
+                low = middle;
+            }
+            else
+            {
+                high = middle - 1;
+            }
         }
 
         return _runs[low].Term;

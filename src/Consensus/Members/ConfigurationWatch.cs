@@ -34,6 +34,8 @@ internal sealed class ConfigurationWatch(
         return ReferenceEquals(Volatile.Read(ref _adopted), newest) ? Task.CompletedTask : AdoptAsync(newest);
     }
 
+    // Gives a configuration to the Raft library; null means the log's newest. Ends the process if its state version is
+    // too new for this node.
     public async Task AdoptAsync(ClusterConfiguration? configuration)
     {
         configuration ??= configurations.Newest(log).Configuration;
@@ -61,6 +63,7 @@ internal sealed class ConfigurationWatch(
     /// <summary>Called when another node reports that this one was removed.</summary>
     public void OnRemovalReported(long index, string message)
     {
+        // Ignore the report if this node knows a later configuration, which may have added it again.
         if (index >= callers.Newest)
         {
             _removed.TrySetResult(message);

@@ -8,7 +8,8 @@ namespace RaftCluster.Node.Consensus.Members;
 
 /// <summary>
 /// Replicates the leader's committed entries to learners, and for a while to removed members so that they learn of
-/// their removal. The Raft library can't do this, because it counts every member that it knows as a voter.
+/// their removal. A feed is the task that does so for one member. The Raft library can't do this, because it counts
+/// every member that it knows as a voter.
 /// </summary>
 internal sealed class LearnerFeeds(
     RaftNode raft,

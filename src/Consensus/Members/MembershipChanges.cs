@@ -73,13 +73,19 @@ internal sealed partial class MembershipChanges(
                 newest.Index <= progress.Committed,
                 self,
                 id =>
-                    peers.Find(id) is { } peer && peer.MatchIndex(term) is var match
-                        ? new MemberHealth(peer.LastContact, Math.Max(0, log.LastIndex - match), match)
-                        {
-                            IsRecovering = peer.Recovery != RecoveryStage.Done,
-                            HasFailed = peer.Status == ClusterMemberStatus.Unavailable,
-                        }
-                        : new MemberHealth(null, log.LastIndex, 0)
+                {
+                    if (peers.Find(id) is not { } peer)
+                    {
+                        return new MemberHealth(null, log.LastIndex, 0);
+                    }
+
+                    var match = peer.MatchIndex(term);
+                    return new MemberHealth(peer.LastContact, Math.Max(0, log.LastIndex - match), match)
+                    {
+                        IsRecovering = peer.Recovery != RecoveryStage.Done,
+                        HasFailed = peer.Status == ClusterMemberStatus.Unavailable,
+                    };
+                }
             )
             {
                 KnowsNames = id => id == self || peers.Find(id)?.Link?.KnowsNames == true,
@@ -107,6 +113,7 @@ internal sealed partial class MembershipChanges(
                 return new MembershipAnswer.NotLeader();
             }
 
+            // 1. Check that the rules allow the change.
             var before = configurations.Newest(log);
             var decision = await DecideAsync(change, cancellation).ConfigureAwait(false);
             if (decision is not MembershipDecision.Propose { Next: var next })
@@ -114,6 +121,7 @@ internal sealed partial class MembershipChanges(
                 return await ConcludeAsync(change, decision, cancellation).ConfigureAwait(false);
             }
 
+            // 2. Wait until the tables without a leader are ready for it.
             var verdict = await _replicas
                 .WaitUntilReadyAsync(change, next, () => View, cancellation)
                 .ConfigureAwait(false);
@@ -122,6 +130,7 @@ internal sealed partial class MembershipChanges(
                 return LeadsIn(term) ? rejection : new MembershipAnswer.NotLeader();
             }
 
+            // 3. Check the rules again, propose the new configuration, and wait for its commit.
             var response = await CommitAsync(term, before, change, cancellation).ConfigureAwait(false);
             if (verdict.Warning is not { } warning || response is not MembershipAnswer.Done { Changed: true } done)
             {
@@ -170,6 +179,8 @@ internal sealed partial class MembershipChanges(
         }
     }
 
+    // Whether a member that responded recently is recovering or has just failed a request, so that its state may soon
+    // change.
     private bool IsAnyInFlux(MembershipView view) =>
         view.Current.Members.Any(member =>
             view.HealthOf(member.Id) is var health
@@ -207,6 +218,7 @@ internal sealed partial class MembershipChanges(
                 return await ConcludeAsync(change, decision, cancellation).ConfigureAwait(false);
             }
 
+            // If the members have changed meanwhile, the replicas were prepared for the wrong configuration.
             return configurations.Newest(log).Index == before.Index
                 ? await ProposeAsync(term, next, cancellation).ConfigureAwait(false)
                 : new MembershipAnswer.Refused(MembershipRejection.ChangeInProgress, AnotherChange);
@@ -258,6 +270,7 @@ internal sealed partial class MembershipChanges(
             await adopt(next).ConfigureAwait(false);
             await raft.ForceReplicationAsync(cancellation).ConfigureAwait(false);
             replication = raft.ReplicateAsync(entry, CancellationToken.None).AsTask();
+            // Without an index the entry was not appended. Awaiting the task throws the reason.
             if (entry.Index == 0)
             {
                 await replication.ConfigureAwait(false);

@@ -69,7 +69,10 @@ internal sealed partial class MembershipManager(
         }
     }
 
-    /// <summary>The first leader does not wait for the timer, so that its first status has the version.</summary>
+    /// <summary>
+    /// Sets a new cluster's state version as soon as the first entry is applied, so that the first leader need not wait
+    /// for the timer.
+    /// </summary>
     private async Task InitializeVersionEarlyAsync()
     {
         try

@@ -70,7 +70,10 @@ internal abstract record MembershipDecision
 /// <param name="maxLag">How many entries a member may lack and still count as caught up.</param>
 internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
 {
-    /// <summary>Longer than a restart usually takes, and shorter than a request may wait by default.</summary>
+    /// <summary>
+    /// How long a member must be silent to count as dead: longer than a usual restart, and shorter than a request's
+    /// default timeout.
+    /// </summary>
     private static readonly TimeSpan _deadAfter = TimeSpan.FromSeconds(4);
 
     /// <summary>
@@ -102,35 +105,41 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
     private MembershipDecision DecideByKind(MembershipView view, MemberChange change)
     {
         var existing = view.Current.Find(change.Id);
-        return !view.IsCommitted
-            ? Reject(MembershipRejection.ChangeInProgress, "an earlier change of the membership is not committed yet")
-            : (change, existing) switch
-            {
-                (MemberChange.Raise raise, _) => DecideRaise(view, raise),
-                (MemberChange.Add add, null) when FindPlaceholder(view, add.Member) is { } placeholder => DecideNew(
-                    view with
-                    {
-                        Current = view.Current.Without(placeholder.Id),
-                    },
-                    placeholder with
-                    {
-                        Member = add.Member,
-                    }
-                ),
-                (MemberChange.Add add, null) => DecideNew(
-                    view,
-                    new ConfiguredMember(add.Member, MemberRole.Learner, add.Promotion)
-                ),
-                (MemberChange.Add add, { } same) when same.Member == add.Member => new MembershipDecision.Nothing(),
-                (MemberChange.Add, { } other) => Reject(
-                    MembershipRejection.MemberExists,
-                    $"there is a member {other.Id} at {other.Member.Url} and {other.Member.Peer}; its addresses are changed by name, and a new node gets a new name"
-                ),
-                (_, null) => Reject(MembershipRejection.NoSuchMember, $"there is no member {change.Id}"),
-                (MemberChange.Remove, { } gone) => DecideRemoval(view, gone),
-                (MemberChange.Alter alter, { } old) => DecideAlteration(view, old, alter),
-                _ => throw new StateMachine.InvariantException($"no decision on {change}"),
-            };
+        if (!view.IsCommitted)
+        {
+            return Reject(
+                MembershipRejection.ChangeInProgress,
+                "an earlier change of the membership is not committed yet"
+            );
+        }
+
+        return (change, existing) switch
+        {
+            (MemberChange.Raise raise, _) => DecideRaise(view, raise),
+            (MemberChange.Add add, null) when FindPlaceholder(view, add.Member) is { } placeholder => DecideNew(
+                view with
+                {
+                    Current = view.Current.Without(placeholder.Id),
+                },
+                placeholder with
+                {
+                    Member = add.Member,
+                }
+            ),
+            (MemberChange.Add add, null) => DecideNew(
+                view,
+                new ConfiguredMember(add.Member, MemberRole.Learner, add.Promotion)
+            ),
+            (MemberChange.Add add, { } same) when same.Member == add.Member => new MembershipDecision.Nothing(),
+            (MemberChange.Add, { } other) => Reject(
+                MembershipRejection.MemberExists,
+                $"there is a member {other.Id} at {other.Member.Url} and {other.Member.Peer}; its addresses are changed by name, and a new node gets a new name"
+            ),
+            (_, null) => Reject(MembershipRejection.NoSuchMember, $"there is no member {change.Id}"),
+            (MemberChange.Remove, { } gone) => DecideRemoval(view, gone),
+            (MemberChange.Alter alter, { } old) => DecideAlteration(view, old, alter),
+            _ => throw new StateMachine.InvariantException($"no decision on {change}"),
+        };
     }
 
     /// <summary>
@@ -182,7 +191,9 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
 
         if (version <= Math.Max(view.CommonStateVersion, ClusterConfiguration.Undecided))
         {
-            // An upgraded cluster gets no origin: ids that it has given out must keep their meaning.
+            // A new cluster draws a random origin, which distinguishes its history from others; the lowest bit records
+            // whether that precedes all writes. An upgraded cluster draws none, because the ids that it has given out
+            // must keep their meaning.
             var origin = view.Current.Origin;
             if (isNew && version >= ClusterConfiguration.FirstWithOrigin)
             {
@@ -217,14 +228,23 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
             UnstartedMember.Is(member) && member.Member.Peer.Equals(node.Peer)
         );
 
-    private static MembershipDecision DecideNew(MembershipView view, ConfiguredMember member) =>
-        view.Current.Members.Length >= ClusterConfiguration.MaximumMembers
-            ? Reject(
+    private static MembershipDecision DecideNew(MembershipView view, ConfiguredMember member)
+    {
+        if (view.Current.Members.Length >= ClusterConfiguration.MaximumMembers)
+        {
+            return Reject(
                 MembershipRejection.TooManyMembers,
                 $"the cluster has {view.Current.Members.Length} members, and may have no more"
-            )
-            : (MembershipDecision?)CheckAddresses(view, member)
-                ?? new MembershipDecision.Propose(view.Current.With(member));
+            );
+        }
+
+        if (CheckAddresses(view, member) is { } rejection)
+        {
+            return rejection;
+        }
+
+        return new MembershipDecision.Propose(view.Current.With(member));
+    }
 
     private static MembershipDecision.Refuse? CheckAddresses(MembershipView view, ConfiguredMember member) =>
         view.Current.Members.FirstOrDefault(other =>
@@ -245,6 +265,7 @@ internal sealed class MembershipRules(TimeSpan contactTimeout, long maxLag)
 
     private MembershipDecision DecideAlteration(MembershipView view, ConfiguredMember old, MemberChange.Alter alter)
     {
+        // A demoted voter gets manual promotion by default, or the leader would promote it again at once.
         var altered = new ConfiguredMember(
             old.Member with
             {

@@ -45,9 +45,11 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
             return default;
         }
 
+        // 1. Ask the replicas to prepare. A member that is alive must hand its rows over first.
         var started = time.GetTimestamp();
         var isDead = await IsDeadAsync(handler, change, view()).ConfigureAwait(false);
         var wait = await PrepareAsync(handler, change, changesVoters, !isDead, cancellation).ConfigureAwait(false);
+        // 2. If that must wait, the member may have just died. Wait until that is clear, and then prepare without it.
         if (wait is not null && !isDead && !IsLeaving(handler, change))
         {
             await AwaitResponseOrDeathAsync(change.Id, view, cancellation).ConfigureAwait(false);
@@ -66,6 +68,8 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
             return new ReplicaVerdict(Rejection: null, losesRows ? DescribeLoss(change.Id) : null);
         }
 
+        // 3. The replicas are not ready: reject the change. If the member has responded during this call, remember that
+        // it is leaving, so that a later restart does not make it count as dead.
         var now = view();
         var responds = rules.Responds(now, change.Id);
         if (
@@ -135,7 +139,8 @@ internal sealed class ReplicaGate(MembershipRules rules, TimeProvider time)
     }
 
     /// <summary>
-    /// A member that has begun to leave, or whose process still runs, counts as dead only on request.
+    /// Whether the member counts as dead, so that the change need not wait for its rows. One that has begun to hand its
+    /// rows over, or whose process still listens, counts as dead only if the operator says so.
     /// </summary>
     private async ValueTask<bool> IsDeadAsync(IReplicaHandler handler, MemberChange change, MembershipView view)
     {

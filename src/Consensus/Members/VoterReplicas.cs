@@ -59,7 +59,11 @@ internal sealed class VoterReplicas(
     /// <inheritdoc/>
     public IReplicaHandler? ReplicaHandler
     {
-        set => Volatile.Write(ref _replicaHandler, membership.Replicas = value);
+        set
+        {
+            membership.Replicas = value;
+            Volatile.Write(ref _replicaHandler, value);
+        }
     }
 
     /// <inheritdoc/>

@@ -14,8 +14,9 @@ namespace RaftCluster.Node.Consensus.Raft;
 internal static class ElectionControl
 {
     /// <summary>
-    /// A time that lies the maximum timeout before the clock's zero, which is the machine's start. On a machine that
-    /// has just started, zero would look like recent leader contact. The library's own arithmetic stops at zero.
+    /// A timestamp so old that no election timeout regards it as recent. It is negative, because the clock starts at
+    /// zero when the machine boots, so zero would look like recent leader contact. It is built by a cast, because the
+    /// library's own arithmetic stops at zero.
     /// </summary>
     private static readonly Timestamp _longAgo = Unsafe.BitCast<long, Timestamp>(
         -(int.MaxValue * (Stopwatch.Frequency / 1000))

@@ -9,6 +9,6 @@ internal enum LearnerProgress : byte
     /// <summary>It lacks something that the next request will bring.</summary>
     Part,
 
-    /// <summary>It waits for a snapshot.</summary>
+    /// <summary>It can't receive entries now: it waits for a snapshot, or did not respond.</summary>
     Waits,
 }

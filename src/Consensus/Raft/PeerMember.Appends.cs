@@ -16,7 +16,10 @@ internal sealed partial class PeerMember
     /// <summary>Whether its connections to this leader fail, as it reported last.</summary>
     public bool CannotCall { get; private set; }
 
-    /// <summary>How long its last heartbeat took; null when one is under way, or the member gave no response.</summary>
+    /// <summary>
+    /// The duration of the member's last heartbeat; null while a request is in flight, or if the member did not
+    /// respond.
+    /// </summary>
     public TimeSpan? IdleRoundTrip =>
         Volatile.Read(ref _appending) == 0
         && _status == ClusterMemberStatus.Available

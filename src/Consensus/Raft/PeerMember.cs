@@ -122,9 +122,8 @@ internal sealed partial class PeerMember(
         CancellationToken token
     )
     {
-        var isYes = (await Candidate!.CollectVotesAsync(term).WaitAsync(token).ConfigureAwait(false)).Contains(
-            member.Id
-        );
+        var voters = await Candidate!.CollectVotesAsync(term).WaitAsync(token).ConfigureAwait(false);
+        var isYes = voters.Contains(member.Id);
         if (isYes)
         {
             Granted?.Invoke(term, member.Id);
@@ -211,8 +210,10 @@ internal sealed partial class PeerMember(
     /// <exception cref="MemberUnavailableException">It gave no response, or this node leads no more.</exception>
     public async Task<LearnerProgress> FeedAsync(long term, IRaftLog log, long committed, CancellationToken token)
     {
+        // Continue after the entry that the learner is thought to have. In a new term, assume that it is up to date.
         var previous = _feeding.Term == term ? _feeding.Index : committed;
         var floor = log.FirstIndex - 1;
+        // That entry was compacted, so the learner may need a snapshot.
         if (previous < floor || log.TermAt(previous) is not { } previousTerm)
         {
             if (log.TermAt(floor) is not { } floorTerm)
@@ -232,6 +233,7 @@ internal sealed partial class PeerMember(
         var sent = await SendAsync(term, range, previous, previousTerm, committed, isRound: false, token)
             .ConfigureAwait(false);
         var isAccepted = sent.Value.Result is HeartbeatResult.Replicated or HeartbeatResult.ReplicatedWithLeaderTerm;
+        // After a rejection, the next request starts further back in the log.
         _feeding = (term, isAccepted ? last : Math.Max(0, Math.Min(previous - 1, sent.Value.LastIndex)));
         return isAccepted ? LearnerProgress.All : LearnerProgress.Part;
     }
@@ -385,9 +387,9 @@ internal sealed partial class PeerMember(
     }
 
     /// <summary>
-    /// A member that lost its term receives entries, but may have promised a later leader to reject them. The library
-    /// counts any response as a confirmation of this leader, so throw instead, after setting the index at which the
-    /// next round starts.
+    /// Keeps the library from counting the response of a member that has lost its term. Such a member receives entries,
+    /// but may have promised a later leader to reject them. The library counts any response as a confirmation of this
+    /// leader, so this throws instead, after setting the index at which the next round starts.
     /// </summary>
     private void ThrowIfUncounted(in AppendReply reply, bool isRound, long next)
     {
@@ -417,7 +419,8 @@ internal sealed partial class PeerMember(
         CancellationToken token
     )
     {
-        var (trips, started) = isTimed ? (RoundTrips, time.GetTimestamp()) : default;
+        var trips = isTimed ? RoundTrips : null;
+        var started = isTimed ? time.GetTimestamp() : 0;
         try
         {
             var reply = await call(request, token).ConfigureAwait(false);
@@ -428,6 +431,7 @@ internal sealed partial class PeerMember(
         }
         catch (PeerUnavailableException lost)
         {
+            // A request that timed out counts as a slow round trip.
             if (lost is { IsSent: true, InnerException: OperationCanceledException })
             {
                 trips?.Add(time.GetElapsedTime(started), isUsual: false);

@@ -61,8 +61,8 @@ internal sealed class PeerTable(Func<Member, PeerMember>? make = null) : IReadOn
     }
 
     /// <summary>
-    /// Of the majority of voters with the most free disk space, the one with the least; null when none of that majority
-    /// has reported its space.
+    /// Finds the disk that limits commits: among the majority of voters with the most free space, the one with the
+    /// least. Null when none of that majority has reported its space.
     /// </summary>
     public (string Node, PeerRoom Room)? DiskSpaceOfMajority()
     {
@@ -70,7 +70,7 @@ internal sealed class PeerTable(Func<Member, PeerMember>? make = null) : IReadOn
         (string Node, PeerRoom Room)? found = null;
         foreach (var voter in voters)
         {
-            // A minority may have less.
+            // Skip the fullest disks, as long as they are a minority: commits do not need them.
             if (
                 voter.DiskSpace is { } space
                 && CountWithAtMost(space) > (voters.Length - 1) / 2

@@ -295,6 +295,8 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
         }
 
         Invariant.Holds(endIndex <= _log.LastIndex, "what is committed is in the log");
+        // On a leader, recount the majority by the newest configuration, because the library's list of members may be
+        // outdated.
         if (IsElected)
         {
             endIndex = _quorum.Committable(_votes.Term, endIndex);
@@ -365,10 +367,16 @@ internal sealed class PersistentLog : WriteAheadLog, IPersistentState
     /// Whether a candidate's log is at least as up to date as this node's, by Raft's rule: the later last term wins,
     /// then the length.
     /// </summary>
-    private bool IsCandidateUpToDate(LogPlace last) =>
-        _log.LastIndex is var lastIndex
-        && _log.TermAt(lastIndex) is { } term
-        && (last.Term > term || (last.Term == term && last.Index >= lastIndex));
+    private bool IsCandidateUpToDate(LogPlace last)
+    {
+        var lastIndex = _log.LastIndex;
+        if (_log.TermAt(lastIndex) is not { } term)
+        {
+            return false;
+        }
+
+        return last.Term > term || (last.Term == term && last.Index >= lastIndex);
+    }
 
     private void StoreIfConfiguration(long index, long term, LogEntryKind kind, ReadOnlyMemory<byte> payload)
     {

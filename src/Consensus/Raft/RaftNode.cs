@@ -177,7 +177,8 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
             if (AuditTrail is PersistentLog { Floor: var floor } && previousIndex < floor.Index)
             {
                 entries = entries[(int)Math.Min(entries.Length, floor.Index - previousIndex)..];
-                (previousIndex, previousTerm) = floor;
+                previousIndex = floor.Index;
+                previousTerm = floor.Term;
             }
 
             if (term >= Term && ReplacesCommitted(entries))
@@ -290,6 +291,8 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
         var committed = Math.Max(Math.Max(FirstWrite, CommittedBeforeStart), AuditTrail.LastCommittedEntryIndex);
         for (var at = 0; at < entries.Length && entries[at].Index <= committed; at++)
         {
+            // The first write of this node's history is a command. Another kind of entry at its index means another
+            // history.
             var lacksWrite = entries[at].Index == FirstWrite && entries[at].Kind != LogEntryKind.Command;
             if (lacksWrite || (AuditTrail is PersistentLog log && log.Contradicts(entries[at])))
             {
@@ -314,9 +317,9 @@ internal sealed class RaftNode : DotNext.Net.Cluster.Consensus.Raft.RaftCluster<
     }
 
     /// <summary>
-    /// The library responds only to members. But a candidate may be a voter by a configuration that this node lacks,
-    /// and may need this node's vote to win. So it is given a member's id, and judged by its term and log like any
-    /// other. The vote itself is stored by name.
+    /// The id under which a candidate is passed to the library, which responds only to members. A candidate may be a
+    /// voter by a configuration that this node lacks, and may need this node's vote to win. So it gets some member's
+    /// id, and is judged by its term and log like any other. The vote itself is stored by name.
     /// </summary>
     private ClusterMemberId VoterId(string candidate) =>
         IdOf(candidate) ?? (_peers.Voters.FirstOrDefault() is IClusterMember any ? any.Id : default);

@@ -22,7 +22,10 @@ internal sealed class QuorumProbe(
     /// <summary>A voter that hangs delays one read by this time. Later reads skip it.</summary>
     private static readonly TimeSpan _limit = TimeSpan.FromMilliseconds(20);
 
-    /// <summary>A slower voter would often miss the limit, and its distance hides what the probe saves.</summary>
+    /// <summary>
+    /// Slower voters are not probed: they would often miss the time limit, and the probe would save little compared
+    /// with their round trip.
+    /// </summary>
     private static readonly TimeSpan _maxRoundTrip = TimeSpan.FromMilliseconds(5);
 
     /// <summary>Whether a majority has followed this node at some moment after the call.</summary>
@@ -31,6 +34,7 @@ internal sealed class QuorumProbe(
     {
         var term = raft.Term;
         var members = configurations.Newest(log);
+        // The probe needs a committed configuration, a commit in this term, and enough nearby voters.
         if (
             members.Index > committed
             || log.TermAt(committed) != term

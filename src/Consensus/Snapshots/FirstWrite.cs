@@ -7,8 +7,9 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Consensus.Snapshots;
 
 /// <summary>
-/// A small file in the data folder that records the history's first write. The rows of a young cluster may be in memory
-/// only, so after a crash only this file shows that anything in the log was committed.
+/// A small file in the data folder that records the index, term and time of the cluster's first write. Nodes compare
+/// the time to detect that they have different histories. The rows of a young cluster may be in memory only, so after a
+/// crash only this file shows that anything in the log was committed.
 /// </summary>
 internal sealed class FirstWrite
 {
@@ -57,12 +58,18 @@ internal sealed class FirstWrite
     public static long TimeIn(IDisk disk, string data) =>
         SmallFile.Read(disk, Path.Combine(data, FileName)) is { } bytes ? Decode(bytes)?.Time ?? 0 : 0;
 
-    /// <summary>What a node whose rows are at this position knows of its history.</summary>
+    /// <summary>
+    /// Describes this node's history for other nodes: the times of its first and last write, and up to which index it
+    /// is known to have no write.
+    /// </summary>
     public Lineage LineageAt(AppliedPosition applied) =>
         _recorded switch
         {
+            // This node applied the first write itself.
             { Term: > 0 } recorded => new Lineage(recorded.Time, applied.Time, recorded.Index - 1),
+            // There is no write yet.
             { Time: 0 } when applied.Time == 0 => new Lineage(0, 0, applied.Index),
+            // The first write came inside a snapshot, so its index is unknown.
             var recorded => new Lineage(recorded.Time, applied.Time),
         };
 
@@ -79,6 +86,8 @@ internal sealed class FirstWrite
             return false;
         }
 
+        // This node has applied no write. Its log may still have one, whose time must then fit the other node's
+        // history.
         for (var index = Math.Max(applied.Index + 1, _log.FirstIndex); index <= _log.LastIndex; index++)
         {
             if (_log.Read(index, index, maximumBytes: 0) is [{ Kind: LogEntryKind.Command, Payload: var entry }])
@@ -95,7 +104,8 @@ internal sealed class FirstWrite
     {
         lock (_gate)
         {
-            if (new Noted(position.Index, position.Term, position.Time) is var recorded && recorded != _recorded)
+            var recorded = new Noted(position.Index, position.Term, position.Time);
+            if (recorded != _recorded)
             {
                 Write(recorded);
             }

@@ -91,6 +91,8 @@ internal sealed partial class LogCompactor(
     {
         machine.Flush();
         var persisted = machine.Persisted;
+        // Drop only entries that are in the flushed rows. Keep a tail for lagging followers, and all entries after a
+        // snapshot that is being sent.
         var keeping = log.FirstIndexRetaining(options.IsLow ? 0 : options.RetainedLogBytes);
         var cut = Math.Min(persisted.Index + 1, Math.Min(keeping, (snapshots.Lowest ?? long.MaxValue - 1) + 1));
         var before = log.FirstIndex;

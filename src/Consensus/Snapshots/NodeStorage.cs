@@ -116,6 +116,8 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
             var configurations = ConfigurationStore.Open(LocalDisk.Instance, data, stop);
             configurations.Initialize(ConfigurationAt.Initial(initial));
             var hasOthers = configurations.Last!.Configuration.Members.Length > 1;
+            // Record why this node may lack data that it once acknowledged: an empty folder, an operator's request, or
+            // a missing log.
             if (folders.WasEmpty && hasOthers)
             {
                 folders.BeginNew();
@@ -126,7 +128,12 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
             }
             else if (folders.LacksLog)
             {
-                folders.BeginWithoutLog(hasOthers ? LogGoneException.Describe(data) : throw new LogGoneException(data));
+                if (!hasOthers)
+                {
+                    throw new LogGoneException(data);
+                }
+
+                folders.BeginWithoutLog(LogGoneException.Describe(data));
             }
             else if (folders.HasLogAgain())
             {
@@ -134,6 +141,7 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
                 warn?.Invoke("has its log again, which was gone at an earlier start, and counts as before");
             }
 
+            // At most two attempts: if the first finds damage, the second sets the data aside and opens empty stores.
             for (var mayRebuild = hasOthers; ; mayRebuild = false)
             {
                 var log = Path.Combine(data, LogFolder.Name);
@@ -312,6 +320,7 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
                 options,
                 (code, message) =>
                 {
+                    // Damage that is found while opening leads to a rebuild. Any other failure ends the process.
                     if (mayRebuild && !Volatile.Read(ref opened) && code == ExitCode.Corrupt)
                     {
                         damage = message;
@@ -343,6 +352,7 @@ public sealed class NodeStorage : ICoreStorage, IAsyncDisposable
         bool mayRebuild
     )
     {
+        // The log was lost and the rows were not, so the new log continues after the rows.
         if (folders.Pointer.Phase == RebuildPhase.WithoutLog && log.LastIndex < rows.Applied.Index)
         {
             await log.ResetAsync(rows.Applied.Index, rows.Applied.Term).ConfigureAwait(false);

@@ -80,6 +80,7 @@ internal sealed record SnapshotManifest(
         var time = reader.Int64();
         var position = new AppliedPosition(index, term, revision, reader.Hash(), time);
         var count = reader.Int64();
+        // Each file takes at least 10 bytes: the length of its name, one letter, and its size.
         if (index < 1 || term < 1 || count < 1 || count > reader.Remaining / 10)
         {
             throw new InvalidDataException($"a snapshot of {count} files at entry {index} of term {term}");

@@ -94,10 +94,11 @@ internal sealed partial class SnapshotSender(
         }
         catch (Exception broken) when (broken is PeerUnavailableException or SnapshotRejectedException or IOException)
         {
-            _pause =
-                _pause == TimeSpan.Zero || Progress is { Sent: > 0 } && broken is PeerUnavailableException
-                    ? _firstPause
-                    : Backoff.Next(_pause, _maxPause);
+            // Retry soon after a first failure, or after a broken connection that had made progress. Otherwise back
+            // off.
+            var retriesSoon =
+                _pause == TimeSpan.Zero || (Progress is { Sent: > 0 } && broken is PeerUnavailableException);
+            _pause = retriesSoon ? _firstPause : Backoff.Next(_pause, _maxPause);
             measures.SnapshotsInterrupted.Add();
             Log.Broken(logger, to.Id, broken.Message);
         }
@@ -129,6 +130,7 @@ internal sealed partial class SnapshotSender(
         }
     }
 
+    // Sends the manifest, then the files from where the receiver asks for them, and finally the order to install.
     private async Task SendAsync(CachedSnapshot copy, long term, CancellationToken token)
     {
         var manifest = copy.Manifest;

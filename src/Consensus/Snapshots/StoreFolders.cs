@@ -70,6 +70,7 @@ internal sealed class StoreFolders
             disk.Delete(Path.Combine(data, IncomingName));
         }
 
+        // The previous run found damaged rows and stopped, so the rebuild starts now.
         if (folders.Pointer.Phase == RebuildPhase.Noted)
         {
             folders.BeginRebuild(folders.Pointer.Reason);
@@ -129,8 +130,8 @@ internal sealed class StoreFolders
     }
 
     /// <summary>
-    /// From now on, and after any crash, the rows are those that were received. The old folder stays until
-    /// <see cref="CleanRows"/>, or until <see cref="RemoveWhenReleasedAsync"/> where that is called.
+    /// Durably switches the pointer to the received snapshot. The old folder stays until <see cref="CleanRows"/> or
+    /// <see cref="RemoveWhenReleasedAsync"/> removes it.
     /// </summary>
     public void SwitchToReceived()
     {

@@ -9,7 +9,7 @@ namespace RaftCluster.Node.Consensus.Snapshots;
 /// <summary>Whether a node can be trusted to have what it acknowledged.</summary>
 internal enum RebuildPhase : byte
 {
-    /// <summary>It can.</summary>
+    /// <summary>The node has lost nothing.</summary>
     None = 0,
 
     /// <summary>Damage was found; its log is to be set aside.</summary>

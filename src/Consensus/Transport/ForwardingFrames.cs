@@ -14,7 +14,8 @@ internal static class ForwardingFrames
     private const int BatchHeadLength = 8 + 4;
 
     /// <summary>
-    /// Beyond this length, a reply accepts only results of up to <see cref="ShortResultBytes"/> bytes.
+    /// Once a reply frame is longer than this, further results of more than <see cref="ShortResultBytes"/> bytes are
+    /// replaced by an unknown outcome.
     /// </summary>
     private const int LongResultsLimit = Frame.MaximumLength / 4 * 3;
     private const int ShortResultBytes = 512;

@@ -120,6 +120,7 @@ internal static partial class Frame
             (long)reply.Recovery,
             reply.CannotCall ? 1 : 0,
         ];
+        // Trailing fields that have their default value are left out.
         return Numbers(
             FrameKind.AppendReply,
             reply switch

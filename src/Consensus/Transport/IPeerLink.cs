@@ -55,7 +55,10 @@ internal interface IPeerLink : IReplicaLink, IDisposable
     /// <exception cref="PeerUnavailableException">There was no response. The other node may be campaigning.</exception>
     ValueTask<string?> TakeOverAsync(long term, CancellationToken token);
 
-    /// <summary>Has a leader propose something; see <see cref="IPeerHandler.ProposeAsync"/>.</summary>
+    /// <summary>
+    /// Forwards batches of transactions to the leader, which proposes them; see
+    /// <see cref="IPeerHandler.ProposeAsync"/>.
+    /// </summary>
     /// <exception cref="PeerUnavailableException">
     /// There was no response. The batches may have been proposed.
     /// </exception>

@@ -22,7 +22,7 @@ internal readonly record struct Lineage(long Began, long Reached, long Unwritten
     /// <summary>The time of the earliest committed write that it knows; 0 for none.</summary>
     public long Earliest => Began > 0 ? Began : Reached;
 
-    /// <summary>Whether the two can't be of one history.</summary>
+    /// <summary>Whether the two nodes certainly have different histories.</summary>
     public bool Contradicts(Lineage other) =>
         (HistoryId != 0 && other.HistoryId != 0 && HistoryId != other.HistoryId)
         || Precedes(other)
@@ -30,12 +30,14 @@ internal readonly record struct Lineage(long Began, long Reached, long Unwritten
         || LacksFirstWriteOf(other)
         || other.LacksFirstWriteOf(this);
 
-    /// <summary>Whether the two are certainly of one history.</summary>
+    /// <summary>Whether the two nodes certainly have the same history.</summary>
     public bool IsSharedWith(Lineage other) =>
         !Contradicts(other) && ((HasWrites && other.HasWrites) || (HistoryId != 0 && HistoryId == other.HistoryId));
 
+    // Whether this node knows a committed write that is older than the other node's first write.
     private bool Precedes(Lineage other) => HasWrites && Earliest < other.Began;
 
+    // Whether this node has committed, without any write, past the index at which the other node has its first write.
     private bool LacksFirstWriteOf(Lineage other) =>
         !HasWrites && other is { Began: > 0, Unwritten: > 0 } && Unwritten > other.Unwritten;
 }

@@ -47,6 +47,7 @@ internal sealed partial class PeerClocks(ClusterClock clock, TimeSpan limit, ILo
             }
         }
 
+        // Log when this machine's own clock starts or stops being too far from cluster time.
         var error = clock.Error;
         var isOff = error.Duration() > limit ? 1 : 0;
         if (Interlocked.Exchange(ref _isFar, isOff) == isOff)

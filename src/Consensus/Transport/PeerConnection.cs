@@ -75,12 +75,13 @@ internal sealed partial class PeerConnection(
             {
                 CloseIfStale();
                 // Closing the link clears the field, and aborts any request on the socket.
-                PeerSocket? socket;
-                while ((socket = Volatile.Read(ref _socket)) is null)
+                var socket = Volatile.Read(ref _socket);
+                while (socket is null)
                 {
                     await Connect().WaitAsync(expiry.Token).ConfigureAwait(false);
                     expiry.CancelAfter(limit);
                     expiry.Token.ThrowIfCancellationRequested();
+                    socket = Volatile.Read(ref _socket);
                 }
 
                 ThrowIfWouldOverwrite(socket.Lineage);
@@ -214,6 +215,8 @@ internal sealed partial class PeerConnection(
         }
     }
 
+    // Opens the socket, secures it, and performs the handshake: this node sends a hello, and gets a welcome or a
+    // rejection.
     private async ValueTask<PeerSocket> ConnectAsync()
     {
         ObjectDisposedException.ThrowIf(_closing.IsCancellationRequested, this);
@@ -331,7 +334,8 @@ internal sealed partial class PeerConnection(
     {
         try
         {
-            // This node's first write may have come since the hello. The next hello states it, and is rejected.
+            // This node's first write may have come since the handshake, and shown that the two histories (lineages)
+            // differ. The next hello reports that, and is rejected.
             if (_socket is { } socket && (socket.IsClosedByPeer || socket.Lineage.Contradicts(identity.Lineage())))
             {
                 Close();

@@ -68,7 +68,9 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
             return await ConnectHereAsync(token).ConfigureAwait(false);
         }
 
-        var (first, second) = _prefersAlternative ? (other, this) : (this, other);
+        var prefersAlternative = _prefersAlternative;
+        var first = prefersAlternative ? other : this;
+        var second = prefersAlternative ? this : other;
         try
         {
             return await first.ConnectHereAsync(token).ConfigureAwait(false);
@@ -107,6 +109,8 @@ internal sealed class PeerHost(PeerAddress address, Func<string, Task<IPAddress[
                     throw;
                 }
 
+                // Prefer any other error to "connection refused", which callers take as proof that the process has
+                // ended.
                 failed = failed is null or { SocketErrorCode: SocketError.ConnectionRefused } ? unable : failed;
             }
         }

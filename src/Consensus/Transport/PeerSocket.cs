@@ -35,11 +35,11 @@ internal sealed class PeerSocket : IDisposable
     public async ValueTask ProtectAsync(Member to, IPeerProtection protection, CancellationToken token) =>
         _protected = await protection.ProtectAsync(new NetworkStream(_socket), to, token).ConfigureAwait(false);
 
-    /// <summary>Sends all of it.</summary>
+    /// <summary>Sends the complete frame.</summary>
     public ValueTask SendAsync(ReadOnlyMemory<byte> frame, CancellationToken token) =>
         _protected is null ? SendClearAsync(frame, token) : _protected.WriteAsync(frame, token);
 
-    /// <summary>Receives some; 0 at the end.</summary>
+    /// <summary>Receives the bytes that are available. Returns 0 when the connection has ended.</summary>
     public ValueTask<int> ReceiveAsync(Memory<byte> into, CancellationToken token) =>
         _protected is null ? _socket.ReceiveAsync(into, token) : _protected.ReadAsync(into, token);
 

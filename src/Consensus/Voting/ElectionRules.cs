@@ -25,7 +25,7 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
     private readonly TimeSpan _slot = SlotOf(timeout);
     private Poll? _poll;
     private Clearance? _clearance;
-    private (TimeSpan At, TimeSpan? HeardAt)? _gone;
+    private (TimeSpan At, TimeSpan? LastContactAt)? _gone;
     private (long Term, TimeSpan At)? _led;
     private TimeSpan? _lastContactAt;
     private TimeSpan _electingUntil;
@@ -50,7 +50,8 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
     public static TimeSpan SlotOf(TimeSpan timeout) => Min(timeout / 6, _maxSlot);
 
     /// <summary>
-    /// How many voters campaign before a node: those between the leader and it, going round the list.
+    /// A node's rank: how many voters campaign before it. These are the voters between the last leader and the node,
+    /// going round the list.
     /// </summary>
     public static int RankOf(string node, string? leader, string[] voters) =>
         (Array.IndexOf(voters, node) - Array.IndexOf(voters, leader) - 1 + voters.Length) % voters.Length;
@@ -60,6 +61,8 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
     /// </summary>
     public Step Next(in NodeView view, TimeSpan now)
     {
+        // In order: finish a running election; do nothing as a leader or a learner; wait for an election that was just
+        // started or won; forget a silent leader; start or continue a pre-vote.
         Observe(view, now);
         if (_poll is { Kind: PollKind.Vote or PollKind.Confirmation } election)
         {
@@ -148,7 +151,7 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
     }
 
     /// <summary>Whether the last known leader's process has certainly ended.</summary>
-    public bool IsLeaderGone(in NodeView view) => _gone is { } gone && gone.HeardAt == view.LastContactAt;
+    public bool IsLeaderGone(in NodeView view) => _gone is { } gone && gone.LastContactAt == view.LastContactAt;
 
     /// <summary>Handles a leader's order to take over, which clears this node to campaign without a pre-vote.</summary>
     /// <returns>The reason to decline; null when it campaigns.</returns>
@@ -183,7 +186,8 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
     {
         var kind = _clearance is { } given && given.Term == term - 1 ? given.Kind : VoteKind.Vote;
         _clearance = null;
-        return _poll = NewPoll(PollKind.Vote, new VoteRequest(kind, term, view.LastIndex, view.LastTerm), view, now);
+        _poll = NewPoll(PollKind.Vote, new VoteRequest(kind, term, view.LastIndex, view.LastTerm), view, now);
+        return _poll;
     }
 
     /// <summary>Why the node does not campaign, even on request; null when it may.</summary>
@@ -197,6 +201,7 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
     /// <summary>The last known leader, which may be this node; null for none.</summary>
     public string? LastLeader(in NodeView view) => _led?.At >= (view.LastContactAt ?? default) ? self : view.LastLeader;
 
+    // Tracks when this node last led, and resets the backoff when it leads or has heard from a leader.
     private void Observe(in NodeView view, TimeSpan now)
     {
         // A leader may be in a later term for a moment before it steps down, so the term of its election is kept.
@@ -220,6 +225,7 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
         }
     }
 
+    // The time at which this node's campaign is due: when the leader timed out or ended, plus one slot for each rank.
     private TimeSpan DueAt(in NodeView view)
     {
         if (IsCampaignRequested)
@@ -234,7 +240,8 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
 
     private Step BeginPreVote(TimeSpan dueAt, in NodeView view, TimeSpan now)
     {
-        // When a whole cluster starts, the first voter need not wait for a leader that can't be there.
+        // When a whole cluster starts, the first voter need not wait for the timeout. It holds a roll call: a pre-vote
+        // in which all voters must agree.
         var isRollCall = now < dueAt && view.Voters[0] == self && view.LastContactAt is null && _led is null;
         if (now < dueAt && !(isRollCall && MayCampaign(view, now)))
         {
@@ -253,7 +260,8 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
         }
 
         var request = new VoteRequest(VoteKind.Before, view.Term, view.LastIndex, view.LastTerm);
-        return new Step.Ask(_poll = NewPoll(isRollCall ? PollKind.RollCall : PollKind.PreVote, request, view, now));
+        _poll = NewPoll(isRollCall ? PollKind.RollCall : PollKind.PreVote, request, view, now);
+        return new Step.Ask(_poll);
     }
 
     private Step ContinuePreVote(Poll poll, in NodeView view, TimeSpan now)
@@ -261,7 +269,8 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
         var isWon = IsOutdated(poll, view) || !MayCampaign(view, now) ? false : poll.IsWon(now);
         if (isWon is null)
         {
-            // Forget the silent leader early, so that voters that hang do not keep client requests going to it.
+            // The poll is still open. Forget the silent leader one slot after the poll began, so that voters that hang
+            // do not keep client requests going to that leader.
             var forgetAt = poll.Deadline - (timeout * 2) + _slot;
             if (view.KnowsLeader)
             {
@@ -295,16 +304,16 @@ internal sealed class ElectionRules(string self, FailoverMode mode, TimeSpan tim
             return new Step.Count(poll.Request.Term, []);
         }
 
-        // A voter may lose its disk after its vote, and recover under the old leader before the next voter votes. So
-        // ask the voters again: one that still knows its vote after all have voted has not done that.
+        // With more than three voters, confirm the votes in a second poll. A voter may lose its disk after voting, and
+        // recover under the old leader before the next voter votes. One that still knows its vote after all have voted
+        // has not done that.
         if (poll.Kind == PollKind.Vote && poll.Majority > 2)
         {
-            return new Step.Ask(
-                _poll = new Poll(PollKind.Confirmation, poll.Request, self, poll.Votes[1..], poll.Majority)
-                {
-                    Deadline = poll.Deadline,
-                }
-            );
+            _poll = new Poll(PollKind.Confirmation, poll.Request, self, poll.Votes[1..], poll.Majority)
+            {
+                Deadline = poll.Deadline,
+            };
+            return new Step.Ask(_poll);
         }
 
         _poll = null;

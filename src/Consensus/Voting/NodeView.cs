@@ -5,7 +5,7 @@ namespace RaftCluster.Node.Consensus.Voting;
 /// <summary>Whether a node has all that it ever acknowledged.</summary>
 internal enum DiskState
 {
-    /// <summary>It has.</summary>
+    /// <summary>The node has lost nothing.</summary>
     Whole,
 
     /// <summary>Its folder was empty, and it has not caught up: it is new, or it lost its disk.</summary>

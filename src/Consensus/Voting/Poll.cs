@@ -94,6 +94,7 @@ internal sealed class Poll(PollKind kind, VoteRequest request, string self, stri
         return now < Deadline ? null : false;
     }
 
+    // A roll call fails on any response but yes, while it waits for all voters. A bootstrap fails on any rejection.
     private bool IsVetoed(bool waitsForAll)
     {
         if (kind == PollKind.RollCall && waitsForAll)

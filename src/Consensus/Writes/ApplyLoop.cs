@@ -71,6 +71,7 @@ internal sealed class ApplyLoop(
     /// <summary>Called with the term of each applied entry.</summary>
     public Action<long>? TermApplied { private get; init; }
 
+    // Whether to apply at normal priority: a caller waits, or the backlog is too large.
     private bool IsAwaited =>
         progress.Committed - progress.Applied.Reached > MaxEntriesBehind
         || progress.Applied.IsAwaited

@@ -48,8 +48,14 @@ internal sealed class DiskAdmission(
         var disk = Measure(refresh: false);
         var count = 0;
         var worst = 0L;
-        while (!disk.IsLow && count < waiting.Length && (worst += waiting[count].WorstCost) <= disk.MaxTogether)
+        while (!disk.IsLow && count < waiting.Length)
         {
+            worst += waiting[count].WorstCost;
+            if (worst > disk.MaxTogether)
+            {
+                break;
+            }
+
             count++;
         }
 
@@ -61,6 +67,8 @@ internal sealed class DiskAdmission(
         try
         {
             using var tolerance = Invariant.Tolerate();
+            // Estimates read the rows. While earlier entries are not applied, the rows are outdated, so estimate only
+            // the first proposal.
             return isApplied ? AdmitByCost(waiting) : Math.Max(count, AdmitByCost(waiting[..1]));
         }
         catch (Exception unread) when (unread is StorageException or ObjectDisposedException or InvariantException)
@@ -71,6 +79,7 @@ internal sealed class DiskAdmission(
         }
     }
 
+    // Estimates the proposals' costs from the rows, in order, until one does not fit beside the earlier ones.
     private int AdmitByCost(ReadOnlySpan<PendingProposal> waiting)
     {
         var disk = Measure(refresh: true);
@@ -117,14 +126,23 @@ internal sealed class DiskAdmission(
     {
         var local = diskSpace(refresh);
         var disk = new Disk(self, local.Free, local, local.IsLow, refresh ? store.UnflushedBytes : 0);
-        return majority() is var (node, other) && (other.Free < local.Free || (other.IsLow && !local.IsLow))
-            ? disk with
-            {
-                Node = node,
-                Free = Math.Min(local.Free, other.Free),
-                IsLow = local.IsLow || other.IsLow,
-            }
-            : disk;
+        if (majority() is not var (node, other))
+        {
+            return disk;
+        }
+
+        var isOtherTighter = other.Free < local.Free || (other.IsLow && !local.IsLow);
+        if (!isOtherTighter)
+        {
+            return disk;
+        }
+
+        return disk with
+        {
+            Node = node,
+            Free = Math.Min(local.Free, other.Free),
+            IsLow = local.IsLow || other.IsLow,
+        };
     }
 
     /// <summary>The disk that an entry must fit on.</summary>

@@ -343,6 +343,7 @@ internal sealed partial class Proposer(
         }
     }
 
+    // Completes the proposals with Durability.Leader as soon as the entry is on this node's disk, before its commit.
     private void AcceptEarly(Batch batch, ProposedEntry entry)
     {
         if (Array.Exists(batch.Proposals, static proposal => proposal.Durability == Durability.Leader))

@@ -4,8 +4,9 @@ using RaftCluster.Node.Consensus.Log;
 namespace RaftCluster.Node.Consensus.Writes;
 
 /// <summary>
-/// Delays an entry of a new format until all members can apply it, by raising the cluster's state version first. It
-/// also gives a new cluster the newest version that all its members support.
+/// Delays an entry of a new format until all members can apply it, by raising the cluster's state version (the newest
+/// format that may be proposed) first. It also gives a new cluster the newest version that all its members support, and
+/// with it the origin: a random number that distinguishes the cluster's history from others.
 /// </summary>
 internal sealed class StateVersionGate(
     ConsensusOptions options,
@@ -106,7 +107,8 @@ internal sealed class StateVersionGate(
             while (true)
             {
                 var newest = configurations.Newest(log);
-                if (options.StateVersionOf(newest.Configuration) is var allowed && version <= allowed)
+                var allowed = options.StateVersionOf(newest.Configuration);
+                if (version <= allowed)
                 {
                     return null;
                 }
@@ -142,7 +144,9 @@ internal sealed class StateVersionGate(
     private ValueTask<MembershipAnswer> RaiseAsync(int version, CancellationToken cancellation) =>
         Change(new MemberChange.Raise(version) { MaximumIfNew = options.BegunWith }, cancellation);
 
-    /// <summary>Gives a new cluster its last chance to draw an origin that precedes all writes.</summary>
+    /// <summary>
+    /// Runs before a node's first write, so that a new cluster gets its state version and its origin before any write.
+    /// </summary>
     private async ValueTask<bool> AllowFirstWriteAsync(CancellationToken cancellation)
     {
         if (!_mayBeNew && !IsUndecided)

@@ -32,7 +32,7 @@ internal sealed class ChunkedValues(CacheTable table)
 
     internal bool WasSeen(CacheKey key) => !_seen.IsEmpty && _seen.ContainsKey(key.Row);
 
-    /// <returns>The entry that names the parts.</returns>
+    /// <returns>The entry that refers to the written chunks.</returns>
     internal async Task<CacheRow> WriteAsync(
         CacheKey key,
         CacheRow whole,
@@ -64,7 +64,7 @@ internal sealed class ChunkedValues(CacheTable table)
         return entry;
     }
 
-    /// <returns>Null when a part is gone.</returns>
+    /// <returns>The value; null if a chunk is missing.</returns>
     internal async Task<byte[]?> ReadAsync(CacheKey key, CacheRow entry, CancellationToken cancellationToken)
     {
         MarkSeen(key);
@@ -96,7 +96,9 @@ internal sealed class ChunkedValues(CacheTable table)
     /// <param name="key">The entry's key.</param>
     /// <param name="own">The entry that was written.</param>
     /// <param name="replaced">The entry that was there just before.</param>
-    /// <param name="written">The time of the write.</param>
+    /// <param name="written">
+    /// The revision of the write. In a table without a leader, that is a timestamp in microseconds.
+    /// </param>
     /// <param name="cancellationToken">Cancels the call.</param>
     internal async Task RemoveUnusedAsync(
         CacheKey key,
@@ -124,7 +126,8 @@ internal sealed class ChunkedValues(CacheTable table)
                 parts = await table.ListKeysAsync(key.ChunkPrefix, cancellationToken).ToListAsync(cancellationToken);
             }
 
-            // An entry that was written and is not the current one never comes back.
+            // Collect the values whose entry was written. If such a value is not the current one, it never will be
+            // again, so its chunks can go.
             var finished = parts
                 .Where(part => part.Key.EndsWith(Finished, StringComparison.Ordinal))
                 .Select(IdOf)

@@ -67,7 +67,8 @@ public sealed class RaftClusterCache : IBufferDistributedCache
                 return value;
             }
 
-            // Another write may have replaced the entry and removed these parts.
+            // A chunk is missing, so another write may have replaced the entry. Try again, unless the entry is still
+            // the same.
             found = await FindAsync(cacheKey, token).ConfigureAwait(false);
             found = found?.Entry.Id == entry.Id ? null : found;
         }

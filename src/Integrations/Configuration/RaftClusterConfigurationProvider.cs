@@ -38,7 +38,7 @@ internal sealed class RaftClusterConfigurationProvider : ConfigurationProvider, 
             _rows ??= _copy?.Read();
         }
 
-        // On the pool, so that a caller's synchronization context does not wait for itself.
+        // Run on the thread pool, because blocking here could otherwise deadlock the caller's synchronization context.
         var next = Task.Run(() => StartAsync(stopped), CancellationToken.None).GetAwaiter().GetResult();
         _hasStarted = true;
         if (_source.ReloadOnChange)

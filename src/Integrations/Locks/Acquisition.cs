@@ -30,7 +30,7 @@ internal sealed class Acquisition(string name, TryAcquireLock hold)
     )
     {
         Check(timeout);
-        // On the pool, so that a caller who blocks its synchronization context does not wait for itself.
+        // Run on the thread pool, so that a caller that blocks its synchronization context does not deadlock.
         return new(Task.Run(() => HoldAsync(timeout, cancellationToken), cancellationToken));
     }
 

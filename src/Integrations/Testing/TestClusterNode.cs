@@ -109,7 +109,10 @@ public sealed class TestClusterNode
         if (line.Data is { } text)
         {
             _log.Enqueue(text);
-            _ = _log.Count > MaxLines && _log.TryDequeue(out _);
+            if (_log.Count > MaxLines)
+            {
+                _ = _log.TryDequeue(out _);
+            }
         }
     }
 }

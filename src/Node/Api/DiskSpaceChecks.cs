@@ -34,6 +34,7 @@ internal static class DiskSpaceChecks
             return null;
         }
 
+        // Only this node's own disk has a known need.
         if (full is [{ Needed: { } needed } local])
         {
             return Full(

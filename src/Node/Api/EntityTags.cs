@@ -55,7 +55,15 @@ internal readonly record struct EntityTags(bool Any, ImmutableArray<long> Strong
 
             if (TryParseRevision(text[1..(end + 1)], out var revision))
             {
-                (isWeak ? weak ??= ImmutableArray.CreateBuilder<long>() : strong).Add(revision);
+                if (isWeak)
+                {
+                    weak ??= ImmutableArray.CreateBuilder<long>();
+                    weak.Add(revision);
+                }
+                else
+                {
+                    strong.Add(revision);
+                }
             }
 
             text = text[(end + 2)..].TrimStart(" \t");

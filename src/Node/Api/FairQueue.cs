@@ -1,9 +1,10 @@
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// Limits the total cost of running work, and shares the capacity fairly between lanes (start-time fair queuing). A
-/// lane that requests little overtakes the backlog of others, and no lane starves. Work that exceeds the capacity runs
-/// alone.
+/// Limits the total cost of running work, and shares the capacity fairly between lanes, such as one for each caller
+/// (start-time fair queuing). Each lane has a virtual time that advances by the cost of its admitted work, and the lane
+/// that is furthest behind goes next. So a lane that requests little overtakes the backlog of others, and no lane
+/// starves. Work that exceeds the capacity runs alone.
 /// </summary>
 /// <typeparam name="TLane">The key of a lane. Each lane is first in, first out.</typeparam>
 /// <param name="capacity">The maximum total cost that is admitted at once.</param>
@@ -46,6 +47,7 @@ internal sealed class FairQueue<TLane>(long capacity)
                 _lanes[name] = lane = new Lane();
             }
 
+            // A lane that was idle has saved up no credit.
             lane.Start = Math.Max(lane.Start, _virtualTime);
             listNode = lane.Waiters.AddLast(new Waiter(cost, ++_arrivals));
             Admit();
@@ -119,6 +121,7 @@ internal sealed class FairQueue<TLane>(long capacity)
             {
                 next = next is null || lane.IsBefore(next) ? lane : next;
             }
+            // An idle lane that is not ahead of the virtual time is the same as a new one.
             else if (lane.Start <= _virtualTime)
             {
                 _lanes.Remove(name);

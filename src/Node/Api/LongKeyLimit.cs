@@ -12,8 +12,8 @@ namespace RaftCluster.Node.Api;
 internal sealed class LongKeyLimit
 {
     /// <summary>
-    /// A measurement copies those keys, so it is reused for a second, or until new keys add up to the budget divided by
-    /// this number.
+    /// Measuring copies the files' keys, so a measurement is reused for a second, or until new keys add up to the
+    /// budget divided by this number.
     /// </summary>
     private const int MeasurementsPerBudget = 16;
 
@@ -22,6 +22,8 @@ internal sealed class LongKeyLimit
     private readonly Lock _gate = new();
     private long _measured;
     private long _measuredAt;
+
+    // Starts high, so that the first write measures.
     private long _acceptedSinceMeasurement = long.MaxValue / 2;
 
     /// <summary>The memory budget for the keys of the store's files.</summary>

@@ -20,6 +20,7 @@ internal sealed class NodeSession(NodeServices node)
     /// <summary>Records a revision that is acknowledged to a client.</summary>
     public void Acknowledge(long revision)
     {
+        // An atomic maximum.
         for (var known = Volatile.Read(ref _acknowledged); known < revision; )
         {
             known = Interlocked.CompareExchange(ref _acknowledged, revision, known);
@@ -38,6 +39,7 @@ internal sealed class NodeSession(NodeServices node)
         // A read index brings the commit sooner than the next heartbeat does.
         using var deadline = Deadline.Start(_catchUpTimeout, node.Time);
         _ = await node.Gate.ConfirmAsync(deadline.Token);
+        // Reset it unless a newer write was acknowledged meanwhile, so that a node that is cut off waits only once.
         _ = Interlocked.CompareExchange(ref _acknowledged, 0, acknowledged);
     }
 

@@ -44,10 +44,13 @@ internal static class Proposals
     {
         var node = request.Node;
         var options = request.Options;
+        // Each round examines the write against the local rows, and proposes it. It is repeated if the rows were stale,
+        // if the cluster needs an older entry format, or if a table's definition changed before the entry was applied.
         var isCurrent = false;
         while (true)
         {
-            // A leader that catches up may learn only then that its cluster is a site.
+            // A write may touch shared rows, which needs the site's name. A new leader may learn only while it catches
+            // up that its cluster is a site.
             if (node.Sites is { IsNamed: false } sites)
             {
                 deferred = false;
@@ -89,7 +92,8 @@ internal static class Proposals
             if (full is not null)
             {
                 // A retry still gets the outcome that is stored under its key.
-                return (key is null ? null : await CatchUpAsync(request, key, deadline)) ?? new Decision(null, full);
+                var earlier = key is null ? null : await CatchUpAsync(request, key, deadline);
+                return earlier ?? new Decision(null, full);
             }
 
             var proposal = isLarge
@@ -157,6 +161,7 @@ internal static class Proposals
     )
     {
         var node = request.Node;
+        // With a key, one committed probe both brings the rows up to date and finds a stored outcome.
         if (key is not null)
         {
             var probe = await node.Consensus.ProposeAsync(

@@ -17,7 +17,7 @@ internal static class Rejections
 
     /// <summary>The error for a request whose rows do not fit into memory.</summary>
     public static Problem WaitingRows() =>
-        new(ProblemCode.Overloaded, "requests that wait hold all the memory for their rows; nothing was done")
+        new(ProblemCode.Overloaded, "the memory for the rows of waiting requests is used up; nothing was done")
         {
             Retryable = true,
         };

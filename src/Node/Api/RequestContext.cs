@@ -99,7 +99,9 @@ internal abstract class RequestContext
     /// </summary>
     public abstract ValueTask RespondAsync(Result result);
 
-    /// <summary>Starts a read that may take long, in its caller's lane.</summary>
+    /// <summary>
+    /// Starts a read that may take long. Such reads are queued by caller, so that callers share the threads fairly.
+    /// </summary>
     public Pace BeginRead(bool checksWrite = false) => new(Node.LongReads, new ReadLane(Caller?.Name, checksWrite));
 
     /// <summary>

@@ -183,7 +183,7 @@ internal abstract record Result
     /// <summary>The placement of a table, and whether to list each partition.</summary>
     public sealed record PlacementFound(PlacementReport Report, bool ShowsLayout) : Result;
 
-    /// <summary>The members that store a row of a placed table.</summary>
+    /// <summary>The members that store a row of a placed table, and those that would stand in for them.</summary>
     public sealed record HoldersFound(int Partition, Layout Layout, string[] StandIns) : Result;
 
     /// <summary>Rows of a backup were stored on their replicas.</summary>

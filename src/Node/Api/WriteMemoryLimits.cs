@@ -39,8 +39,8 @@ internal sealed class WriteMemoryLimits
     public long MaxLeases { get; set; } = MemoryPlan.OfProcess.Leases / BytesPerLease;
 
     /// <summary>
-    /// Rejects a new lease while the existing ones fill their budget. A lease does not name its token, so the last
-    /// quarter is reserved for tokens without limits.
+    /// Rejects a new lease while the existing ones fill their budget. Leases can't be counted per token, because a
+    /// lease does not name one. So limited tokens may fill only three quarters of the budget.
     /// </summary>
     /// <param name="request">The request.</param>
     /// <param name="lockName">
@@ -164,6 +164,7 @@ internal sealed class WriteMemoryLimits
 
         try
         {
+            // A lease with very many rows is first emptied in steps, so that its end fits into one entry.
             var steps = new LargeLeases(node.Consensus, node.Store, MaxKeyBytes) { Fences = options.Fences };
             if (
                 Growth.AsEndLeases(transaction.Span) is { Ids: [var lease] }
@@ -182,6 +183,7 @@ internal sealed class WriteMemoryLimits
         }
     }
 
+    // Rejects puts with a TTL while the budget for leases is full, because each creates a lease.
     private Problem? RejectTtl(RequestContext request, ReadOnlySpan<byte> transaction)
     {
         // The cheap checks come first, because every write passes here.

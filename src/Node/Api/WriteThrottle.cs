@@ -111,7 +111,8 @@ internal sealed class WriteThrottle
     private static long CostOf(RequestContext request, long bytes) => bytes + request.Work;
 
     /// <summary>
-    /// Leaves part of the time for the commit, because a rejection tells the client more than a timeout does.
+    /// Waits for admission for three quarters of the remaining time. The rest is left for the commit, because a
+    /// rejection tells the client more than a timeout does.
     /// </summary>
     private async ValueTask<bool> EnterAsync(RequestContext request, long cost, bool waitsForAll, Deadline deadline)
     {

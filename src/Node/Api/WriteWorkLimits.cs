@@ -59,6 +59,8 @@ internal static class WriteWorkLimits
         }
 
         Problem? problem = null;
+        // Each item is one step of the measurement. The extra first one makes the loop check the deadline before any
+        // work.
         foreach (var _ in transactions.SelectMany(work.Add).Prepend(true))
         {
             if (work.Limited > TransactionWork.Maximum || deadline.IsExpired)
@@ -104,6 +106,7 @@ internal static class WriteWorkLimits
         Deadline deadline
     )
     {
+        // Unconditional puts and deletes are quick, and need no measurement.
         if (inputs.All(static input => IsPlain(input) && !input.Then.Any(static one => one.Parsed is Operation.Get)))
         {
             return default;

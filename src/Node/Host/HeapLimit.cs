@@ -11,6 +11,7 @@ internal static class HeapLimit
     /// <summary>To be called before anything reads the heap's size.</summary>
     public static void Apply()
     {
+        // Only the natively compiled packages have the problem, and they support no dynamic code.
         if (
             ReadPrefixed(Environment.GetEnvironmentVariable("DOTNET_GCHeapHardLimit")) is { } bytes
             && !System.Runtime.CompilerServices.RuntimeFeature.IsDynamicCodeSupported

@@ -256,6 +256,7 @@ internal sealed partial class NodeHost(
         }
     }
 
+    // Not inlined, so that the tracing libraries are loaded only when this is called.
     [MethodImpl(MethodImplOptions.NoInlining)]
     private static TraceExport StartTraces(NodeOptions options, ILoggerFactory logging, TimeProvider time) =>
         TraceExport.Start(options, logging.CreateLogger("RaftCluster.Node.Tracing"), time);

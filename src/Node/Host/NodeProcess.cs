@@ -77,6 +77,7 @@ internal static partial class NodeProcess
                     );
                 }
 
+                // A folder that is still new after ClaimAsync means that the node was stopped while it waited to join.
                 fault =
                     await ClaimAsync(options, folder, stop, log, time)
                     ?? (
@@ -121,6 +122,7 @@ internal static partial class NodeProcess
         TimeProvider time
     )
     {
+        // An existing folder, or a new cluster. With --join alone, check that the folder belongs to that cluster.
         if (!folder.IsNew || options.Join is null)
         {
             return folder.Claim(NodeIdentity.Of(options), options.Specified)
@@ -133,6 +135,8 @@ internal static partial class NodeProcess
 
         try
         {
+            // A new folder with --join. An initial member joins only if the cluster exists already; otherwise it helps
+            // to start it.
             var through = options.Members.IsEmpty ? options.Join : await ClusterJoin.FindAsync(options, stop.Token);
             return through is not null
                 ? await ClusterJoin.RunAsync(

@@ -101,7 +101,7 @@ internal sealed class PeerListener : IAsyncDisposable
             _limit = time.CreateTimer(
                 static silent =>
                     ((ConnectionContext)silent!).Abort(
-                        new ConnectionAbortedException("it did not say which node it is of")
+                        new ConnectionAbortedException("it did not identify its node in time")
                     ),
                 connection,
                 _identifyTimeout,

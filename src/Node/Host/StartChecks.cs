@@ -80,6 +80,7 @@ internal static partial class StartChecks
         var known = newest.Find(options.Node)?.Member;
         var http = options.Http;
         var peer = options.Peer;
+        // Without a membership entry, the address is parsed from the identity; a null result means success.
         if (!options.Specified.Http && (known is not null || Addresses.ReadUrl(identity.Http, out http) is null))
         {
             http = known?.Url ?? http;

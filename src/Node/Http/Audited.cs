@@ -303,7 +303,14 @@ internal static partial class Audited
         using (document)
         {
             json.WritePropertyName("body");
-            (writeBody ?? (static (to, all) => all.WriteTo(to)))(json, document.RootElement);
+            if (writeBody is null)
+            {
+                document.RootElement.WriteTo(json);
+            }
+            else
+            {
+                writeBody(json, document.RootElement);
+            }
         }
     }
 

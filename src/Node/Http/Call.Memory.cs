@@ -33,7 +33,7 @@ internal sealed partial class Call
     public Problem? RejectIfOverBudget(long length) =>
         MayChange || AdmitsResponse(length)
             ? null
-            : new(ProblemCode.Overloaded, "responses that clients have not read yet take all the memory for them")
+            : new(ProblemCode.Overloaded, "the memory for responses that clients have not read yet is used up")
             {
                 Retryable = true,
             };

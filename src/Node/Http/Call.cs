@@ -55,7 +55,7 @@ internal sealed partial class Call(HttpContext http, HttpServices api, RequestTa
     }
 
     /// <summary>
-    /// Whether it has no reservation in a budget, so that its rejection must not wait for the client.
+    /// Whether the request got no slot in the budget of open requests. Its rejection must then not wait for the client.
     /// </summary>
     public bool IsOverBudget { get; set; }
 

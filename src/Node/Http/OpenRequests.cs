@@ -23,11 +23,14 @@ internal static class OpenRequests
         var budgets = call.Api.Budgets;
         var connection = call.Http.Features.Get<TrackedConnection>()!;
         var owner = OwnerByCredentials(call);
+        // A connection comes with slots for a few requests. Further concurrent ones need more from the node's budget.
         if (connection.LacksSlots && !connection.TryCoverRequests(budgets.Requests, owner))
         {
             return Reject(budgets.Requests);
         }
 
+        // While the port is crowded, a busy connection also counts against its caller's share, so that one caller can't
+        // take all connections.
         if (
             connection.LacksOwner
             && NeedsShare(call, owner)

@@ -69,9 +69,8 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
             {
                 call.Verb = at;
                 call.IsRowRequest = IsRowRequest;
-                return
-                    call.Api.Authenticator is { } authenticator
-                    && (call.IsWrite ? RightToWrite : RightToRead) is not Right.None and var right
+                var right = call.IsWrite ? RightToWrite : RightToRead;
+                return call.Api.Authenticator is { } authenticator && right != Right.None
                     ? AdmitAsync(call, authenticator, right)
                     : ServeAsync(call);
             }
@@ -86,6 +85,8 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
         );
     }
 
+    // Authenticates the caller. An unknown token may be newer than this node's rows, so the node catches up before it
+    // rejects one.
     private ValueTask AdmitAsync(Call call, Authenticator authenticator, Right right)
     {
         var credentials = HttpCredentials.Of(call.Request, call.Api.Options.Security);
@@ -161,6 +162,7 @@ internal sealed record Route(string Path, params RouteVerb[] Verbs)
             ? call.RejectAsync(problem)
             : Verbs[call.Verb].Handler(call);
 
+    // A request that may stay open for long needs memory from the budget for such requests.
     private Problem? Reserve(Call call) =>
         Verbs[call.Verb].StaysOpen || call.Options.Wait > OpenRequests.LongWait
             ? OpenRequests.ReserveStream(call)

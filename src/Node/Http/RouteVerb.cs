@@ -17,7 +17,9 @@ internal sealed record RouteVerb(string Verb, Handler Handler, Func<EndpointSpec
     /// <summary>Whether its requests may stay open for long: streams, long polls and waiters.</summary>
     public bool StaysOpen { get; init; }
 
-    /// <summary>Marks a verb whose requests may stay open. It needs a case in <c>chaos flood</c>.</summary>
+    /// <summary>
+    /// Marks a verb whose requests may stay open. Each such verb needs a case in the overload test <c>chaos flood</c>.
+    /// </summary>
     public static RouteVerb Open(RouteVerb verb) => verb with { StaysOpen = true };
 
     /// <summary>Which of its caller's limits can reject a request.</summary>

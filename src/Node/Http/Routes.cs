@@ -226,6 +226,7 @@ internal static class Routes
         {
             ForSites = SiteAccess.OfTransactions,
             IsRowRequest = true,
+            // A transaction may only read. Its writes are checked once it is parsed.
             RightToWrite = Permissions.Read,
             CheckScope = EarlyRejection.NoCheck,
         },

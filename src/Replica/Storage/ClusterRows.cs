@@ -24,7 +24,10 @@ internal sealed record ListingProgress(string History, long Revision, string Col
 /// </summary>
 internal sealed class ClusterRows(SqliteFile file, List<Scope> scopes)
 {
-    /// <summary>The rows of the table $1 whose keys begin with $2. No UTF-8 has the byte FF.</summary>
+    /// <summary>
+    /// An SQL condition for the rows of table $1 whose keys start with $2. The byte FF sorts after all keys, because
+    /// UTF-8 never contains it.
+    /// </summary>
     private const string InScope = "tbl = $1 AND key >= $2 AND key < $2 || x'FF'";
 
     private const string LastOfStep =
@@ -65,7 +68,8 @@ internal sealed class ClusterRows(SqliteFile file, List<Scope> scopes)
         Load();
         foreach (var scope in scopes)
         {
-            // Rows that stay are shown by the columns of the scope that had them.
+            // A new scope inherits the columns of the table's earlier scopes, if they agree, so that the rows it keeps
+            // are presented as before.
             var shapes = _states.Where(old => old.Key.Table == scope.Table).Select(static old => old.Value.Shape?.Text);
             var shape = shapes.Distinct().ToList() is [var only] ? only : null;
             file.Run(
@@ -99,7 +103,10 @@ internal sealed class ClusterRows(SqliteFile file, List<Scope> scopes)
         Load();
     }
 
-    /// <summary>Whether a listing of keys and revisions can tell which of a scope's rows are still good.</summary>
+    /// <summary>
+    /// Whether the scope's rows have known revisions, so that a listing of keys and revisions is enough to find the
+    /// outdated ones.
+    /// </summary>
     public bool HasRevisions(Scope scope) =>
         file.Value($"SELECT 1 FROM rows WHERE {InScope} AND revision > 0", scope.Table, scope.Prefix) is not null;
 
@@ -114,6 +121,7 @@ internal sealed class ClusterRows(SqliteFile file, List<Scope> scopes)
     /// <returns>Whether a row suggests that the table's definition has changed.</returns>
     public bool ApplyChanges(Scope scope, long from, List<SentRow> changes, long next)
     {
+        // Skip the changes if the scope must be listed first, if they would leave a gap, or if they are already stored.
         if (StateOf(scope) is not ({ } first, { } shape) || first < from || first >= next)
         {
             return false;
@@ -204,7 +212,8 @@ internal sealed class ClusterRows(SqliteFile file, List<Scope> scopes)
         );
         file.Touched.UnionWith(gone.Concat(different).Select(row => new ReplicaKey(scope.Table, row.GetString(0))));
 
-        // The rows take the pages that the earlier steps have freed, so the file does not grow to twice their size.
+        // Move the staged rows in batches. Each batch reuses the pages that the previous one freed, so the file does
+        // not grow to twice its size.
         while (file.Value(LastOfStep, scope.Name) is string last)
         {
             file.Run(

@@ -2,7 +2,8 @@ namespace RaftCluster.Replica.Storage;
 
 /// <summary>
 /// The device's local edits to rows, stored until they are rejected or come back through the feed. All edits of a row
-/// are also folded into one <see cref="Top"/>, so a read costs the same however many there are.
+/// are also combined into one <see cref="Top"/> (in the SQLite table <c>tops</c>), so a read costs the same however
+/// many there are.
 /// </summary>
 internal sealed class LocalEdits(SqliteFile file, ClusterRows rows)
 {
@@ -62,7 +63,10 @@ internal sealed class LocalEdits(SqliteFile file, ClusterRows rows)
         Fold([.. reached.Select(static edit => edit.Row)]);
     }
 
-    /// <summary>Lets applied edits stay until the next listing, whatever revision that has.</summary>
+    /// <summary>
+    /// Resets the revisions of applied edits after a restore, so that they stay until the next listing, whatever its
+    /// revision.
+    /// </summary>
     public void ForgetRevisions() => file.Run("UPDATE edits SET revision = 0 WHERE revision IS NOT NULL");
 
     private void Fold(HashSet<ReplicaKey> changed)

@@ -3,14 +3,17 @@ using System.Security.Cryptography;
 namespace RaftCluster.Replica.Storage;
 
 /// <summary>An upload that has no response yet. Its exact bytes are stored, and are resent until it gets one.</summary>
-/// <param name="Seq">Its row in the file.</param>
+/// <param name="Seq">The upload's row id in the SQLite file.</param>
 /// <param name="Device">The device's id.</param>
-/// <param name="Number">Its number.</param>
+/// <param name="Number">The upload's number in the device's sequence. The cluster applies each number once.</param>
 /// <param name="Writes">How many writes it has.</param>
 /// <param name="Body">Its bytes.</param>
 internal sealed record OpenUpload(long Seq, string Device, long Number, int Writes, byte[] Body)
 {
-    /// <summary>An upload of the same number that changes no row. Only one of the two is ever applied.</summary>
+    /// <summary>
+    /// The body of an empty upload with the same number. The cluster applies only one of the two, so applying this one
+    /// cancels the original.
+    /// </summary>
     public byte[] Cancellation =>
         BodyOf(Device, Number, [new PendingWrite(0, $"cancel-{HashOf(Body)}", false, 0, "[]"u8.ToArray())]);
 

@@ -5,7 +5,10 @@ namespace RaftCluster.Replica.Storage;
 /// <summary>A write to which the cluster has not responded yet.</summary>
 internal sealed record PendingWrite(long Seq, string Id, bool Wins, int Count, byte[] Rows);
 
-/// <summary>The device's writes: pending (state 0), applied (1) or rejected (2).</summary>
+/// <summary>
+/// The queue of the device's writes, stored in SQLite. A write's <c>state</c> is pending (0), applied (1) or rejected
+/// (2). The outbox also keeps the count of pending writes.
+/// </summary>
 internal sealed class Outbox(SqliteFile file, LocalEdits edits)
 {
     public const int MaxRows = 1000;
@@ -24,7 +27,7 @@ internal sealed class Outbox(SqliteFile file, LocalEdits edits)
     /// <summary>How many writes are pending, as of the last commit. Any thread may read it.</summary>
     public int Pending => _pending;
 
-    /// <summary>The newest write that was ever made.</summary>
+    /// <summary>The sequence number of the newest stored write; 0 if there is none.</summary>
     public long Newest => file.Value("SELECT max(seq) FROM writes") as long? ?? 0;
 
     public void Count() => _counted = (int)(long)file.Value("SELECT count(*) FROM writes WHERE state = 0")!;

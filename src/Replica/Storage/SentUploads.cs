@@ -13,7 +13,7 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
 {
     private static readonly TimeSpan _retention = TimeSpan.FromDays(7);
 
-    /// <summary>The ids under which the kept uploads were sent.</summary>
+    /// <summary>Returns the device ids under which the retained uploads were sent.</summary>
     public List<string> DeviceIds() =>
         [.. file.Query("SELECT DISTINCT device FROM uploads").Select(static row => row.GetString(0))];
 
@@ -93,7 +93,10 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
         device.AssignNewId();
     }
 
-    /// <summary>Rejects the writes that a new history lacks.</summary>
+    /// <summary>
+    /// After a restore, compares the retained uploads with what the cluster still has, and rejects the writes that it
+    /// lacks. If the current device id is out of step, the device gets a new one.
+    /// </summary>
     /// <param name="known">The last upload that this history has of each device id.</param>
     /// <param name="now">The time.</param>
     public void Reconcile(Dictionary<string, LastUpload> known, DateTimeOffset now)
@@ -124,7 +127,8 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
                 )
                 .Select(static row => row.GetInt64(0));
 
-            // A cluster that knows nothing of the id may be another site, which has the writes from this one.
+            // If the cluster's last upload is not this file's, the writes may still be applied: the cluster may be
+            // another site, which received them by replication.
             RejectOutOfStep(lost, mayBeApplied: !isFromThisFile);
             file.Run($"DELETE {Lost}", id, certain);
             if (id == device.Id && (certain != last.Number || certain < device.Number))
@@ -157,15 +161,19 @@ internal sealed class SentUploads(SqliteFile file, DeviceState device, Outbox ou
         // Always include the first write, however large, because a write can't be split.
         var rows = 0;
         var bytes = (long)Outbox.Envelope;
-        var writes = outbox
-            .Unsent()
-            .Take(maxWrites)
-            .TakeWhile(
-                (write, at) =>
-                    (rows += write.Count) <= Outbox.MaxRows
-                    && ((bytes += Outbox.Envelope + write.Rows.Length) <= maxBytes || at == 0)
-            )
-            .ToList();
+        var writes = new List<PendingWrite>();
+        foreach (var write in outbox.Unsent().Take(maxWrites))
+        {
+            rows += write.Count;
+            bytes += Outbox.Envelope + write.Rows.Length;
+            if (rows > Outbox.MaxRows || (bytes > maxBytes && writes.Count > 0))
+            {
+                break;
+            }
+
+            writes.Add(write);
+        }
+
         if (writes.Count == 0)
         {
             return null;

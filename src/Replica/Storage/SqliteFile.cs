@@ -88,7 +88,10 @@ internal sealed class SqliteFile : IDisposable
         }
     }
 
-    /// <summary>Runs statements of a constant text, whose parameters are <c>$1</c>, <c>$2</c> and so on.</summary>
+    /// <summary>
+    /// Runs SQL statements whose parameters are <c>$1</c>, <c>$2</c> and so on. The text should be a constant, because
+    /// prepared statements are cached by its reference.
+    /// </summary>
     /// <returns>How many rows they changed.</returns>
     public int Run(string sql, params ReadOnlySpan<object?> values) => Command(sql, values).ExecuteNonQuery();
 

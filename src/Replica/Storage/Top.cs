@@ -19,7 +19,8 @@ internal sealed record Top(string? Changed, byte[]? Value)
             return new Top(null, null);
         }
 
-        // A null in a new row takes nothing away from a row that the cluster has.
+        // An insert's null columns don't count as changes, so they don't erase values of a row that the cluster already
+        // has.
         var value = new RowJson(change.Value);
         var changed = new RowJson(change.Base)
             .Differences(value)

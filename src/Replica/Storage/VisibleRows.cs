@@ -68,7 +68,8 @@ internal sealed class VisibleRows(SqliteFile file, ClusterRows rows)
         foreach (var row in file.Query("SELECT key, value, is_pending FROM listed WHERE list = $1 ORDER BY key", list))
         {
             page.Add(new ShownRow(row.GetString(0), (byte[])row[1], row.GetBoolean(2)));
-            if ((bytes += RowBytes + page[^1].Value.Length) >= PageBytes)
+            bytes += RowBytes + page[^1].Value.Length;
+            if (bytes >= PageBytes)
             {
                 break;
             }
@@ -87,6 +88,8 @@ internal sealed class VisibleRows(SqliteFile file, ClusterRows rows)
         {
             var key = row.GetString(0);
             var stored = row[1] as byte[];
+            // Without an overlay (column 2), the row is the cluster's. With one, it is pending until its newest edit
+            // has a revision (column 5).
             if (row.IsDBNull(2))
             {
                 yield return new ShownRow(key, stored!, IsPending: false);

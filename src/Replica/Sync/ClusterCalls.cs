@@ -55,8 +55,8 @@ internal sealed class ClusterCalls(RaftClusterClient client)
     }
 
     /// <summary>
-    /// Reads a batch of a scope's feed. Unlike a stream, a batch says at once how far the node is when nothing has
-    /// happened in the scope.
+    /// Reads a batch of a scope's change feed. It uses batches instead of a stream, because a batch reports the node's
+    /// revision at once even if the scope has no changes.
     /// </summary>
     public async Task<(List<SentRow> Changes, long Next)> FollowAsync(
         Scope scope,

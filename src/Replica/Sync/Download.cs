@@ -4,7 +4,10 @@ using RaftCluster.Replica.Storage;
 
 namespace RaftCluster.Replica.Sync;
 
-/// <summary>Keeps one scope's rows up to date: by a listing at first, and then by the change feed.</summary>
+/// <summary>
+/// Keeps one scope's rows up to date: by a full listing at first, and then by the change feed. Revisions are valid only
+/// within one history, which a restore of the cluster replaces; the scope is then listed again.
+/// </summary>
 #pragma warning disable CA1001 // The semaphore has no handle.
 internal sealed class Download(DeviceStore store, ClusterCalls cluster, Scope scope)
 #pragma warning restore CA1001
@@ -76,12 +79,13 @@ internal sealed class Download(DeviceStore store, ClusterCalls cluster, Scope sc
         }
     }
 
+    // Returns whether the scope has caught up. On false, the caller tries again.
     private async Task<bool> TryCatchUpAsync(string? history, CancellationToken cancellation)
     {
         var (columns, revision, token) = await cluster.ReadTableAsync(scope.Table, history, cancellation);
         if (history is null)
         {
-            // The read is repeated in the history that the device then has.
+            // The device has no history yet. Adopt the cluster's, and repeat the read within it.
             await store.WriteAsync(() => store.Device.EnterHistory(token), cancellation);
             return false;
         }
@@ -93,6 +97,7 @@ internal sealed class Download(DeviceStore store, ClusterCalls cluster, Scope sc
             _hasLoadedListing = true;
         }
 
+        // Discard an interrupted listing that is outdated.
         if (
             _listing is not null
             && (_listing.History != history || _listing.Columns != columns || Next > _listing.Revision + 1)
@@ -123,7 +128,10 @@ internal sealed class Download(DeviceStore store, ClusterCalls cluster, Scope sc
         return await store.ReadAsync(() => store.Device.History == history && Next > revision, cancellation);
     }
 
-    /// <summary>Reads a batch. The cluster has just responded, so a failure is likely due to its length.</summary>
+    /// <summary>
+    /// Reads and stores one batch of the feed. The cluster has just responded, so a broken transfer is probably caused
+    /// by the batch's size.
+    /// </summary>
     private async Task CatchUpByFeedAsync(string history, long from, CancellationToken cancellation)
     {
         try

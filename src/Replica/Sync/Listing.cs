@@ -97,7 +97,10 @@ internal sealed class Listing(
         );
     }
 
-    /// <summary>A device that has rows lists only keys and revisions, and fetches the rows that differ.</summary>
+    /// <summary>
+    /// Plans the first range to fetch. If the device already has rows, it lists only keys and revisions, and later
+    /// fetches the rows that differ.
+    /// </summary>
     private async Task BeginAsync(CancellationToken cancellation)
     {
         _compares = await store.WriteAsync(

@@ -37,7 +37,7 @@ internal sealed class Synchronizer : IAsyncDisposable
     // The last failure of each download, and then that of the uploads.
     private readonly Exception?[] _errors;
 
-    // When each download last began to catch up and succeeded.
+    // For each download, the start time of its last successful catch-up.
     private readonly DateTimeOffset?[] _caughtUp;
 
     public Synchronizer(DeviceStore store, RaftClusterClient client, bool runsByItself)
@@ -71,7 +71,8 @@ internal sealed class Synchronizer : IAsyncDisposable
         await Task.WhenAll(upload, download).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await upload;
 
-        // A download may have found a new history, and the uploaded rows are behind the revision that it read.
+        // Upload again, because a download may have found a new history. If there were writes, download again too,
+        // because the first download may have finished before they were applied.
         await PushAsync(either.Token);
         await (hadWork ? CatchUpAsync(either.Token) : download);
     }
@@ -104,7 +105,7 @@ internal sealed class Synchronizer : IAsyncDisposable
             cancellation
         );
 
-        // The history may be new.
+        // The download may have found a new history, against which the uploader must check its uploads.
         WakeUploads();
     }
 

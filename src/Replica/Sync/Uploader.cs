@@ -3,12 +3,17 @@ using RaftCluster.Replica.Storage;
 
 namespace RaftCluster.Replica.Sync;
 
-/// <summary>Sends the outbox, one upload at a time.</summary>
+/// <summary>
+/// Sends the outbox's pending writes to the cluster, one numbered upload at a time. An upload is resent until it gets a
+/// response. After a restore, which starts a new history, it first checks which uploads the cluster has lost.
+/// </summary>
 #pragma warning disable CA1001 // The semaphore has no handle.
 internal sealed class Uploader(DeviceStore store, ClusterCalls cluster, TimeProvider time)
 #pragma warning restore CA1001
 {
-    /// <summary>More histories in one call mean that the endpoints are of different clusters.</summary>
+    /// <summary>
+    /// If the history changes more often than this in one call, the endpoints must belong to different clusters.
+    /// </summary>
     private const int MaxHistories = 5;
 
     private readonly SemaphoreSlim _gate = new(1);
@@ -109,14 +114,16 @@ internal sealed class Uploader(DeviceStore store, ClusterCalls cluster, TimeProv
         }
         catch (RaftClusterException failed) when (failed.Code == Refusal.OutOfStepCode)
         {
-            // The response to its cancellation may have been lost.
+            // The cluster expects another upload number. Either this upload's cancellation was applied and its response
+            // lost, or the device is really out of step.
             conclude = upload.WasCancelled(new LastUpload(failed.Problem!.Number ?? 0, failed.Problem.Hash))
                 ? () => store.Uploads.RecordCancelled(upload, time.GetUtcNow())
                 : () => store.Uploads.Abandon(mayBeApplied: true);
         }
         catch (RaftClusterException failed) when (failed.Problem is { } problem && IsUnreadable(problem))
         {
-            // Halving finds the one write that is the cause, and lets the others pass.
+            // Halve the number of writes per upload until the one unreadable write is found, so that the others get
+            // through.
             var why = new Refusal(problem.Code ?? "too-large", problem.Detail, null, []);
             conclude = () => _maxWrites = Math.Max(1, store.Uploads.Unpack(upload, why) / 2);
         }

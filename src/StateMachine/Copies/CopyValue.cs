@@ -25,7 +25,10 @@ public readonly record struct CopyValue(long Created, uint Writes, long TtlMs, R
     private const byte IsMoved = 2;
     private const int HeadLength = 1 + 8 + 4;
 
-    /// <summary>Version 0.2.0 stored no head for a merged row whose update outlived a later delete.</summary>
+    /// <summary>
+    /// The first byte of a content without a head, which is plain JSON. Version 0.2.0 stored that for a merged row
+    /// whose update outlived a later delete.
+    /// </summary>
     private const byte Headless = (byte)'{';
 
     /// <summary>
@@ -42,14 +45,17 @@ public readonly record struct CopyValue(long Created, uint Writes, long TtlMs, R
     /// Returns a copy that expires at <paramref name="expiry"/> (null for never), for a version with the stamp time
     /// <paramref name="time"/>.
     /// </summary>
-    public CopyValue WithExpiry(long? expiry, long time) =>
-        this with
+    public CopyValue WithExpiry(long? expiry, long time)
+    {
+        if (expiry is not { } end)
         {
-            TtlMs =
-                expiry is not { } end ? 0
-                : (end - time) / 1000 is not 0 and var ttl ? ttl
-                : 1,
-        };
+            return this with { TtlMs = 0 };
+        }
+
+        // A TTL of 0 would mean never.
+        var ttl = (end - time) / 1000;
+        return this with { TtlMs = ttl == 0 ? 1 : ttl };
+    }
 
     /// <summary>Writes the content.</summary>
     public byte[] Encode()
@@ -58,11 +64,13 @@ public readonly record struct CopyValue(long Created, uint Writes, long TtlMs, R
             ExpiryChangedAt != 0 ? IsMoved
             : TtlMs != 0 ? Expires
             : (byte)0;
+        // The kind is also the number of optional 8-byte fields.
         var content = GC.AllocateUninitializedArray<byte>(HeadLength + (8 * kind) + Value.Length);
         var writer = new SpanWriter(content);
         writer.U8(kind);
         if (kind == IsMoved)
         {
+            // Big-endian, so that a later change has the greater bytes.
             writer.I64(BinaryPrimitives.ReverseEndianness(ExpiryChangedAt));
         }
 

@@ -4,8 +4,9 @@ using RaftCluster.StateMachine.Versions.Merging;
 namespace RaftCluster.StateMachine.Copies;
 
 /// <summary>
-/// Handles the expiry of merged rows in tables without a leader. Each <see cref="Branch"/> of such a row (one for each
-/// concurrent write) expires by itself. Its head is a <see cref="CopyValue"/> without the value.
+/// Handles the expiry of merged rows (those that are merged column by column) in tables without a leader. Such a row
+/// has a <see cref="Branch"/> for each concurrent write, which expires by itself. A branch's head is its metadata with
+/// the expiry: a <see cref="CopyValue"/> without the value. A row in the older form has no branches, and one head.
 /// </summary>
 public static class MergedRowExpiry
 {
@@ -59,6 +60,7 @@ public static class MergedRowExpiry
     /// <param name="other">The second.</param>
     public static MergedRow PreserveExpiryChanges(MergedRow merged, MergedRow one, MergedRow other)
     {
+        // The branches whose expiry was changed after their write, and that the merge has dropped.
         var replaced = one
             .Branches.Concat(other.Branches)
             .Where(branch =>
@@ -68,6 +70,8 @@ public static class MergedRowExpiry
             .ToList();
         return replaced.Count == 0 || !merged.IsBranched ? merged : MapHeads(merged, Inherit);
 
+        // A surviving branch takes the expiry of a dropped one that it was built on, if it had only inherited its own,
+        // the change is later, and both are of the same incarnation of the row.
         CopyValue Inherit(Stamp stamp, CopyValue head)
         {
             var seen = merged.Branches.First(branch => branch.Stamp == stamp).Seen;

@@ -37,7 +37,8 @@ public static class ReplicaRecord
     public const int MaxOrigins = 400;
 
     /// <summary>
-    /// A delete must still work on a row that has the maximum, so it may add more. A context holds 1,000.
+    /// The limit of origins for a delete, which must still work on a row that has the maximum. It stays below the 1,000
+    /// that a context token holds.
     /// </summary>
     private const int MaxOriginsOfDelete = 2 * MaxOrigins;
 
@@ -102,6 +103,8 @@ public static class ReplicaRecord
     public static byte[]? EncodeWithinLimits(RowVersions row, RowVersions before, bool isDelete = false)
     {
         var originLimit = isDelete ? MaxOriginsOfDelete : MaxOrigins;
+        // A row that is already beyond a limit through merges can still be written, if the write adds at most one
+        // origin, no column and no bytes.
         var allowedOrigins = Math.Max(MaxOrigins / 2, Math.Min(before.Seen.Origins.Length + 1, originLimit));
         if (row.Seen.Origins.Length > allowedOrigins)
         {
@@ -203,6 +206,7 @@ public static class ReplicaRecord
             return mine;
         }
 
+        // The rule "newest": the later version wins.
         if (OnlyVersionOf(mine) is { } myVersion && OnlyVersionOf(other) is { } otherVersion)
         {
             return myVersion >= otherVersion ? mine : other;
@@ -212,31 +216,41 @@ public static class ReplicaRecord
         var right = TryRead(other);
         if (left is null || right is null)
         {
-            return left is not null || (right is null && mine.Span.SequenceCompareTo(other.Span) > 0) ? mine : other;
+            if (left is not null)
+            {
+                return mine;
+            }
+
+            // Of two unreadable records, all replicas keep the same one.
+            return right is null && mine.Span.SequenceCompareTo(other.Span) > 0 ? mine : other;
         }
 
-        if (
-            left.Merged is { IsBranched: false } one
-            && right.Merged is { IsBranched: false } two
-            && (one.Seen.Covers(two.Seen), two.Seen.Covers(one.Seen)) is var (isAhead, isBehind)
-            && (isAhead != isBehind || (isAhead && one.Columns.IsEmpty != two.Columns.IsEmpty))
-        )
+        // In the form without branches, a record that has seen all of the other takes nothing from it, because it may
+        // have deliberately dropped a tombstone's columns.
+        if (left.Merged is { IsBranched: false } one && right.Merged is { IsBranched: false } two)
         {
-            // A record that has seen all of the other takes nothing from it, because it may have deliberately dropped a
-            // tombstone's columns.
-            return isAhead && (!isBehind || one.Columns.IsEmpty) ? mine : other;
+            var coversOther = one.Seen.Covers(two.Seen);
+            var isCovered = two.Seen.Covers(one.Seen);
+            if (coversOther != isCovered)
+            {
+                return coversOther ? mine : other;
+            }
+
+            // Both have seen the same writes: the one that has dropped its columns wins.
+            if (coversOther && one.Columns.IsEmpty != two.Columns.IsEmpty)
+            {
+                return one.Columns.IsEmpty ? mine : other;
+            }
         }
 
         var both = left.Merge(right);
-        if (
-            left.Merged is { } first
-            && right.Merged is { } second
-            && both.Merged is { IsBranched: true } joined
-            && MergedRowExpiry.PreserveExpiryChanges(joined, first, second) is var moved
-            && moved != joined
-        )
+        if (left.Merged is { } first && right.Merged is { } second && both.Merged is { IsBranched: true } joined)
         {
-            both = RowVersions.Of(moved);
+            var withExpiryChanges = MergedRowExpiry.PreserveExpiryChanges(joined, first, second);
+            if (withExpiryChanges != joined)
+            {
+                both = RowVersions.Of(withExpiryChanges);
+            }
         }
 
         var merged = Encode(both);
@@ -261,6 +275,7 @@ public static class ReplicaRecord
             return record.IsEmpty ? 0 : 1;
         }
 
+        // The count of versions follows the version vector, which has 16 bytes for each origin.
         var at = HeadLength + 2 + (16 * BinaryPrimitives.ReadUInt16LittleEndian(record[HeadLength..]));
         return record.Length < at + 2 ? 1 : BinaryPrimitives.ReadUInt16LittleEndian(record[at..]);
     }
@@ -279,7 +294,10 @@ public static class ReplicaRecord
     private static bool IsReadable(RowVersion version) =>
         version.IsDelete || CopyValue.IsReadable(version.Content.Span);
 
-    /// <summary>The version of a valid record of the first kind; null for any other record.</summary>
+    /// <summary>
+    /// The version of a valid record of the first kind; null for any other record. It checks the bytes first, so that
+    /// reading them can't throw.
+    /// </summary>
     private static RowVersion? OnlyVersionOf(ReadOnlyMemory<byte> record) =>
         record.Span is [Format, One, <= Deleted, .. { Length: >= 16 } rest]
         && BinaryPrimitives.ReadInt64LittleEndian(rest) > 0

@@ -7,7 +7,8 @@ namespace RaftCluster.StateMachine.Copies;
 /// Builds and parses storage keys, under which a replica stores the rows of tables without a leader: an 8-byte
 /// partition id, followed by the row's key. A table's id is the revision that created it, so a table that is recreated
 /// under the same name never gets the old one's rows, even those in flight. A table that all voters store is one
-/// partition, whose id is the table's. A placed table has an id for each partition.
+/// partition, whose id is the table's. A placed table, whose rows are spread over the members, has an id for each
+/// partition: a marker bit, the table's id, and the partition's number.
 /// </summary>
 public static class StorageKeys
 {

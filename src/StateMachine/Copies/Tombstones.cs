@@ -17,11 +17,17 @@ public static class Tombstones
     private static readonly byte[] _noValue = "{} "u8.ToArray();
 
     /// <summary>Whether a version is neither a delete nor expired.</summary>
-    public static bool IsLive(RowVersion version, long now) =>
-        !version.IsDelete
-        && CopyValue.Read(version.Content) is var content
-        && !(content.ExpiryOf(version.Stamp.Time) <= now)
-        && !content.Value.Span.SequenceEqual(_noValue);
+    public static bool IsLive(RowVersion version, long now)
+    {
+        if (version.IsDelete)
+        {
+            return false;
+        }
+
+        var content = CopyValue.Read(version.Content);
+        var hasExpired = content.ExpiryOf(version.Stamp.Time) <= now;
+        return !hasExpired && !content.Value.Span.SequenceEqual(_noValue);
+    }
 
     /// <summary>An expired version without its value. A delete stays as it is.</summary>
     public static RowVersion WithoutValue(RowVersion expired) =>
@@ -51,13 +57,15 @@ public static class Tombstones
     }
 
     /// <summary>
-    /// A merged row's tombstone without its columns. Replicas remove a tombstone one after the other, and a row that is
-    /// recreated on the first must not get old columns from the last.
+    /// Returns the record of a deleted or expired merged row (one that is merged column by column) without its columns.
+    /// Replicas remove a tombstone one after the other, and a row that is recreated on the first must not get old
+    /// columns from the last.
     /// </summary>
     /// <returns>Null when the record has no columns.</returns>
     public static byte[]? WithoutColumns(ReadOnlyMemory<byte> record) =>
         ReplicaRecord.Read(record).Merged switch
         {
+            // All its branches (one for each concurrent write) have expired: remove them.
             { IsBranched: true, Exists: true } row => ReplicaRecord.Encode(
                 RowVersions.Of(row.WithHeads(static (_, _) => null))
             ),

@@ -8,6 +8,7 @@ internal sealed partial class EntryApplication
     /// <summary>Removes the rows of a range at once, at a cost that does not depend on their number.</summary>
     private Outcome Clear(ref AppliedPosition position, Clearing clearing, ReadOnlySpan<Fence> fences)
     {
+        // First evaluate the conditions and the operations that accompany the removal.
         var overlay = new Overlay(_rows, position);
         var outcome = TransactionEvaluation.Run(clearing.First, overlay, _guards, fences, _shared);
         if (outcome is not Outcome.Transacted first)
@@ -45,6 +46,7 @@ internal sealed partial class EntryApplication
             };
         }
 
+        // Take the removed rows off their leases.
         foreach (var (lease, row) in _rows.LeasedRows(table, range))
         {
             overlay.Lists.Move(row, lease, 0);

@@ -6,10 +6,16 @@ namespace RaftCluster.StateMachine;
 /// <content>The checks that can reject a transaction once all of its changes are known.</content>
 internal sealed partial class EntryApplication
 {
-    private Outcome.Failed? FindRejection(in AppliedPosition position, Overlay overlay) =>
-        _shared.Any && LocalWrites.Reject(overlay, _shared) is var (kind, reason)
-            ? new Outcome.Failed(position.Revision, kind, -1, reason)
-            : CheckQuotas(position, overlay);
+    // Returns a failure if the changes break the rules of a shared table or exceed a quota; otherwise null.
+    private Outcome.Failed? FindRejection(in AppliedPosition position, Overlay overlay)
+    {
+        if (_shared.Any && LocalWrites.Reject(overlay, _shared) is var (kind, reason))
+        {
+            return new Outcome.Failed(position.Revision, kind, -1, reason);
+        }
+
+        return CheckQuotas(position, overlay);
+    }
 
     /// <summary>Returns a failure if the transaction's changes would exceed a table's quota; otherwise null.</summary>
     private Outcome.Failed? CheckQuotas(in AppliedPosition position, Overlay overlay)

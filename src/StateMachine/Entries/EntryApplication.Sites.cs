@@ -12,6 +12,7 @@ internal sealed partial class EntryApplication
     /// </summary>
     private Outcome MergeChanges(ref AppliedPosition position, Transaction transaction, Operation.MergeChanges merge)
     {
+        // 1. Check the transaction's conditions alone.
         var overlay = new Overlay(_rows, position);
         var admission = TransactionEvaluation.Run(
             transaction with
@@ -29,6 +30,8 @@ internal sealed partial class EntryApplication
             return admission;
         }
 
+        // 2. Merge the changes. A Commit marker ends one of the sender's transactions. It is written when the next one
+        // begins, so that the last one can share its revision with step 3.
         _rows.Begin(isLast: false);
         var before = position.Revision;
         var isComplete = false;
@@ -61,6 +64,7 @@ internal sealed partial class EntryApplication
             overlay = new Overlay(_rows, position);
         }
 
+        // 3. Run the remaining operations, which store the link's position.
         var rest =
             TransactionEvaluation.Run(Transaction.Of(transaction.Then.AsSpan()[1..]), overlay, _guards, [], _shared)
             as Outcome.Transacted;
@@ -72,6 +76,8 @@ internal sealed partial class EntryApplication
         );
     }
 
+    // Applies one change of another site: a row, or news about a lost version (one that lost a conflict and is kept for
+    // inspection).
     private void Merge(Overlay overlay, in SiteChange change, ulong sender)
     {
         var record = SharedRecord.Read(change.Record);

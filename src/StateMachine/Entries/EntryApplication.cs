@@ -35,6 +35,7 @@ internal sealed partial class EntryApplication
         _rows = rows;
         _storedOutcomes = new StoredOutcomes(stored);
         _direct = new DirectWrites(rows, _changes, _quotas, _shared);
+        // Load the in-memory state that is derived from system tables.
         using var locks = rows.Scan(Encoding.UTF8.GetBytes(SystemTables.Locks), [], [], descending: false);
         while (locks.Next())
         {
@@ -148,6 +149,8 @@ internal sealed partial class EntryApplication
         }
 
         var outcome = FindStaleFence(position, frame) ?? Run(ref position, transaction, frame.Fences.AsSpan());
+        // Store the outcome for retries. A failure for a changed table definition is not stored, so that a retry runs
+        // again.
         if (frame.Key is { } keyToStore && outcome is not Outcome.Failed { Kind: FailureKind.TableChanged })
         {
             _storedOutcomes.Store(keyToStore, position.Time, outcome);
@@ -204,10 +207,14 @@ internal sealed partial class EntryApplication
     private Outcome RunCommand(ref AppliedPosition position, in TransactionView command, ReadOnlySpan<Fence> fences)
     {
         var isRange = command.Kind == CommandKind.DeleteRange;
-        var missing =
-            !_guards.Any ? null
-            : isRange ? _guards.FindMissingFence(command.Table, command.Start, command.End, fences)
-            : _guards.FindMissingFence(command.Table, command.Key, fences);
+        string? missing = null;
+        if (_guards.Any)
+        {
+            missing = isRange
+                ? _guards.FindMissingFence(command.Table, command.Start, command.End, fences)
+                : _guards.FindMissingFence(command.Table, command.Key, fences);
+        }
+
         if (missing is not null)
         {
             return TransactionEvaluation.Fenced(new Overlay(_rows, position), position.Revision, missing);
@@ -280,6 +287,8 @@ internal sealed partial class EntryApplication
     /// <param name="isStamped">Whether the changes came from another site, and so already have version stamps.</param>
     private void Commit(ref AppliedPosition position, Overlay overlay, Cleared? cleared = null, bool isStamped = false)
     {
+        // 1. Add the changes that follow from the transaction's own: ended leases, and the version records of shared
+        // tables.
         if (_shared is { Any: true, UsesRulesV2: true } && !isStamped)
         {
             // This comes first: once an unused lease is gone, a client's delete of its last row looks like an expiry.
@@ -294,6 +303,7 @@ internal sealed partial class EntryApplication
         }
 
         RowExpiry.RenewRecords(overlay, _shared);
+        // 2. Apply a compaction of the history, and a jump of the revision number, if the transaction asks for them.
         _rows.RaiseFloor(overlay.Floor);
         var hasRevision = overlay.Raises;
         if (hasRevision)
@@ -303,6 +313,7 @@ internal sealed partial class EntryApplication
             _changes.MarkRaised();
         }
 
+        // 3. Write the rows and the range removal. The first change begins the revision.
         foreach (var row in overlay.Changes)
         {
             if (!hasRevision)
@@ -332,6 +343,7 @@ internal sealed partial class EntryApplication
             return;
         }
 
+        // 4. Update the lists of rows on each lease, and complete the revision.
         foreach (var (lease, row, listed) in overlay.Lists.Changes)
         {
             _rows.SetListed(lease, row, listed);

@@ -287,8 +287,9 @@ public static class EntryCodec
             return kind;
         }
 
+        var minFormat = reader.U8("oldest format");
         reader.Require(
-            reader.U8("oldest format") is > EntryFormats.OfTransactions and var minFormat && minFormat <= format,
+            minFormat > EntryFormats.OfTransactions && minFormat <= format,
             "what is of a later format does not fit into this one"
         );
         return (CommandKind)reader.U8("command kind");

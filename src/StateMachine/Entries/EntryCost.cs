@@ -46,8 +46,8 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
     private long _maxValueWithGeneratedKey;
     private long _slack = slack;
 
-    // 1 for the first transaction: no earlier one has grown its rows, and its own values grow only when they are
-    // stored.
+    // The factor by which written bytes may grow. It is 1 for the first transaction, whose rows no earlier transaction
+    // of the entry has grown, and StoredPerByte for the others.
     private int _perByte = 1;
 
     /// <summary>The estimate so far. Once it exceeds the limit, it is only a lower bound.</summary>
@@ -160,12 +160,14 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
                 Merge(merge);
                 break;
             default:
-                CountEach(RewritesOf(operation), one => Rewrite(one.Table, one.Key.Span, one.Stated));
+                CountEach(RewritesOf(operation), one => Rewrite(one.Table, one.Key.Span, one.WrittenBytes));
                 break;
         }
     }
 
-    private static IEnumerable<(string Table, ReadOnlyMemory<byte> Key, int Stated)> RewritesOf(Operation operation) =>
+    private static IEnumerable<(string Table, ReadOnlyMemory<byte> Key, int WrittenBytes)> RewritesOf(
+        Operation operation
+    ) =>
         operation switch
         {
             Operation.Append append => [(append.Table, append.Key, append.Value.Length)],
@@ -260,8 +262,12 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
     private long Grow(string table, ReadOnlySpan<byte> key, int writtenBytes)
     {
         var hash = XxHash3.HashToUInt64(key, seed: (long)XxHash3.HashToUInt64(MemoryMarshal.AsBytes(table.AsSpan())));
-        var all = _writtenBytesByRow[hash] = _writtenBytesByRow.GetValueOrDefault(hash) + writtenBytes;
-        return StoredLength(all + (key.Length == GeneratedKeyLength && key[0] == '0' ? _maxValueWithGeneratedKey : 0));
+        var total = _writtenBytesByRow.GetValueOrDefault(hash) + writtenBytes;
+        _writtenBytesByRow[hash] = total;
+
+        // A key that looks generated may name a row that an earlier put of this entry has created.
+        var mayBeGenerated = key.Length == GeneratedKeyLength && key[0] == '0';
+        return StoredLength(total + (mayBeGenerated ? _maxValueWithGeneratedKey : 0));
     }
 
     private long StoredLength(long writtenBytes) => Math.Min(writtenBytes * _perByte, MaxRewriteLength / 2);
@@ -275,7 +281,8 @@ public sealed class EntryCost(IRowReader rows, long maxBytes, long slack = 0)
         if (!_isCountedInFull.TryGetValue(table, out var isSmall))
         {
             var all = rows.SizeOf(table).Bytes;
-            _isCountedInFull[table] = isSmall = all <= _slack;
+            isSmall = all <= _slack;
+            _isCountedInFull[table] = isSmall;
             if (isSmall)
             {
                 _slack = _slack - all;

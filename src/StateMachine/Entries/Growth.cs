@@ -118,9 +118,16 @@ public static class Growth
 
         using var rows = store.Read();
         var sum = 0L;
-        return end
-            .Ids.SelectMany(rows.RowsOfLease)
-            .Any(row => (sum += RemovalMemory.OfLeasedRow(row.Key.Length)) > maxBytes);
+        foreach (var row in end.Ids.SelectMany(rows.RowsOfLease))
+        {
+            sum += RemovalMemory.OfLeasedRow(row.Key.Length);
+            if (sum > maxBytes)
+            {
+                return true;
+            }
+        }
+
+        return false;
     }
 
     /// <summary>Returns the operation if the transaction only ends leases; otherwise null.</summary>

@@ -12,7 +12,7 @@ public sealed class LeaseMemory
     // the budget.
     private const int ScansPerBudget = 16;
 
-    private readonly Dictionary<long, (long Walked, long Added)> _known = [];
+    private readonly Dictionary<long, (long Scanned, long Added)> _known = [];
 
     /// <summary>About how much memory the end of a lease takes after more rows are put on it.</summary>
     /// <param name="rows">The rows.</param>
@@ -28,15 +28,16 @@ public sealed class LeaseMemory
     )
     {
         var added = puts.Sum(static put => RemovalMemory.OfLeasedRow(put.Key.Length));
+        // Use the cached result of the last scan, while little was added since and the sum stays within the budget.
         lock (_known)
         {
             if (
                 _known.TryGetValue(lease, out var known)
-                && known.Added + added <= Math.Min(budget / ScansPerBudget, budget - known.Walked)
+                && known.Added + added <= Math.Min(budget / ScansPerBudget, budget - known.Scanned)
             )
             {
-                _known[lease] = (known.Walked, known.Added + added);
-                return known.Walked + known.Added + added;
+                _known[lease] = (known.Scanned, known.Added + added);
+                return known.Scanned + known.Added + added;
             }
         }
 

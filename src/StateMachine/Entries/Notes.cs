@@ -4,8 +4,9 @@ namespace RaftCluster.StateMachine;
 
 /// <summary>
 /// Notes are small replicated metadata values that are stored outside the rows: they create no revision and are not in
-/// the state hash. A note is set by a transaction that reads a key of the empty table <c>$notes</c>, so older nodes can
-/// apply it too. Only the id offset affects later entries, and therefore needs a later entry format.
+/// the state hash. There are three: that etcd clients were seen, the last write that the quota of <c>kv</c> rejected,
+/// and the id offset. A note is set by a transaction that reads a key of the empty table <c>$notes</c>, so older nodes
+/// can apply it too. Only the id offset affects later entries, and therefore needs a later entry format.
 /// </summary>
 public static class Notes
 {

@@ -52,12 +52,15 @@ internal readonly record struct Quota(long? Rows, long? Bytes)
     }
 }
 
-/// <summary>An in-memory cache of the quotas in the table definitions, which are the rows of <c>$tables</c>.</summary>
+/// <summary>
+/// An in-memory cache of the quotas in the table definitions, which are the rows of <c>$tables</c>. It also knows which
+/// tables have no leader, and so accept no rows through the log.
+/// </summary>
 internal sealed class Quotas
 {
     private readonly Dictionary<string, Quota> _byTable = new(StringComparer.Ordinal);
 
-    /// <summary>Whether any table has one.</summary>
+    /// <summary>Whether any table has a quota, or has no leader.</summary>
     public bool Any => _byTable.Count > 0;
 
     /// <summary>Counts the writes and deletes of definitions of tables without a leader.</summary>
@@ -73,15 +76,16 @@ internal sealed class Quotas
     public bool Fits(IRowChanges rows, in RowMetadata current, in TransactionView put)
     {
         var table = Names.Of(put.Table);
-        return Find(table)
-            ?.FindViolation(
-                table,
-                rows.SizeOf(put.Table),
-                current.Exists
-                    ? new TableSize(0, put.Value.Length - rows.FoundValue.Length)
-                    : new TableSize(1, put.Key.Length + put.Value.Length)
-            )
-            is null;
+        if (Find(table) is not { } quota)
+        {
+            return true;
+        }
+
+        var size = rows.SizeOf(put.Table);
+        var change = current.Exists
+            ? new TableSize(0, put.Value.Length - rows.FoundValue.Length)
+            : new TableSize(1, put.Key.Length + put.Value.Length);
+        return quota.FindViolation(table, size, change) is null;
     }
 
     /// <summary>Updates the cache after a table's definition was written or removed.</summary>
@@ -89,7 +93,11 @@ internal sealed class Quotas
     /// <param name="definition">The definition; empty for none.</param>
     public void Update(string table, ReadOnlySpan<byte> definition)
     {
-        LeaderlessChanges += _byTable.Remove(table, out var before) && before.IsLeaderless ? 1 : 0;
+        if (_byTable.Remove(table, out var before) && before.IsLeaderless)
+        {
+            LeaderlessChanges++;
+        }
+
         if (definition.IsEmpty)
         {
             return;

@@ -6,7 +6,8 @@ namespace RaftCluster.StateMachine;
 /// <summary>
 /// Estimates, before transactions are proposed, how long each node will need to apply them. The unit is scanning one
 /// short row, about a microsecond. A long row counts by its length, and a tombstone as a short row. Both branches
-/// count.
+/// count. The counting methods are lazy: they add to <see cref="Total"/> while they are enumerated, and each yielded
+/// value only marks one step.
 /// </summary>
 /// <param name="rows">The rows as they are now.</param>
 public sealed class TransactionWork(IRowReader rows)
@@ -193,6 +194,7 @@ public sealed class TransactionWork(IRowReader rows)
         return count is not null;
     }
 
+    // Counts the rows that a range delete removes, in steps.
     private IEnumerable<bool> ScanToRemove(string table, KeyRange keys)
     {
         for (long count = RowsPerStep; count == RowsPerStep && Total < MaxRemovalWork; )

@@ -12,10 +12,15 @@ public static class StoredOutcomeLookup
     public static (Hash128 RequestHash, Outcome Outcome)? FindStoredOutcome(
         this IRowReader rows,
         IdempotencyOptions options
-    ) =>
-        rows.FindOutcomeRecord(options.Key) is { } record
-        && KeptOutcome.Read(record) is var stored
-        && (rows.Position.Time - stored.Time) / 1000 <= options.KeepForMs
-            ? (stored.RequestHash, stored.Outcome)
-            : null;
+    )
+    {
+        if (rows.FindOutcomeRecord(options.Key) is not { } record)
+        {
+            return null;
+        }
+
+        var stored = KeptOutcome.Read(record);
+        var ageMs = (rows.Position.Time - stored.Time) / 1000;
+        return ageMs <= options.KeepForMs ? (stored.RequestHash, stored.Outcome) : null;
+    }
 }

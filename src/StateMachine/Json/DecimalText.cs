@@ -51,9 +51,13 @@ internal readonly struct DecimalText
         }
 
         ReadOnlySpan<byte> fraction = default;
-        if (Take(ref rest, "."u8) && (fraction = TakeDigits(ref rest)).IsEmpty)
+        if (Take(ref rest, "."u8))
         {
-            return false;
+            fraction = TakeDigits(ref rest);
+            if (fraction.IsEmpty)
+            {
+                return false;
+            }
         }
 
         var exponent = 0L;
@@ -126,6 +130,7 @@ internal readonly struct DecimalText
         return true;
     }
 
+    // Consumes the next byte if it is one of the given bytes.
     private static bool Take(scoped ref ReadOnlySpan<byte> rest, ReadOnlySpan<byte> any)
     {
         var taken = !rest.IsEmpty && any.Contains(rest[0]);

@@ -79,18 +79,24 @@ internal static class UserJson
             }
 
             awaitsSecond = half == Half.First;
-            escaped = escaped[
-                (
-                    isUnit ? 6
-                    : escaped[0] == '\\' ? 2
-                    : 1
-                )..
-            ];
+            // Skip a \uXXXX escape, a two-byte escape, or one plain byte.
+            var length = 1;
+            if (isUnit)
+            {
+                length = 6;
+            }
+            else if (escaped[0] == '\\')
+            {
+                length = 2;
+            }
+
+            escaped = escaped[length..];
         }
 
         return !awaitsSecond;
     }
 
+    // Which half of a surrogate pair four hexadecimal digits are. Setting the bit 0x20 makes a letter lower case.
     private static Half HalfOf(ReadOnlySpan<byte> unit) =>
         (char)(unit[0] | 0x20) != 'd'
             ? Half.None

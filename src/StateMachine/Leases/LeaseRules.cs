@@ -5,7 +5,7 @@ namespace RaftCluster.StateMachine.Leases;
 /// <summary>Creates and ends leases, for all operations that do so.</summary>
 internal static class LeaseRules
 {
-    // Odd, so that repeated addition reaches every number.
+    // The distance between probed lease ids. It is odd, so that repeated addition reaches every number.
     private const long Step = 0x1E37_79B9_7F4A_7C15;
 
     /// <summary>Creates a lease with a generated id.</summary>

@@ -22,10 +22,10 @@ internal sealed class Guards
 
     public Guards() => _tableOf = _tables.GetAlternateLookup<ReadOnlySpan<byte>>();
 
-    /// <summary>Whether there are any.</summary>
+    /// <summary>Whether any lock has a guard.</summary>
     public bool Any => _tables.Count > 0;
 
-    /// <summary>About how many bytes they take. Safe from any thread.</summary>
+    /// <summary>The approximate memory of all guards, in bytes. Safe from any thread.</summary>
     public long Memory => Volatile.Read(ref _memory);
 
     /// <summary>
@@ -123,7 +123,9 @@ internal sealed class Guards
         return first;
     }
 
-    /// <summary>Strings are stored in UTF-16, and the prefix in UTF-8 too.</summary>
+    /// <summary>
+    /// Estimates the memory of one guard. Its strings are stored in UTF-16, and its prefix in UTF-8 too.
+    /// </summary>
     private static long MemoryOf(string name, Guard guard) =>
         BytesOfGuard
         + (2 * (name.Length + guard.Table.Length + guard.Prefix.Length))

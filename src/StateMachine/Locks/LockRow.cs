@@ -53,9 +53,11 @@ public sealed record LockRow(
             return Parse(value);
         }
 
-        if (_last is not { } last || !value.SequenceEqual(last.Value))
+        var last = _last;
+        if (last is null || !value.SequenceEqual(last.Value))
         {
-            _last = last = new Remembered(value.ToArray(), Parse(value));
+            last = new Remembered(value.ToArray(), Parse(value));
+            _last = last;
         }
 
         return last.Row;

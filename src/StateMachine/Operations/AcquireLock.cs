@@ -71,6 +71,7 @@ public abstract partial record Operation
                 );
             }
 
+            // The lock is free: grant it.
             if (row.Holder is not { } holder)
             {
                 holder = new LockHolder(Owner, CreateLease(rows, key), rows.Time);
@@ -87,6 +88,7 @@ public abstract partial record Operation
                 return new OperationResult.LockHeld(rows.NewId, holder.Lease, holder.Since);
             }
 
+            // The owner holds the lock or waits for it already: repeat the earlier result.
             if (holder.Owner == Owner)
             {
                 SaveIfGuardsChanged(rows, key, row, row with { Guards = LockRules.Union(row.Guards, guards) });
@@ -98,6 +100,7 @@ public abstract partial record Operation
                 return Queued(row, holder, position);
             }
 
+            // Another owner holds it: join the queue, if that is requested and the queue is not full.
             if (!Queue || row.Waiters.Length >= LockRow.MaximumWaiters)
             {
                 return new OperationResult.LockTaken(holder.Owner, row.Fence, holder.Since);

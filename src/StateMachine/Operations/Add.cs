@@ -146,11 +146,17 @@ public abstract partial record Operation
             }
 
             var isPresent = json.RootElement.TryGetProperty(column, out var member) && !IsHidden(member.ValueKind);
-            var number =
-                isPresent && member.ValueKind != JsonValueKind.Null
-                    ? System.Runtime.InteropServices.JsonMarshal.GetRawUtf8Value(member)
-                : isPresent || row is null || Missing.IsEmpty ? "0"u8
-                : Missing.Span;
+            ReadOnlySpan<byte> number = "0"u8;
+            if (isPresent && member.ValueKind != JsonValueKind.Null)
+            {
+                number = System.Runtime.InteropServices.JsonMarshal.GetRawUtf8Value(member);
+            }
+            else if (!isPresent && row is not null && !Missing.IsEmpty)
+            {
+                // The row is older than the column, so start from the value that readers see.
+                number = Missing.Span;
+            }
+
             if (Sum(rows, number, $"column {column} is no number") is not { } sum)
             {
                 return null;

@@ -79,7 +79,8 @@ public abstract partial record Operation
             }
 
             byte[] value = [.. before.Span, .. Value.Span];
-            var (contentType, lease) = row is null ? (ContentType, 0) : (row.ContentType, row.Lease);
+            var contentType = row is null ? ContentType : row.ContentType;
+            var lease = row?.Lease ?? 0;
             return new OperationResult.Written(
                 Key,
                 context.Rows.Put(Table, Key.Span, contentType, value, lease),

@@ -50,7 +50,7 @@ internal static class ChoiceCodec
         CheckLeases(branch);
         Invariant.Holds(
             branch is [_] || !branch.Any(static operation => operation is Operation.Compact { Raises: true }),
-            "who raises the revision does nothing else"
+            "a transaction that raises the revision does nothing else"
         );
         writer.U16(branch.Length, "operations");
         foreach (var operation in branch)

@@ -60,15 +60,17 @@ public abstract partial record Operation
         internal override OperationResult? Evaluate(in OperationContext context)
         {
             var rows = context.Rows;
+            if (Term != 0 && Term != rows.Term)
+            {
+                return new OperationResult.LeasesEnded(0, 0);
+            }
+
+            // A revocation ends the named leases. An expiry skips each whose id now belongs to a newer lease.
             var (leases, deletedRows) =
-                Term == 0 ? LeaseRules.End(rows, Ids.AsSpan())
-                : Term == rows.Term
-                    ? LeaseRules.End(
-                        rows,
-                        [.. Ids.Where((id, at) => CreatedOf(rows, id) == (Created.IsEmpty ? id : Created[at]))]
-                    )
-                : (0, 0);
+                Term == 0 ? LeaseRules.End(rows, Ids.AsSpan()) : LeaseRules.End(rows, [.. Ids.Where(IsSameLease)]);
             return new OperationResult.LeasesEnded(leases, deletedRows);
+
+            bool IsSameLease(long id, int at) => CreatedOf(rows, id) == (Created.IsEmpty ? id : Created[at]);
         }
 
         private protected override string Details() => string.Join(' ', Ids) + (Term > 0 ? $" in term {Term}" : "");

@@ -34,7 +34,8 @@ public abstract partial record Operation
         internal override OperationResult? Evaluate(in OperationContext context) =>
             new OperationResult.Merged(RowMerge.Run(context.Rows, Table, SharedRecord.Read(Record), context.Shared));
 
-        // A guard can't reject what another site has written already.
+        // A guard can't reject what another site has written already. It applies only when a client resolves a
+        // conflict.
         internal override string? FindGuard(in OperationContext context) =>
             SharedRecord.Read(Record) is { IsResolution: true } write ? context.FindGuard(Table, write.Key.Span) : null;
 

@@ -154,11 +154,13 @@ public abstract partial record Operation
         private static bool IsFull(Overlay rows, long lease, out int maxRows)
         {
             maxRows = LeaseRecord.MaximumRows;
-            if (rows.Lists.CountOf(lease) is var count && count < maxRows)
+            var count = rows.Lists.CountOf(lease);
+            if (count < maxRows)
             {
                 return false;
             }
 
+            // A large lease has a higher limit. The lease is read only when that matters.
             maxRows = LeaseRecord.Read(rows.Find(SystemTables.Leases, LeaseRecord.KeyOf(lease))!.Value.Span).MaxRows;
             return count >= maxRows;
         }

@@ -94,13 +94,19 @@ public abstract partial record Operation
             json.WriteBoolean("dropGuard", DropGuard);
         }
 
-        private bool MayRelease(LockRow row, LockHolder holder) =>
-            Force
-            || (
-                (Owner is not null || Fence > 0)
-                && (Owner is null || Owner == holder.Owner)
-                && (Fence == 0 || Fence == row.Fence)
-            );
+        // Without force, the request must name the owner or the fence, and whichever it names must match.
+        private bool MayRelease(LockRow row, LockHolder holder)
+        {
+            if (Force)
+            {
+                return true;
+            }
+
+            var namesHolder = Owner is not null || Fence > 0;
+            var ownerMatches = Owner is null || Owner == holder.Owner;
+            var fenceMatches = Fence == 0 || Fence == row.Fence;
+            return namesHolder && ownerMatches && fenceMatches;
+        }
     }
 }
 

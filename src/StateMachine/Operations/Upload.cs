@@ -97,6 +97,8 @@ public abstract partial record Operation
             json.WriteNumber("writes", Writes.Length);
         }
 
+        // The result for an upload that must not be applied: a retry of the device's last one, or one out of sequence.
+        // Null for the next one.
         private static OperationResult.Uploaded? ResultIfNotNext(Overlay rows, UploadSender sender)
         {
             var row = rows.Find(SystemTables.Devices, sender.Key.Span);
@@ -130,11 +132,15 @@ public abstract partial record Operation
                 return (RejectionKind.Fenced, $"the lock '{guard}' guards the row");
             }
 
-            return
+            if (
                 context.Shared.Find(table) is { } shared
                 && LocalWrites.Reject(context.Rows, context.Shared, shared, key) is var (kind, reason)
-                ? (kind == FailureKind.NotHome ? RejectionKind.NotHome : RejectionKind.ConflictOpen, reason)
-                : null;
+            )
+            {
+                return (kind == FailureKind.NotHome ? RejectionKind.NotHome : RejectionKind.ConflictOpen, reason);
+            }
+
+            return null;
         }
 
         /// <summary>Applies one write atomically. Returns its rejection, or null if it was applied.</summary>

@@ -61,7 +61,14 @@ internal sealed class LeaseLists(IRowChanges rows)
         var all = new SortedSet<RowId>(stored, RowId.Order);
         foreach (var (row, listed) in list)
         {
-            _ = listed ? all.Add(row) : all.Remove(row);
+            if (listed)
+            {
+                all.Add(row);
+            }
+            else
+            {
+                all.Remove(row);
+            }
         }
 
         return [.. all];

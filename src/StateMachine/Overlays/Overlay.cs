@@ -111,10 +111,20 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
         while (hasStored || hasTouched)
         {
             // Negative if the stored row comes next, positive if the changed row does, and 0 if both have the same key.
-            var order =
-                !hasTouched ? -1
-                : !hasStored ? 1
-                : stored.Key.SequenceCompareTo(touched.Current.Id.Key) * (descending ? -1 : 1);
+            int order;
+            if (!hasTouched)
+            {
+                order = -1;
+            }
+            else if (!hasStored)
+            {
+                order = 1;
+            }
+            else
+            {
+                order = stored.Key.SequenceCompareTo(touched.Current.Id.Key) * (descending ? -1 : 1);
+            }
+
             if (order < 0)
             {
                 yield return ToRow(stored, withValues);
@@ -125,8 +135,15 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
             }
 
             // For equal keys both iterators advance, so the changed row hides the stored one.
-            hasStored = order > 0 ? hasStored : stored.Next();
-            hasTouched = order < 0 ? hasTouched : touched.MoveNext();
+            if (order <= 0)
+            {
+                hasStored = stored.Next();
+            }
+
+            if (order >= 0)
+            {
+                hasTouched = touched.MoveNext();
+            }
         }
     }
 
@@ -143,7 +160,8 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
         // A row gets only one new version, however often the transaction writes it.
         var after = metadata.Revision == Revision ? metadata : metadata.AfterWrite(Revision);
         Change(row, after with { Lease = lease });
-        (row.ContentType, row.Value) = (contentType, rows.Retain(value));
+        row.Value = rows.Retain(value);
+        row.ContentType = contentType;
         return after.Version;
     }
 
@@ -189,7 +207,9 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
     public IReadOnlyList<RowName> RowsOfLease(long lease) =>
         [.. Lists.RowsOf(lease).Select(row => new RowName(Encoding.UTF8.GetString(row.Table), row.Key))];
 
-    /// <summary>Raises the floor, at most to the revision before this transaction.</summary>
+    /// <summary>
+    /// Drops history: raises the floor (the oldest readable revision), at most to the revision before this transaction.
+    /// </summary>
     /// <returns>The new floor.</returns>
     public long Compact(long revision)
     {
@@ -208,7 +228,7 @@ internal sealed class Overlay(IRowChanges rows, AppliedPosition position) : ITra
             return Compact(revision);
         }
 
-        Invariant.Holds(_touched.Count == 0, "who raises the revision does nothing else");
+        Invariant.Holds(_touched.Count == 0, "a transaction that raises the revision does nothing else");
         position = position with { Revision = revision - 1 };
         Floor = revision;
         Raises = true;

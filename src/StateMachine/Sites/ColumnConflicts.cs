@@ -4,16 +4,21 @@ using RaftCluster.StateMachine.Versions.Merging;
 namespace RaftCluster.StateMachine.Sites;
 
 /// <summary>
-/// Finds the writes that lose when two rows are merged by columns: where two sites set the same column or map member,
-/// or a delete meets an update. They are kept as lost versions.
+/// Finds the writes that lose when two sites' states of a row are merged by columns: where both set the same column or
+/// map member, or a delete meets an update. The caller stores them as lost versions, so that they can still be read.
+/// Two writes are concurrent if neither row's version vector (<c>Seen</c>) has the other's.
 /// </summary>
 internal static class ColumnConflicts
 {
-    /// <summary>The writes of one row that lose against concurrent writes of the other, each with its winner.</summary>
+    /// <summary>
+    /// The writes of <paramref name="one"/> that lose against concurrent writes of <paramref name="other"/>, each with
+    /// its winner.
+    /// </summary>
     public static IEnumerable<(Stamp Lost, Stamp Winner)> LostBy(MergedRow one, MergedRow other)
     {
         if (!one.Exists)
         {
+            // The row is deleted, and a delete loses to any concurrent write.
             if (!other.Seen.Has(one.Last) && other.Writes.Any(write => !one.Seen.Has(write)))
             {
                 yield return (one.Last, other.Writes.Last(write => !one.Seen.Has(write)));
@@ -26,10 +31,13 @@ internal static class ColumnConflicts
         {
             switch (column, other.Columns.GetValueOrDefault(name))
             {
+                // Both have a plain value: the later one wins.
                 case (MergedColumn.Latest mine, MergedColumn.Latest theirs)
                     when Loses(new(mine.Stamp, mine.Json ?? default), new(theirs.Stamp, theirs.Json ?? default)):
                     yield return (mine.Stamp, theirs.Stamp);
                     break;
+                // The column was re-added with another merge rule, so the two store it in different forms, of which one
+                // is dropped.
                 case (_, { } theirs) when theirs.Rank != column.Rank && (one.IsBranched || other.IsBranched):
                     var lost = column.LatestUnseen(one.Seen, other.Seen);
                     var winner = theirs.LatestUnseen(other.Seen, one.Seen);
@@ -40,6 +48,7 @@ internal static class ColumnConflicts
                     }
 
                     break;
+                // A map: each member is a plain value of its own. Sums and sets merge without a loss.
                 case (MergedColumn.Many { IsMap: true } mine, MergedColumn.Many theirs):
                     foreach (var (member, writes) in mine.Items)
                     {
@@ -57,6 +66,7 @@ internal static class ColumnConflicts
             }
         }
 
+        // A write (its stamp and value) loses if it is earlier, the other row has not seen it, and the values differ.
         bool Loses(KeyValuePair<Stamp, ReadOnlyMemory<byte>> mine, KeyValuePair<Stamp, ReadOnlyMemory<byte>> theirs) =>
             mine.Key < theirs.Key && !other.Seen.Has(mine.Key) && !mine.Value.Span.SequenceEqual(theirs.Value.Span);
     }

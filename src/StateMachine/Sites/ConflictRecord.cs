@@ -6,14 +6,15 @@ using RaftCluster.StateMachine.Versions;
 namespace RaftCluster.StateMachine.Sites;
 
 /// <summary>
-/// A row of <see cref="SystemTables.Conflicts"/>: that a row has several versions, or one of them that lost.
+/// Encodes the rows of <see cref="SystemTables.Conflicts"/>. Each either marks a shared row that has several concurrent
+/// versions (an open conflict), or holds a version that lost a conflict.
 /// <code>
 /// {"key64":"…","state":"open"}
 /// {"key64":"…","state":"lost","noted":1700000000000001,"time":1700000000000000,"site":"0011223344556677","value":{…}}
 /// </code>
-/// A delete that lost has no value. <c>noted</c> is the time of the entry that had it lose. <c>to</c>, if it is there,
-/// has the time of the earliest write of each site that it lost to. <c>from</c>, if it is there, is the site from whose
-/// copy of the table it came.
+/// <c>time</c> and <c>site</c> are the lost version's stamp, and <c>noted</c> is when it lost. A delete has no value.
+/// The optional <c>to</c> lists its winners: for each site, the time of the earliest write that it lost to. The optional
+/// <c>from</c> is the site from whose copy of the table it came.
 /// </summary>
 public static class ConflictRecord
 {
@@ -37,6 +38,7 @@ public static class ConflictRecord
     {
         var seen = lost.Versions.Seen;
         var stamp = lost.Versions.Newest!.Stamp;
+        // The vector always covers the version itself, so its own origin counts as a winner only with a later write.
         return seen.Has(Stamp.At(stamp.Time + 1, stamp.Origin)) ? seen : seen.Without(stamp.Origin);
     }
 
@@ -50,6 +52,7 @@ public static class ConflictRecord
         var all = VersionVector.Of(
             known.Origins.Concat(further.Origins).OrderBy(static one => one.Number).DistinctBy(static one => one.Origin)
         );
+        // A version that was stored without winners stays so.
         return known.Origins.IsEmpty || all.Equals(known) ? null : all;
     }
 

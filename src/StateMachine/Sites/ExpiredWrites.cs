@@ -7,23 +7,29 @@ namespace RaftCluster.StateMachine.Sites;
 /// Revives the writes of a shared row that expired at one site while another site kept the row alive.
 /// </summary>
 /// <remarks>
-/// Expiry removes a write: in a merged row it is a delete, and in other rows an expired version yields to any other.
-/// But the record still lists the deadlines at which those writes expired, and a write returns if another site has a
-/// later deadline for it. A write that a record has seen and does not list is removed for good, which wins every merge.
-/// So sites that keep no such lists converge to the same rows.
+/// Expiry removes a write from its row. But the row's record goes on listing that write's stamp with the deadline at
+/// which it expired, and the write returns if another site has a later deadline for it. A write that a record has seen
+/// and does not list is removed for good, which wins every merge. So sites that keep no such lists converge to the same
+/// rows.
 /// </remarks>
 internal static class ExpiredWrites
 {
     /// <summary>
-    /// Each outage can add one to a row that stays alive. Dropping one only removes that write for good.
+    /// The maximum number of expired writes in a record. Each outage can add one to a row that stays alive. Dropping
+    /// the oldest only removes that write for good.
     /// </summary>
     private const int MaximumListed = 16;
 
-    /// <summary>The expired writes that a record lists.</summary>
+    /// <summary>
+    /// The expired writes that a record lists: those that have a deadline, but are no longer in the row.
+    /// </summary>
     public static IEnumerable<Stamp> Of(SharedRecord record) =>
         CanList(record.Versions) ? record.Expiries.Timed().Where(stamp => !Has(record.Versions, stamp)) : [];
 
-    /// <summary>A record's row, with the expired writes that another record has kept alive.</summary>
+    /// <summary>
+    /// Returns the row of <paramref name="record"/>, plus those of its expired writes for which
+    /// <paramref name="other"/> has a later deadline.
+    /// </summary>
     public static RowVersions Revive(SharedRecord record, SharedRecord other)
     {
         var mine = record.Versions;
@@ -39,12 +45,14 @@ internal static class ExpiredWrites
                 && later.Deadline > record.Expiries.Of(stamp).Deadline
             )
             .ToList();
+        // A row of whole versions gets them back from the other record.
         if (mine.Merged is null && theirs.Merged is null)
         {
             var versions = theirs.Versions.Where(version => !version.IsDelete && renewed.Contains(version.Stamp));
             return renewed.Count == 0 ? mine : RowVersions.Of(mine.Seen, mine.Versions.Concat(versions));
         }
 
+        // A row that is merged by columns gets back their branches: the states in which those writes left the row.
         if (mine.Merged is not { } row || theirs.Merged is not { IsBranched: true } alive)
         {
             return mine;
@@ -84,6 +92,7 @@ internal static class ExpiredWrites
     public static Expiries AfterEnd(Expiries expiries, SharedRecord before) =>
         CanList(before.Versions) ? List(expiries, before.Expiries.Timed(), before.Expiries) : expiries;
 
+    // A merged row in the older form, without branches, can't restore a single write.
     private static bool CanList(RowVersions row) => row.Merged is null or { IsBranched: true };
 
     private static bool Has(RowVersions row, Stamp write) =>

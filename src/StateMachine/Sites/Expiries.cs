@@ -26,7 +26,10 @@ public sealed class Expiries
     /// <summary>When a version expires.</summary>
     public Expiry Of(in Stamp stamp) => _all.GetValueOrDefault(stamp);
 
-    /// <summary>When the row that readers see expires. A merged row lasts as long as one of its writes.</summary>
+    /// <summary>
+    /// When the row that readers see expires. A row that is merged by columns lasts as long as any of its concurrent
+    /// writes.
+    /// </summary>
     public Expiry OfRow(RowVersions row) =>
         row switch
         {
@@ -54,28 +57,38 @@ public sealed class Expiries
     public bool HasEnded(RowVersion version) => version.IsDelete && !Of(version.Stamp).IsNever;
 
     /// <summary>
-    /// The newest live version, if all versions are on one lease and it was kept alive beyond those that have expired.
+    /// Returns the newest live version, if all versions are on one lease, and its deadline is later than those of the
+    /// expired versions: a keep-alive has outlived their expiry. Otherwise null.
     /// </summary>
     public RowVersion? KeptAlive(RowVersions row)
     {
         var live = row.Versions.FirstOrDefault(static version => !version.IsDelete);
         var kept = live is null ? default : Of(live.Stamp);
-        return
-            !kept.IsNever
-            && row.Versions.All(version =>
-                Of(version.Stamp) is var other
-                && other.SharedId == kept.SharedId
-                && (!version.IsDelete || other.Deadline < kept.Deadline)
-            )
-            ? live
-            : null;
+        if (kept.IsNever)
+        {
+            return null;
+        }
+
+        var isKeptAlive = row.Versions.All(version =>
+        {
+            var other = Of(version.Stamp);
+            return other.SharedId == kept.SharedId && (!version.IsDelete || other.Deadline < kept.Deadline);
+        });
+        return isKeptAlive ? live : null;
     }
 
     /// <summary>Whether one version lasts at least as long as another. A client's lease may last forever.</summary>
-    public bool Outlasts(in Stamp one, in Stamp other) =>
-        Of(one).IsNever
-        || Of(one).IsOnClientLease
-        || (!Of(other).IsNever && !Of(other).IsOnClientLease && Of(one).Deadline >= Of(other).Deadline);
+    public bool Outlasts(in Stamp one, in Stamp other)
+    {
+        var first = Of(one);
+        if (first.IsNever || first.IsOnClientLease)
+        {
+            return true;
+        }
+
+        var second = Of(other);
+        return !second.IsNever && !second.IsOnClientLease && first.Deadline >= second.Deadline;
+    }
 
     /// <summary>
     /// Returns a copy with a version's expiry. A deadline only moves later, and an expiry of never has no effect.
@@ -113,7 +126,8 @@ public sealed class Expiries
 
     /// <summary>Keeps only the expiries of the versions that a row has.</summary>
     /// <remarks>
-    /// A patch stays on the lease of the version that it replaces, so a concurrent keep-alive of that version counts.
+    /// A live version gets the latest deadline of its lease: a patch stays on the lease of the version that it
+    /// replaces, so a concurrent keep-alive of that version counts.
     /// </remarks>
     public Expiries For(RowVersions row)
     {
@@ -169,6 +183,7 @@ public sealed class Expiries
         }
     }
 
+    // The expiry of the longest-lived of some versions; never if one of them does not expire.
     private Expiry OfLongest(IEnumerable<Stamp> stamps)
     {
         var expiries = stamps.Select(stamp => Of(stamp)).ToList();
@@ -178,6 +193,7 @@ public sealed class Expiries
         return expiries.Exists(one => one.IsNever || (longest.IsOnClientLease && one != longest)) ? default : longest;
     }
 
+    // The latest deadline that any version on the same lease has.
     private Expiry LatestOfLease(Expiry expiry) =>
         _all.Values.Where(one => one.SharedId == expiry.SharedId).Aggregate(expiry, Expiry.Later);
 }

@@ -19,7 +19,10 @@ public readonly record struct Expiry(long Deadline, long TtlMs, long SharedId)
     /// </summary>
     private const long FirstClientLeaseDeadline = MaxDeadline - (1L << 32);
 
-    /// <summary>The expiry of a version that ended with a lease of its site. No keep-alive brings it back.</summary>
+    /// <summary>
+    /// The expiry of a version that was removed by the end of a lease without a replicated deadline. It has the maximum
+    /// deadline, so no keep-alive brings the version back.
+    /// </summary>
     internal static Expiry Final { get; } = new(MaxDeadline, MaxDeadline / 1000, SharedId: 1);
 
     /// <summary>Whether the version never expires.</summary>

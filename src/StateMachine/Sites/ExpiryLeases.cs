@@ -5,8 +5,9 @@ using RaftCluster.StateMachine.Leases;
 namespace RaftCluster.StateMachine.Sites;
 
 /// <summary>
-/// Maps the expiries of shared rows to local leases, and back. Each site enforces a replicated deadline with a lease of
-/// its own, as it does for a put with a TTL.
+/// Maps the expiries of shared rows to local leases, and back. Each site enforces a replicated deadline with an
+/// implicit lease of its own, the kind that a put with a TTL creates. Other leases are created explicitly by clients. A
+/// lease has a different local id at each site, and one shared id at all of them.
 /// </summary>
 /// <remarks>
 /// A row on a client's lease at another site is on a proxy lease here, which never expires by itself. So a write keeps
@@ -27,8 +28,8 @@ public static class ExpiryLeases
     private const long FirstProxyId = FirstId + (FirstId / 2);
 
     /// <summary>
-    /// When the rows on a lease expire at all sites. For a lease that a client created, use
-    /// <see cref="OfClientLease"/>.
+    /// The deadline of an implicit lease, as the log has it; never for a lease that a client created, for which there
+    /// is <see cref="OfClientLease"/>.
     /// </summary>
     public static Expiry ExpiryOf(long id, LeaseRecord lease) =>
         lease.Implicit
@@ -81,7 +82,10 @@ public static class ExpiryLeases
         return expiry.IsOnClientLease ? Unlimited : Math.Min((expiry.Deadline - now + 999) / 1000, lease.TtlMs);
     }
 
-    /// <summary><see cref="OfClientLease"/> for a lease of this site; never before version 3 of the rules.</summary>
+    /// <summary>
+    /// The expiry of the rows on a lease that a client of this site has created. Before version 3 of the merge rules
+    /// such leases are not replicated, and this returns no expiry.
+    /// </summary>
     internal static Expiry OfLocalClientLease(Overlay rows, SharedTables shared, long id) =>
         shared.UsesRulesV3 && Find(rows, id) is { } lease ? OfClientLease(shared.Name!, id, lease) : default;
 
@@ -112,6 +116,7 @@ public static class ExpiryLeases
             return expiry;
         }
 
+        // The lease is past its deadline. Keep that deadline only if the row's record already has it.
         var due = ExpiryOf(id, lease);
         return SharedRecord.ExpiriesOf(stored.Value.Span).Has(due) ? due : expiry;
     }
@@ -160,6 +165,7 @@ public static class ExpiryLeases
             return currentLease;
         }
 
+        // Derive a local id from the shared one, and probe upward past the ids of other leases and of full ones.
         var first = expiry.IsOnClientLease
             ? FirstProxyId + (expiry.SharedId % (FirstId / 4))
             : FirstId + (expiry.SharedId % (FirstId / 2));
@@ -190,6 +196,7 @@ public static class ExpiryLeases
 
         if (known.Deadline != expiry.Deadline)
         {
+            // At the end of the transaction, the records of this lease's rows get its deadline.
             (rows.RenewedLeases ??= []).Add(id);
         }
 
@@ -227,7 +234,8 @@ public static class ExpiryLeases
         );
 
     /// <summary>
-    /// The id of a lease at all sites. A deadline is not enough, because all puts in one entry have the same time.
+    /// The id of a lease at all sites: a hash of its local id, creation time and TTL, unless it has one already. The
+    /// deadline alone would not do, because all puts in one entry have the same time.
     /// </summary>
     private static long SharedIdOf(long id, LeaseRecord lease)
     {
@@ -239,6 +247,7 @@ public static class ExpiryLeases
         Span<byte> bytes = stackalloc byte[2 * sizeof(long)];
         BinaryPrimitives.WriteInt64LittleEndian(bytes, id);
         BinaryPrimitives.WriteInt64LittleEndian(bytes[sizeof(long)..], lease.Created);
+        // 0 means none, and 1 is the id of Expiry.Final.
         return Math.Max(2, (long)(XxHash3.HashToUInt64(bytes, seed: lease.TtlMs) >> 1));
     }
 

@@ -5,8 +5,9 @@ namespace RaftCluster.StateMachine.Sites;
 
 /// <summary>
 /// Validates and stamps the writes of this cluster's clients to shared tables, at the end of each transaction. Each
-/// written row gets a record in <c>$versions</c> with its stamp and version vector, which is what the other sites
-/// replicate.
+/// written row gets a record in <c>$versions</c> with its stamp (time and writer id) and version vector, which is what
+/// the other sites replicate. Version 2 of the merge rules adds the row's expiry to the record, and version 3 its
+/// <see cref="ExpiredWrites"/>.
 /// </summary>
 internal static class LocalWrites
 {
@@ -20,6 +21,7 @@ internal static class LocalWrites
     {
         foreach (var row in rows.Changes)
         {
+            // Only two conflict rules can reject a write, and the expiry of a row is never rejected.
             if (
                 shared.Find(row.Id.Table) is { Rule: ConflictRule.Prompt or ConflictRule.Home } table
                 && !ExpiryLeases.WasRemovedByLease(rows, row)
@@ -49,7 +51,8 @@ internal static class LocalWrites
         var record = rows.Find(SystemTables.Versions, SharedRows.KeyOf(table.Name, key));
         if (record?.Revision == rows.Revision)
         {
-            // The writer has named the versions that it replaces.
+            // This transaction has already written the record, so it resolves a conflict: the writer has named the
+            // versions that it replaces.
             return null;
         }
 
@@ -79,6 +82,8 @@ internal static class LocalWrites
     /// </summary>
     public static void StampAll(Overlay rows, SharedTables shared)
     {
+        // First pass: collect the shared rows, and find a time that is later than every write that any of them has
+        // seen.
         List<(SharedTable Table, OverlayRow Row, byte[] Place, RowVersions? Before)>? written = null;
         var time = rows.Time;
         foreach (var row in rows.Changes)
@@ -98,16 +103,18 @@ internal static class LocalWrites
 
             // Versions may contain complete rows, so only a few are cached, and the rest are read again.
             var before = VersionsBefore(rows, table, row, record);
-            (written ??= []).Add((table, row, recordKey, written.Count < MaxCached ? before : null));
+            written ??= [];
+            written.Add((table, row, recordKey, written.Count < MaxCached ? before : null));
             time = Math.Max(time, SharedRows.LatestIn(before.Seen) + 1);
         }
 
+        // Second pass: write each row's record.
         for (var at = 0; at < written?.Count; at++)
         {
             var (table, row, recordKey, cached) = written[at];
             var before = cached ?? VersionsBefore(rows, table, row, rows.Find(SystemTables.Versions, recordKey));
             var stamp = Stamp.At(time, shared.OriginIn(table));
-            // A stored row may have any time, even the maximum.
+            // A stored row may have any time, even the maximum, which no write can exceed.
             Invariant.Holds(
                 SharedRows.LatestIn(before.Seen) is var latest && (time > latest || latest == long.MaxValue),
                 "a write is later than all that its site has seen of the row"
@@ -120,6 +127,8 @@ internal static class LocalWrites
                 ? ExpiryLeases.ExpiryOfWrite(rows, shared, row.Metadata.Lease, recordKey)
                 : default;
             var expiries = Expiries.None.With(MergedWrites.StampOf(versions), expiry);
+            // If the row expires, its record goes on listing the earlier writes that have expired, so that they can be
+            // revived.
             if (
                 shared.UsesRulesV3
                 && before.Newest is not null
@@ -145,6 +154,8 @@ internal static class LocalWrites
             return SharedRecord.Read(record.Value).Versions;
         }
 
+        // A row without a record is from before the sharing, or else new. A new row counts as having seen all
+        // tombstones that the table has forgotten, one of which may have been its own.
         return row.Before.Exists
             ? SharedRows.Of(row.Id.Key, null, rows.ValueBefore(row), table.BaseOrigin).Versions
             : RowVersions.Of(table.Forgotten(rows), []);
@@ -159,6 +170,7 @@ internal static class LocalWrites
         Stamp stamp
     )
     {
+        // The table does not merge by columns. The version's content stays empty, because the row itself holds it.
         if (table.Columns is null)
         {
             var seen = before.Seen;

@@ -6,8 +6,9 @@ using RaftCluster.StateMachine.Versions.Merging;
 namespace RaftCluster.StateMachine.Sites;
 
 /// <summary>
-/// Applies a local write to a shared row whose columns are merged. It uses the form with branches only if all sites of
-/// the table can read it.
+/// Applies a local write to a shared row whose columns are merged. Such a row has two forms: the newer one keeps a
+/// branch (a set of columns) for each concurrent write, and the older one a single set. The newer form is used only if
+/// all sites of the table can read it.
 /// </summary>
 internal static class MergedWrites
 {
@@ -31,6 +32,7 @@ internal static class MergedWrites
     )
     {
         var row = SharedRows.InColumns(before, table.Columns!);
+        // Under the first version of the merge rules, a write must produce the same bytes as it always has.
         if (!shared.UsesRulesV2 && !row.IsBranched)
         {
             return RowVersions.Of(row.Write(stamp, value, default, table.Columns));
@@ -51,6 +53,7 @@ internal static class MergedWrites
     public static Stamp StampOf(RowVersions written) =>
         written.Merged is { Writes: [var only] } ? only : written.Newest!.Stamp;
 
+    // Whether another site has reported a page format with branches, according to its stored row.
     private static bool ReadsBranches(Overlay rows, string site)
     {
         if (rows.Find(SystemTables.Sites, Encoding.UTF8.GetBytes(site)) is not { } row)

@@ -4,8 +4,11 @@ using RaftCluster.StateMachine.Versions;
 namespace RaftCluster.StateMachine.Sites;
 
 /// <summary>
-/// Translates changes of leases into the records of shared rows: it expires the versions whose leases have ended, and
-/// moves the deadlines of those that are kept alive.
+/// Translates changes of leases into the records of shared rows, which hold their versions and are replicated to other
+/// sites. It expires the versions whose leases have ended, and moves the deadlines of those that are kept alive. A row
+/// is on the lease of its newest version. If it has older concurrent versions, its entry in <c>$conflicts</c> is on the
+/// lease of the first of them to expire. From version 3 of the merge rules on, a record also lists its
+/// <see cref="ExpiredWrites"/>.
 /// </summary>
 internal static class RowExpiry
 {
@@ -44,8 +47,8 @@ internal static class RowExpiry
             return true;
         }
 
-        // Always advance the deadline: the time of a history that was ahead stands still, and the other sites must
-        // notice the keep-alive.
+        // From version 3 on, the deadline always advances: while the log's time is ahead of the clock it stands still,
+        // and the other sites must still notice the keep-alive.
         var earliest = shared.UsesRulesV3 ? expiry.Deadline + 1 : expiry.Deadline;
         var deadline = Math.Max(earliest, rows.Time + (1000 * lease.TtlMs));
         expiry = expiry with { Deadline = Math.Min(deadline, Expiry.MaxDeadline) };
@@ -54,8 +57,8 @@ internal static class RowExpiry
         {
             if (shared.Find(name) is { Columns: not null } table && rows.Find(name, key.Span) is { } row)
             {
-                // The expiry of a merged row is a delete, which only a concurrent write beats. So the keep-alive writes
-                // the row again.
+                // In a table that merges by columns, an expiry is a delete, which only a concurrent write beats. So the
+                // keep-alive writes the row again.
                 var recordKey = SharedRows.KeyOf(name, key.Span);
                 var before = SharedRows.Of(
                     key,
@@ -85,6 +88,7 @@ internal static class RowExpiry
     /// </summary>
     public static void RenewRecords(Overlay rows, SharedTables shared)
     {
+        // Take the leases one by one, because storing a record may renew further ones.
         while (rows.RenewedLeases is { Count: > 0, Min: var id } leases && leases.Remove(id))
         {
             var expiry = ExpiryLeases.ExpiryOf(rows, id);
@@ -100,7 +104,8 @@ internal static class RowExpiry
                     && !RenewRecord(rows, shared, recordKey, expiry)
                 )
                 {
-                    // The row is older than the sharing, or its lease was kept alive outside the log.
+                    // The record has no expiry yet: the row is older than the sharing, or its lease was kept alive
+                    // outside the log.
                     var record = SharedRows.Of(
                         key,
                         rows.Find(SystemTables.Versions, recordKey)?.Value,
@@ -137,7 +142,8 @@ internal static class RowExpiry
         {
             record = record with { Expiries = renewed };
 
-            // The agreeing versions were already sent with the revision that found them.
+            // The record's list of agreed versions is sent only with the revision that found them, so a later revision
+            // clears it.
             SharedRows.Store(
                 rows,
                 recordKey,
@@ -149,6 +155,7 @@ internal static class RowExpiry
         return true;
     }
 
+    // Expires the version that readers saw. If an older concurrent version is left, it becomes the row.
     private static void EndNewest(Overlay rows, SharedTables shared, SharedTable table, OverlayRow row)
     {
         var key = row.Id.Key;
@@ -161,13 +168,15 @@ internal static class RowExpiry
         var expiries = before.Expiries;
         if (table.Columns is not null)
         {
-            // A stamp supersedes all earlier writes of its site. One with the clock's time would also supersede those
-            // that a rolled-back site has lost.
+            // A row that is merged by columns is deleted, with the earliest possible stamp. A stamp supersedes all
+            // earlier writes of its site, so one with the clock's time would also supersede those that a rolled-back
+            // site has lost.
             var stamp = Stamp.At(SharedRows.LatestIn(versions.Seen) + 1, shared.OriginIn(table));
             versions = MergedWrites.Write(rows, shared, table, versions, stamp, value: null);
         }
         else
         {
+            // Drop the newest version. If it is the only one, it becomes a delete with the same stamp.
             versions = RowVersions.Of(
                 versions.Seen,
                 versions.Versions.Length > 1
@@ -176,6 +185,7 @@ internal static class RowExpiry
             );
         }
 
+        // The version had no replicated deadline, so mark it as expired in a way that no keep-alive can undo.
         if (before.Versions.Versions.Length == 1 && !expiries.Of(versions.Newest!.Stamp).IsTimed)
         {
             expiries = expiries.With(versions.Newest.Stamp, Expiry.Final);
@@ -221,7 +231,8 @@ internal static class RowExpiry
         SharedRows.Store(rows, recordKey, before with { Versions = remaining, Expiries = expiries }, before.Versions);
         if (rows.Find(table.Name, before.Key.Span) is { } row)
         {
-            // If-Match must notice that the versions have changed.
+            // Write the row again unchanged, so that it gets a new revision: If-Match must notice that the versions
+            // have changed.
             rows.Put(table.Name, before.Key.Span, row.ContentType, row.Value, row.Lease);
         }
     }

@@ -11,7 +11,7 @@ internal sealed class RowHomes
 
     private RowHomes((byte[], string)[] homes) => _homes = homes;
 
-    /// <summary>Reads them from a definition; null when it has none.</summary>
+    /// <summary>Reads the homes from a table's stored definition; null when it has none.</summary>
     public static RowHomes? Read(JsonElement definition) =>
         definition.TryGetProperty("home", out var home)
             ? new RowHomes([

@@ -7,8 +7,8 @@ namespace RaftCluster.StateMachine.Sites;
 /// </summary>
 /// <remarks>
 /// A site that was cut off sends its writes one by one, and each loses here in turn, although its writer had itself
-/// replaced all but the last. So a lost version records what it lost to, and is dropped when a write replaces it that
-/// had not seen any of those winners.
+/// replaced all but the last. So a lost version records its winners (the writes that it lost to), and is dropped when a
+/// write replaces it that had not seen any of them. Winners are recorded from version 2 of the merge rules on.
 /// </remarks>
 internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTable table, ReadOnlyMemory<byte> key)
 {
@@ -18,27 +18,37 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
     /// <param name="copiedFrom">The id of the site from whose table copy it comes; 0 for none.</param>
     public void Keep(RowVersion lost, VersionVector? winners = null, ulong copiedFrom = 0)
     {
-        (winners, copiedFrom) = shared.UsesRulesV2 ? (winners, copiedFrom) : (null, 0UL);
+        if (!shared.UsesRulesV2)
+        {
+            winners = null;
+            copiedFrom = 0;
+        }
+
         if (SharedRows.KeepLost(rows, table.Name, key, lost, winners, copiedFrom))
         {
             shared.Conflicts.Add(table.Rule, 1);
+            return;
         }
-        else if (
-            winners is not null
-            && rows.Find(SystemTables.Conflicts, KeyOf(lost.Stamp)) is { } row
-            && ConflictRecord.Read(row.Value) is var kept
-            && ConflictRecord.MoreWinners(kept, winners) is { } more
-        )
+
+        // The version is stored already, but may have lost to further writes.
+        if (winners is null || rows.Find(SystemTables.Conflicts, KeyOf(lost.Stamp)) is not { } row)
         {
-            var record = ConflictRecord.Lost(key, kept.Versions.Newest!, rows.Time, more);
+            return;
+        }
+
+        var stored = ConflictRecord.Read(row.Value);
+        if (ConflictRecord.MoreWinners(stored, winners) is { } more)
+        {
+            var record = ConflictRecord.Lost(key, stored.Versions.Newest!, rows.Time, more);
             rows.Put(SystemTables.Conflicts, KeyOf(lost.Stamp), SystemTables.ContentType, record);
         }
     }
 
     /// <summary>
-    /// Stores a version that has just lost at another site, unless this site has already moved past it, so that a
-    /// version that was dropped here does not return. For a merged row, the site that wrote the version is always
-    /// believed, because here a later loss may have represented it.
+    /// Stores a version that has just lost at another site. It is skipped if the local row has seen it and has since
+    /// replaced it, so that a lost version that was dropped here does not return. One exception: in a table that merges
+    /// by columns, it is always stored if its own site sends it, because here a later lost version may have stood in
+    /// for it.
     /// </summary>
     /// <param name="received">The version.</param>
     /// <param name="sender">The id of the site that sent it.</param>
@@ -53,6 +63,7 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
         var isSuperseded = mine.Versions.Newest is null
             ? forgotten.Has(lost.Stamp) && forgotten.Covers(winners)
             : IsPast(mine, lost.Stamp);
+        // A version that is stored already passes too, so that its winners are updated.
         if (
             (IsWrittenBy(lost, sender) && table.Columns is not null)
             || rows.GetMetadata(SystemTables.Conflicts, KeyOf(lost.Stamp)).Exists
@@ -72,15 +83,16 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
     /// <param name="mine">The local row.</param>
     /// <param name="theirs">The row at the other site.</param>
     /// <param name="losesAgain">
-    /// For a merged row: whether a later write loses too, whose value includes the earlier ones.
+    /// For a row that is merged by columns: whether a later write of the same origin loses too, whose value includes
+    /// the given one.
     /// </param>
     public void DropReplaced(RowVersions mine, SharedRecord theirs, Func<Stamp, bool>? losesAgain = null)
     {
         var seen = theirs.Versions.Seen;
-        foreach (var kept in Recent(mine, theirs.Versions))
+        foreach (var lost in Recent(mine, theirs.Versions))
         {
-            var stamp = kept.Versions.Newest!.Stamp;
-            var winners = ConflictRecord.WinnersOf(kept).Origins;
+            var stamp = lost.Versions.Newest!.Stamp;
+            var winners = ConflictRecord.WinnersOf(lost).Origins;
             var wasUnaware = !winners.IsEmpty && !winners.Any(one => seen.Has(Stamp.At(one.Number, one.Origin)));
             if (wasUnaware && (IsPast(theirs, stamp) || losesAgain?.Invoke(stamp) == true))
             {
@@ -89,7 +101,7 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
         }
     }
 
-    /// <summary>Drops a lost version that its writer's site had replaced.</summary>
+    /// <summary>Removes the lost version with this stamp.</summary>
     public void Drop(Stamp stamp) => rows.Delete(SystemTables.Conflicts, KeyOf(stamp));
 
     /// <summary>Whether a row has seen a write, and no longer has anything of it.</summary>
@@ -106,8 +118,8 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
     private byte[] KeyOf(Stamp stamp) => SharedRows.LostKey(table.Name, key.Span, stamp);
 
     /// <summary>
-    /// The lost versions that an incoming write may have replaced: the last write of each origin, as known here or to
-    /// its writer.
+    /// The stored lost versions that an incoming write may have replaced: the last write of each origin, as known here
+    /// or to its writer.
     /// </summary>
     private List<SharedRecord> Recent(RowVersions mine, RowVersions theirs)
     {
@@ -121,7 +133,8 @@ internal readonly struct RowLosses(Overlay rows, SharedTables shared, SharedTabl
         var rowKey = key;
         if (table.Columns is not null)
         {
-            // Writes of other columns may have happened since.
+            // With merged columns, later writes of other columns may hide it in the vectors, so add the row's latest
+            // lost version.
             var losses = KeyRange.Prefix((byte[])[.. SharedRows.KeyOf(table.Name, key.Span), 0]);
             kept.Add(rows.Scan(SystemTables.Conflicts, losses, descending: true).FirstOrDefault());
         }

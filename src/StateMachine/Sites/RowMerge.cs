@@ -5,9 +5,12 @@ using RaftCluster.StateMachine.Versions.Merging;
 namespace RaftCluster.StateMachine.Sites;
 
 /// <summary>
-/// Merges another site's versions of one row into a shared table. Version vectors decide which versions are replaced
-/// and which are concurrent, and the table's conflict rule decides among the concurrent ones. The merge is commutative
-/// and idempotent, so all sites end with the same row, in whatever order and however often versions arrive.
+/// Merges another site's versions of one row into a shared table. Version vectors (<c>Seen</c>) decide which versions
+/// are replaced and which are concurrent, and the table's conflict rule decides among the concurrent ones. The merge is
+/// commutative and idempotent, so all sites end with the same row, in whatever order and however often versions arrive.
+/// It also applies a resolution (a local write that names the versions it replaces), and forgets tombstones. The merge
+/// rules are versioned, so that old log entries keep their effect: version 2 adds expiries, and version 3 clients'
+/// leases and <see cref="ExpiredWrites"/>.
 /// </summary>
 internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable table, ReadOnlyMemory<byte> key)
 {
@@ -49,6 +52,8 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
             row?.Value,
             table.BaseOrigin
         );
+        // The row has expired here, and reviving it now would hide writes that the sender has not seen. It is sent
+        // again later.
         if (shared.UsesRulesV3 && !theirs.IsResolution && stored.MustDelayRevival(theirs))
         {
             return false;
@@ -57,16 +62,14 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
         var known = ExpiriesOf(stored, row?.Lease ?? 0);
         var mine = stored.Versions;
         var expiries = known.With(theirs.Expiries);
-        if (
-            shared.UsesRulesV2
-            && table.Rule == ConflictRule.Newest
-            && !theirs.IsResolution
-            && !theirs.Versions.Seen.Covers(mine.Seen)
-        )
+        // 1. The sender wrote concurrently, and may have replaced versions that are stored here as lost.
+        var tracksWinners = shared.UsesRulesV2 && table.Rule == ConflictRule.Newest;
+        if (tracksWinners && !theirs.IsResolution && !theirs.Versions.Seen.Covers(mine.Seen))
         {
             Losses.DropReplaced(mine, theirs);
         }
 
+        // 2. Merge the versions.
         RowVersions result;
         if (theirs.IsResolution)
         {
@@ -85,6 +88,7 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
             result = MergeVersions(stored, theirs, ref expiries);
         }
 
+        // A resolution has no TTL of its own, and inherits one from the versions that it replaces.
         if (shared.UsesRulesV2 && theirs.IsResolution && theirs.Versions.Newest is { IsDelete: false } written)
         {
             expiries = expiries.With(MergedWrites.StampOf(result), known.OfResolution(mine, written.Content));
@@ -114,10 +118,15 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
             );
         }
 #endif
-        (result, var agreed) =
-            result.Versions.Length > 1 && !result.IsSame(mine)
-                ? ApplyConflictRule(mine, result, expiries)
-                : (result, []);
+
+        // 3. If concurrent versions remain, the table's rule decides.
+        ImmutableArray<Stamp> agreed = [];
+        if (result.Versions.Length > 1 && !result.IsSame(mine))
+        {
+            (result, agreed) = ApplyConflictRule(mine, result, expiries);
+        }
+
+        // 4. Compute the expiries of the remaining versions, and whether the row keeps its lease.
         expiries = expiries.For(result);
         var currentLease = row?.Lease ?? 0;
         var clientLease = ExpiryLeases.OfLocalClientLease(rows, shared, currentLease);
@@ -132,7 +141,7 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
 
         if (shared.UsesRulesV3 && !theirs.IsResolution)
         {
-            // A keep-alive also applies to concurrent patches.
+            // In a row that is merged by columns, a keep-alive also applies to concurrent patches on the same lease.
             expiries = result.Merged is null ? expiries : expiries.AlignedByLease();
             expiries = ExpiredWrites.AfterMerge(expiries, result, stored, theirs);
         }
@@ -141,11 +150,13 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
             expiries = ExpiredWrites.AfterWrite(expiries, result, stored);
         }
 
+        // 5. Unless nothing has changed, store the record and the row.
         if (result.Newest is not { } newest || (result.IsSame(mine) && expiries.IsSame(stored.Expiries)))
         {
             return false;
         }
 
+        // A record that is exactly what the sender has need not be sent back to it.
         var isTheirs = result.IsSame(theirs.Versions) && expiries.IsSame(theirs.Expiries);
         var record = new SharedRecord(key, result)
         {
@@ -181,6 +192,8 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
     {
         if (clientLease.IsNever)
         {
+            // The lease is not replicated. The row keeps it only if no deadline applies, and nothing from another site
+            // would end with it.
             return before.IsNever && after.IsNever && IsStillTheRow(mine, result);
         }
 
@@ -196,8 +209,9 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
             return isSameWrite;
         }
 
-        // When a sharing ends, the other sites keep their rows, without the lease. If they continued sharing, their row
-        // still has this site's stamp.
+        // After an earlier sharing ended, the other sites kept copies of the rows, without the lease. Such a copy comes
+        // back with a stamp from before the sharing, or, if they continued to share among themselves, with this site's
+        // stamp. It is no new content.
         var isOld = SharedRows.IsBeforeSharing(mine.Newest.Stamp);
         var localOrigin = shared.Origin;
         bool IsCopy(Stamp write) =>
@@ -214,9 +228,9 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
     }
 
     /// <summary>
-    /// Merges the versions, and handles an empty result: each site may have expired or replaced all that the other has
-    /// left. Unless it was kept alive, the row is then gone, and the newest version becomes its tombstone. If the
-    /// versions counted again, a replaced value could return.
+    /// Merges the versions of two records. The result can be empty, because each site may have expired or replaced all
+    /// that the other has left. Unless a version was kept alive, the row is then gone, and the newest version becomes
+    /// its tombstone. Bringing the versions back instead could let a replaced value return.
     /// </summary>
     private RowVersions MergeVersions(SharedRecord mine, SharedRecord theirs, ref Expiries expiries)
     {
@@ -229,7 +243,8 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
         var all = RowVersions.Of(result.Seen, [.. mine.Versions.Versions, .. theirs.Versions.Versions]);
         if (!table.Rule.KeepsConcurrentVersions())
         {
-            // No other rule drops a version that expires, so the table's rule decides.
+            // Only the rules that keep concurrent versions drop a version when it expires. Here all are returned, and
+            // the table's rule decides.
             return all;
         }
 
@@ -241,19 +256,21 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
         var newest = all.Newest!;
         if (!newest.IsDelete && !expiries.Of(newest.Stamp).IsTimed)
         {
+            // Mark the tombstone as an expiry that no keep-alive can undo.
             expiries = expiries.With(newest.Stamp, Expiry.Final);
         }
 
         return RowVersions.Of(result.Seen, [new RowVersion(newest.Stamp, IsDelete: true, default)]);
     }
 
+    // Stamps a client's write that resolves a conflict, and removes the versions that the client had read.
     private RowVersions Resolve(RowVersions mine, RowVersions write)
     {
         var seen = mine.Newest is null ? table.Forgotten(rows) : mine.Seen;
         var time = Math.Max(rows.Time, SharedRows.LatestIn(seen) + 1);
         var written = write.Newest! with { Stamp = Stamp.At(time, shared.OriginIn(table)) };
-        // The context only selects among the local versions. Adding it to the version vector could discard writes that
-        // no client has read.
+        // The client's version vector only selects among the local versions. Adding it to the row's vector could
+        // discard writes that no client has read.
         return table.Columns is not null
             ? MergedWrites.Write(rows, shared, table, mine, written.Stamp, SharedRows.ValueOf(written))
             : RowVersions.Of(seen, mine.Versions.Where(version => !write.Seen.Has(version.Stamp)).Append(written));
@@ -279,22 +296,25 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
     }
 
     /// <summary>
-    /// Merges into a row without a record. A restored site may still have a row whose tombstone all sites have
-    /// forgotten. Such a row gets a new tombstone, which is replicated to that site.
+    /// Merges into a row that has no record here. Once all sites have a tombstone, it is forgotten, and only one
+    /// version vector for the table remains. A restored site may still have such a deleted row. That row gets a new
+    /// tombstone, which is replicated to that site.
     /// </summary>
     private RowVersions MergeWithForgotten(RowVersions theirs)
     {
         var forgotten = table.Forgotten(rows);
         if (!theirs.Versions.Any(version => forgotten.Has(version.Stamp)))
         {
-            // A restored site writes under a new origin, and may then pass on old versions of this row. The record
-            // must have seen those, or they would come back. Other writers have caught up, and cost no echo this way.
+            // None of the versions was deleted. But an unknown origin may be a restored site, which may later pass on
+            // old versions of this row, so the record must cover the forgotten tombstones. Other writers' records are
+            // stored unchanged, so that they need not be sent back.
             var mayBeRestored =
                 shared.UsesRulesV3
                 && theirs.Versions.Any(version => forgotten.Origins.All(one => one.Origin != version.Stamp.Origin));
             return mayBeRestored ? RowVersions.Of(theirs.Seen.With(forgotten), theirs.Versions) : theirs;
         }
 
+        // The deleted versions stay readable as lost ones.
         var removed = theirs.Versions.Where(version => forgotten.Has(version.Stamp) && !version.IsDelete).ToList();
         foreach (var version in removed)
         {
@@ -311,6 +331,8 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
             : RowVersions.Of(seen, [new RowVersion(stamp, IsDelete: true, default)]);
     }
 
+    // Merges a row column by column. If the two sites wrote concurrently, the writes that lose are stored as lost
+    // versions.
     private RowVersions MergeColumns(
         SharedRecord stored,
         SharedRecord received,
@@ -338,10 +360,8 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
                 );
             }
 
-            foreach (
-                var (row, losses) in (ReadOnlySpan<(MergedRow, List<(Stamp, Stamp)>)>)
-                    [(here, lostHere), (there, lostThere)]
-            )
+            ReadOnlySpan<(MergedRow, List<(Stamp, Stamp)>)> sides = [(here, lostHere), (there, lostThere)];
+            foreach (var (row, losses) in sides)
             {
                 foreach (var (stamp, winner) in losses)
                 {
@@ -378,13 +398,16 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
     /// Applies the table's rule to concurrent versions, and drops those that lose. Versions with the same value are no
     /// conflict.
     /// </summary>
-    /// <returns>The row, and its <see cref="SharedRecord.Agreed"/>.</returns>
+    /// <returns>
+    /// The row, and the stamps of the versions that were dropped because a newer one has the same value.
+    /// </returns>
     private (RowVersions Row, ImmutableArray<Stamp> Agreed) ApplyConflictRule(
         RowVersions before,
         RowVersions result,
         Expiries expiries
     )
     {
+        // Drop each version for which a newer one has the same value, and lasts at least as long.
         var different = result
             .Versions.Where(
                 (version, at) =>
@@ -399,12 +422,14 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
             .ToList();
         if (table.Rule.KeepsConcurrentVersions())
         {
+            // All versions stay, except for the expired ones. If all have expired, the newest is the tombstone.
             var live = different.FindAll(version => !expiries.HasEnded(version));
             shared.Conflicts.Add(table.Rule, Math.Max(0, live.Count - Math.Max(1, before.Versions.Length)));
             return (RowVersions.Of(result.Seen, live.Count > 0 ? live : [different[0]]), []);
         }
 
-        // A version wins by its stamp even if it has expired, so the result does not depend on when the sites connect.
+        // The newest version wins, even if it has expired, so that the result does not depend on when the sites
+        // connect.
         foreach (var lost in different.Skip(1).Where(version => !expiries.HasEnded(version)))
         {
             Losses.Keep(lost, VersionVector.Empty.With(different[0].Stamp));
@@ -414,7 +439,10 @@ internal readonly struct RowMerge(Overlay rows, SharedTables shared, SharedTable
         return (RowVersions.Of(result.Seen, [different[0]]), shared.UsesRulesV2 ? [.. agreed] : []);
     }
 
-    /// <summary>Forgets a tombstone that all sites have, unless the row was written since.</summary>
+    /// <summary>
+    /// Removes a tombstone that all sites have, unless the row was written since. Its version vector is added to the
+    /// table's vector of forgotten tombstones.
+    /// </summary>
     public void Forget(RowVersions tombstone)
     {
         var recordKey = SharedRows.KeyOf(table.Name, key.Span);

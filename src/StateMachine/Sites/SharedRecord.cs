@@ -41,12 +41,14 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
 
     /// <summary>
     /// The versions that this merge dropped because a later one has the same value. A site that got the writes in
-    /// another order may have stored them as lost, so it is told to drop them. This member itself is never sent.
+    /// another order may have stored them as lost, so it is told to drop them, by separate changes: the list itself is
+    /// never sent.
     /// </summary>
     public ImmutableArray<Stamp> Agreed { get; init; } = [];
 
     /// <summary>
-    /// Whether it only records that the row was deleted. A row with merged columns keeps more than that.
+    /// Whether it only records that the row was deleted. A deleted row with merged columns keeps more than that, and is
+    /// no tombstone.
     /// </summary>
     public bool IsTombstone => Versions is { Merged: null, Versions: [{ IsDelete: true }] };
 
@@ -68,7 +70,7 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
         return Expiries.Read(ref reader);
     }
 
-    /// <summary>Writes it.</summary>
+    /// <summary>Encodes the record with all contents, in the oldest format that can hold it.</summary>
     public byte[] ToArray()
     {
         var writer = new ByteWriter();
@@ -115,13 +117,13 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
     public static SharedRecord Resolve(ReadOnlyMemory<byte> key, VersionVector seen, ReadOnlyMemory<byte>? value) =>
         new(key, RowVersions.Of(seen, [new RowVersion(Stamp.At(1, Unstamped), value is null, value ?? default)]));
 
-    /// <summary>Writes it in the stored form.</summary>
+    /// <summary>Encodes the record in the stored form, which omits the newest version's content.</summary>
     public byte[] ToStored() =>
         Versions.Merged is null && Versions.Newest is { Content.IsEmpty: false }
             ? (this with { Versions = Versions.WithContent(default) }).ToArray()
             : ToArray();
 
-    /// <summary>Reads one, without its sender.</summary>
+    /// <summary>Decodes a record. <see cref="Sender"/> is skipped; <see cref="SenderOf"/> reads it.</summary>
     /// <exception cref="InvariantException">The record is malformed.</exception>
     public static SharedRecord Read(ReadOnlyMemory<byte> record)
     {
@@ -148,9 +150,10 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
         RenewedBy(other, revives).Merge(other.RenewedBy(this, revives));
 
     /// <summary>
-    /// Whether the row has expired here with writes that another record has not seen, and that record adds only a later
-    /// deadline. The row must not be revived yet, because a write over it would replace those writes unread. The other
-    /// site sends the row again once it has them.
+    /// Whether a merge with <paramref name="other"/> must wait. That is so if the row has expired here, including
+    /// writes that the other site has not seen, and that site only adds a later deadline. Reviving the row now would
+    /// let a client overwrite those writes without having read them. The other site sends the row again once it has
+    /// them.
     /// </summary>
     public bool MustDelayRevival(SharedRecord other)
     {
@@ -159,12 +162,14 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
             return false;
         }
 
-        // The expiry of a merged row has a stamp of its own.
+        // In a row that is merged by columns, the expiry is a delete with a stamp of its own, which does not count.
         var end = Versions.Merged?.Last;
         return Expiries.Timed().Any(write => write != end && !other.Versions.Seen.Has(write));
     }
 
-    /// <summary>Whether another record of the row has anything that this one lacks.</summary>
+    /// <summary>
+    /// Whether another record of the row has anything that this one lacks: a write, a version, or a later expiry.
+    /// </summary>
     public bool Lacks(SharedRecord other) =>
         !Versions.Seen.Covers(other.Versions.Seen)
         || !MergeVersions(other, revives: true).IsSame(Versions)
@@ -197,12 +202,18 @@ public sealed record SharedRecord(ReadOnlyMemory<byte> Key, RowVersions Versions
     private RowVersions RenewedBy(SharedRecord other, bool revives)
     {
         var row = revives ? ExpiredWrites.Revive(this, other) : Versions;
-        return
-            Versions is { Merged: null, Versions: [var ended] }
-            && Expiries.HasEnded(ended)
-            && other.Expiries.Of(ended.Stamp).Deadline > Expiries.Of(ended.Stamp).Deadline
-            && other.Versions.Versions.FirstOrDefault(one => one.Stamp == ended.Stamp) is { } alive
-            ? RowVersions.Of(row.Seen, row.Versions.Where(one => one.Stamp != ended.Stamp).Append(alive))
-            : row;
+        if (Versions is not { Merged: null, Versions: [var ended] } || !Expiries.HasEnded(ended))
+        {
+            return row;
+        }
+
+        // The only version is the tombstone of an expiry. The other site's form replaces it if its deadline is later.
+        var isRenewed = other.Expiries.Of(ended.Stamp).Deadline > Expiries.Of(ended.Stamp).Deadline;
+        if (isRenewed && other.Versions.Versions.FirstOrDefault(one => one.Stamp == ended.Stamp) is { } alive)
+        {
+            return RowVersions.Of(row.Seen, row.Versions.Where(one => one.Stamp != ended.Stamp).Append(alive));
+        }
+
+        return row;
     }
 }

@@ -23,7 +23,10 @@ public static class SharedRows
     /// <summary>A row key is used verbatim up to this length. A longer one is cut, and its hash is appended.</summary>
     private const int MaxVerbatimKeyLength = 800;
 
-    /// <summary>The length of the stamp that follows a record key: a NUL, the time, a hyphen and the origin.</summary>
+    /// <summary>
+    /// The length of the suffix that turns a record key into the key of a lost version: a NUL, the time, a hyphen and
+    /// the origin.
+    /// </summary>
     private const int StampLength = 1 + 19 + 1 + 16;
 
     /// <summary>The key of a row's record. The records of one table are adjacent, in the order of its keys.</summary>
@@ -34,7 +37,10 @@ public static class SharedRows
             .. key.Length <= MaxVerbatimKeyLength ? key : [.. key[..MaxVerbatimKeyLength], .. SHA256.HashData(key)],
         ];
 
-    /// <summary>The range of the record keys of a table.</summary>
+    /// <summary>
+    /// The range of the record keys of a table. It omits the empty row key, under which <see cref="Forgotten"/> is
+    /// stored.
+    /// </summary>
     public static KeyRange KeysOf(string table) => KeyRange.Prefix(KeyOf(table, [])) with { Start = KeyOf(table, [0]) };
 
     /// <summary>All versions of a row in a read view.</summary>
@@ -57,7 +63,7 @@ public static class SharedRows
             baseOrigin
         );
 
-    /// <summary>Reads <see cref="SharedTables.UsesRulesV2"/> from a read view.</summary>
+    /// <summary>Whether this site applies version 2 of the merge rules, according to a read view.</summary>
     public static bool UsesRulesV2(IRowReader rows)
     {
         var shared = new SharedTables();
@@ -68,7 +74,7 @@ public static class SharedRows
         return shared.UsesRulesV2;
     }
 
-    /// <summary>The combined version vector of a table's forgotten tombstones, in a read view.</summary>
+    /// <summary>The version vector that replaces all tombstones which a table has forgotten, in a read view.</summary>
     public static VersionVector Forgotten(IRowReader rows, string table, long revision) =>
         ReplicaRecord.Read(rows.Get(SystemTables.Versions, KeyOf(table, []), revision)?.Value ?? default).Seen;
 
@@ -133,7 +139,10 @@ public static class SharedRows
     /// <summary>Whether a stamp is that of a row from before the sharing.</summary>
     internal static bool IsBeforeSharing(Stamp stamp) => stamp.Time == BeforeSharing;
 
-    /// <summary>A row in its merged-columns form. One from before the sharing counts as written at once.</summary>
+    /// <summary>
+    /// Converts a row to the form that is merged by columns. A row from before the sharing counts as a single write of
+    /// all its columns.
+    /// </summary>
     internal static MergedRow InColumns(RowVersions row, IReadOnlyDictionary<string, ColumnRule> columns) =>
         row.Merged
         ?? (
@@ -151,6 +160,8 @@ public static class SharedRows
         rows.Put(SystemTables.Versions, recordKey, null, record.ToStored());
         if (record.Versions.Versions.Length > 1)
         {
+            // The entry is on the lease of the first older version to expire, so that the end of that lease removes the
+            // version.
             var lease = ExpiryLeases.FindOrCreate(
                 rows,
                 record.FirstExpiryOfOlderVersions(),

@@ -8,7 +8,10 @@ using RaftCluster.StateMachine.Versions.Merging;
 
 namespace RaftCluster.StateMachine.Sites;
 
-/// <summary>The part of a shared table's definition that the state machine needs to apply entries.</summary>
+/// <summary>
+/// The part of a shared table's definition that the state machine needs to apply entries. It also caches the version
+/// vector of the table's forgotten tombstones.
+/// </summary>
 /// <param name="name">The table's name.</param>
 internal sealed class SharedTable(string name)
 {
@@ -18,10 +21,13 @@ internal sealed class SharedTable(string name)
 
     public ConflictRule Rule { get; private init; }
 
-    /// <summary>The rules of its columns; null unless they are merged.</summary>
+    /// <summary>The merge rules of the columns that have one; null unless the table merges by columns.</summary>
     public IReadOnlyDictionary<string, ColumnRule>? Columns { get; private init; }
 
-    /// <summary>All its columns, if they are merged, each with the value that older rows show in it.</summary>
+    /// <summary>
+    /// If the table merges by columns: all of them, each with its rule and the value that rows from before it was added
+    /// show.
+    /// </summary>
     public IReadOnlyDictionary<string, ColumnForm> Forms { get; private init; } =
         ImmutableDictionary<string, ColumnForm>.Empty;
 
@@ -77,7 +83,8 @@ internal sealed class SharedTable(string name)
     }
 
     /// <summary>
-    /// The combined version vector of the forgotten tombstones. It replaces them for every row without a record.
+    /// Once all sites have a tombstone, it is removed. This version vector covers all removed ones, and stands in for
+    /// them for every row without a record.
     /// </summary>
     public VersionVector Forgotten(Overlay rows) =>
         _forgotten ??= ReplicaRecord

@@ -60,8 +60,9 @@ internal sealed class SharedTables
 
     /// <summary>The origin in the stamps of this cluster's writes of a table.</summary>
     /// <remarks>
-    /// A stamp supersedes all earlier writes of the row with its origin, and a site forgets those when it stops
-    /// sharing. So each sharing uses a different origin. The upper half stays, because it identifies the site's name.
+    /// A stamp supersedes all earlier writes of the row with its origin, and a site forgets those when it stops sharing
+    /// a table. So each time a table is shared, its random base origin makes the lower half differ. The upper half
+    /// stays, because it identifies the site's name.
     /// </remarks>
     public ulong OriginIn(SharedTable table) => UsesRulesV2 ? Origin ^ (uint)table.BaseOrigin : Origin;
 

@@ -23,7 +23,8 @@ public enum SiteChangeKind : byte
     Forget = 3,
 
     /// <summary>
-    /// Like <see cref="Lost"/>, but in the order of the other site's log. It occurs only in a cluster's own entries.
+    /// A <see cref="Lost"/> that came from the other site's log rather than from a table copy, and is skipped if this
+    /// site has already moved past it. It occurs only in a cluster's own entries.
     /// </summary>
     JustLost = 75,
 
@@ -40,8 +41,8 @@ public enum SiteChangeKind : byte
     Replaced = 77,
 
     /// <summary>
-    /// Like <see cref="Lost"/>, but the other site has copied it from a third one. It arrives after the row that has
-    /// seen it, so that row is no evidence that this site has moved past it.
+    /// A <see cref="Lost"/> that the other site has copied from a third one. It arrives after the row that replaced it,
+    /// so it is stored even if the local row has moved past it.
     /// </summary>
     CopiedLost = 78,
 }
@@ -60,7 +61,7 @@ public readonly record struct SiteChange(SiteChangeKind Kind, string Table, Read
     /// <summary>Ends a transaction.</summary>
     public static SiteChange Commit { get; } = new(SiteChangeKind.Commit, "", default);
 
-    /// <summary>Appends it to a list.</summary>
+    /// <summary>Appends this change to an encoded list.</summary>
     public void WriteTo(IBufferWriter<byte> list)
     {
         Span<byte> table = stackalloc byte[FieldLimits.MaximumTableLength];
@@ -119,6 +120,7 @@ public readonly record struct SiteChange(SiteChangeKind Kind, string Table, Read
             return Commit;
         }
 
+        // Consecutive changes are mostly of one table, so its name is reused without an allocation.
         table = Ascii.Equals(name, table) ? table : Encoding.UTF8.GetString(name);
         return new SiteChange(kind, table, record);
     }

@@ -6,7 +6,8 @@ using System.Text.Json;
 namespace RaftCluster.StateMachine.Sites;
 
 /// <summary>
-/// Maps the origins in stamps to the names of sites. The upper half of an origin is a hash of its site's name.
+/// Maps the origins (writer ids) in the stamps of row versions to the names of sites. The upper half of an origin is a
+/// hash of its site's name.
 /// </summary>
 public sealed class SiteNames
 {
@@ -28,11 +29,13 @@ public sealed class SiteNames
         var revision = rows.Position.Revision;
         foreach (var row in rows.Range(SystemTables.Sites, KeyRange.All, revision))
         {
+            // This site's name is in the value of its row. The other sites' names are the keys of theirs.
             using var own = row.Key.Span.SequenceEqual(SharedRows.LocalSiteKey) ? JsonDocument.Parse(row.Value) : null;
             found._localName ??= own?.RootElement.GetProperty("name").GetString();
             found._names.Add(own?.RootElement.GetProperty("name").GetString() ?? Encoding.UTF8.GetString(row.Key.Span));
         }
 
+        // The table may also name sites that are not linked.
         if (rows.Get(SystemTables.Tables, Encoding.UTF8.GetBytes(table), revision) is { } defined)
         {
             using var definition = JsonDocument.Parse(defined.Value);

@@ -3,7 +3,10 @@ using RaftCluster.StateMachine.Versions;
 
 namespace RaftCluster.StateMachine.Sites;
 
-/// <summary>Determines which site wrote each change of a shared row, from the row's records in one read view.</summary>
+/// <summary>
+/// Determines which site wrote each change of a shared row. It compares the row's record (its versions and version
+/// vector) at that revision with the one before, in one read view.
+/// </summary>
 /// <param name="rows">The view.</param>
 internal sealed class WritingSites(IRowReader rows)
 {
@@ -28,7 +31,8 @@ internal sealed class WritingSites(IRowReader rows)
 
         if (!_names.TryGetValue(name, out var names))
         {
-            _names[name] = names = SiteNames.Read(rows, name);
+            names = SiteNames.Read(rows, name);
+            _names[name] = names;
         }
 
         var after = SharedRecord.Read(stored.Value);
@@ -69,6 +73,7 @@ internal sealed class WritingSites(IRowReader rows)
             return before.Newest!.Stamp.Origin;
         }
 
+        // Otherwise it is the latest write that the row had not seen before.
         var writes = StampsIn(after.Seen).Where(stamp => !before.Seen.Has(stamp));
         return writes.DefaultIfEmpty(after.Newest!.Stamp).Max().Origin;
     }
@@ -79,9 +84,12 @@ internal sealed class WritingSites(IRowReader rows)
         var after = record.Versions;
         if (after.Merged is not null && record.Expiries.HasEnded(after.Newest!))
         {
+            // A row from before the sharing has expired: report the site that had it, not the one that wrote the
+            // delete.
             return StampsIn(after.Seen).FirstOrDefault(SharedRows.IsBeforeSharing, after.Newest!.Stamp).Origin;
         }
 
+        // Skip the version that was already here before the sharing.
         var arrived = after.Versions.FirstOrDefault(version =>
             !SharedRows.IsBeforeSharing(version.Stamp) || !names.IsLocal(version.Stamp.Origin)
         );

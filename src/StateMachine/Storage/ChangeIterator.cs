@@ -4,7 +4,9 @@ namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
 /// Iterates over the change log of a view, without copying the records out of RocksDB. A row's current version takes
-/// one lookup; older versions are found by <see cref="HistoryLookup"/>.
+/// one lookup; older versions are found by <see cref="HistoryLookup"/>. A range that was cleared at once is one change
+/// in the log, and is expanded into a delete for each row unless <see cref="ShowsRanges"/> is set. The floor is the
+/// oldest revision that is still readable.
 /// </summary>
 internal sealed class ChangeIterator : IChangeIterator
 {
@@ -110,7 +112,7 @@ internal sealed class ChangeIterator : IChangeIterator
 
     public bool NextChange()
     {
-        Invariant.Holds(Revision > 0, "a walk stands on a transaction");
+        Invariant.Holds(Revision > 0, "the iterator is positioned on a transaction");
         if (_cleared is not null)
         {
             if (NextOfRange())
@@ -147,7 +149,7 @@ internal sealed class ChangeIterator : IChangeIterator
 
     public void Rewind()
     {
-        Invariant.Holds(Revision > 0, "a walk stands on a transaction");
+        Invariant.Holds(Revision > 0, "the iterator is positioned on a transaction");
         CloseRange();
         _nextOffset = ChangeList.HeaderLength;
     }
@@ -171,7 +173,16 @@ internal sealed class ChangeIterator : IChangeIterator
         return row;
     }
 
-    public string? ReadSite() => Rows is null ? null : (_sites ??= new WritingSites(Rows)).Of(Table, Key, Revision);
+    public string? ReadSite()
+    {
+        if (Rows is null)
+        {
+            return null;
+        }
+
+        _sites ??= new WritingSites(Rows);
+        return _sites.Of(Table, Key, Revision);
+    }
 
     public Row? ReadAfter()
     {
@@ -197,6 +208,7 @@ internal sealed class ChangeIterator : IChangeIterator
         _history.Dispose();
     }
 
+    // Starts to expand a cleared range, limited to the keys that the caller wants and has not seen yet.
     private void OpenRange(in ChangeReader record)
     {
         _offsetAfterRange = record.Offset;

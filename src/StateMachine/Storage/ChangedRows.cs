@@ -69,6 +69,7 @@ internal sealed class ChangedRows : IPastRows
         while (_at + 1 < _rowKeys.Count)
         {
             var rowKey = _rowKeys[_at + 1].Span;
+            // Stop at a key beyond the bound. Skip the bound's own key, because the caller handles that row.
             var order = bound.IsEmpty ? -1 : rowKey.SequenceCompareTo(bound) * (_descending ? -1 : 1);
             if (order > 0)
             {

@@ -1,8 +1,8 @@
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// Iterates in key order over the rows of a cleared range. It merges those that are still in <see cref="Family.Rows"/>
-/// with those that have moved to the history.
+/// Iterates in key order over the rows of a range that one revision removed at once. Such rows move to the history
+/// gradually, so this merges those that are still in <see cref="Family.Rows"/> with those that have moved.
 /// </summary>
 internal sealed class ClearedRows : IDisposable
 {
@@ -17,7 +17,7 @@ internal sealed class ClearedRows : IDisposable
     private bool _hasPast;
     private bool _onRow;
 
-    /// <summary>Opens it.</summary>
+    /// <summary>Opens the iterator.</summary>
     /// <param name="view">The view to read in.</param>
     /// <param name="from">The first row key.</param>
     /// <param name="to">The exclusive end, as a row key.</param>
@@ -68,6 +68,8 @@ internal sealed class ClearedRows : IDisposable
         _past.Dispose();
     }
 
+    // Advances the cursor to the next row that this revision removed, skipping rows that were written later or cleared
+    // earlier.
     private bool FindRow(bool isValid)
     {
         while (isValid && _view.Cleared.RevisionOf(_rows!.Key, RowRecord.RevisionOf(_rows.Value)) != _revision)

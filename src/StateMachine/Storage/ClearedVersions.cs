@@ -30,6 +30,7 @@ internal sealed class ClearedVersions(Cursor history, long revision) : IDisposab
     {
         for (LeaveGroup(); _isValid; LeaveGroup())
         {
+            // A row's versions (its group) are sorted newest first. Skip those that are newer than the revision.
             RowKey.EnsureCapacity(ref _seekKey, history.Key.Length);
             history.Key.CopyTo(_seekKey);
             _groupLength = history.Key.Length - HistoryKey.RevisionLength;

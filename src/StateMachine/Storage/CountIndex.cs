@@ -7,7 +7,8 @@ namespace RaftCluster.StateMachine.Storage;
 /// Maintains the index with which <see cref="CountQuery"/> counts a range without reading its rows. The index consists
 /// of runs: sorted lists of the keys that a span of revisions added or removed. It is built from the change log, off
 /// the applying thread, so it does not slow down writes. A few thousand changes form a run, and eight runs of one level
-/// merge into one of the next; the shorter runs stay for old revisions until the floor passes them.
+/// merge into one of the next. The shorter runs stay for counts at old revisions, until the floor (the oldest readable
+/// revision) passes them.
 /// </summary>
 /// <remarks>
 /// The runs are derived from the history alone, so it is harmless if an older version writes to the store, or a crash
@@ -65,6 +66,7 @@ internal sealed class CountIndex
     public bool CatchUp(ReadView view, long minRevision, Func<bool> shouldStop)
     {
         var before = (End, _cover.Count, _trimmed);
+        // Without the first change in the change log, the index can't be built from that log, so start from the rows.
         if (End == 0 && view.Position.Revision > 0 && !HasChange(1) && !TryBuildFromRows(view, shouldStop))
         {
             return false;
@@ -72,6 +74,7 @@ internal sealed class CountIndex
 
         while (!shouldStop() && TryAddRun(view, minRevision))
         {
+            // Keep merging while the newest eight runs have the same level.
             while (
                 _cover.Count >= MergedAtOnce
                 && _cover[^MergedAtOnce].Level == _cover[^1].Level
@@ -83,7 +86,10 @@ internal sealed class CountIndex
         return before != (End, _cover.Count, _trimmed);
     }
 
-    /// <returns>Null if a crash left a partly dropped index, or a newer version wrote it.</returns>
+    /// <returns>
+    /// The longest runs that together span all indexed revisions; null if a crash left a partly dropped index, or a
+    /// newer version wrote it.
+    /// </returns>
     private static List<CountRun>? TryReadCover(Database database)
     {
         var prefix = CountRun.RunPrefix;
@@ -131,6 +137,8 @@ internal sealed class CountIndex
         return true;
     }
 
+    // Builds the next run from the change log. Returns false if there are too few changes, unless the index must reach
+    // minRevision.
     private bool TryAddRun(ReadView view, long minRevision)
     {
         var start = End;
@@ -235,6 +243,7 @@ internal sealed class CountIndex
         return new CountRunWriter(_database, run);
     }
 
+    // Deletes the index's keys in a range, except those of the runs in the cover.
     private void Remove(byte[] from, byte[] to)
     {
         using var batch = new WriteBatch();

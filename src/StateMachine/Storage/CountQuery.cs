@@ -3,14 +3,16 @@ using System.Buffers.Binary;
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// Counts the rows of a range at a revision, using the <see cref="CountIndex"/>. It sums the runs up to the nearest run
-/// boundary, and corrects the sum with the change log between that boundary and the revision. The cost grows with the
-/// logarithm of the history, not with the rows or their values.
+/// Counts the rows of a range at a revision, using the <see cref="CountIndex"/>. That index consists of runs: sorted
+/// lists of the keys that a span of revisions added or removed. The query sums the runs up to the nearest run boundary,
+/// and corrects the sum with the change log between that boundary and the revision. The cost grows with the logarithm
+/// of the history, not with the rows or their values.
 /// </summary>
 internal sealed class CountQuery
 {
     /// <summary>
-    /// The index lags further only while it is being rebuilt. The caller then scans the rows instead.
+    /// The maximum number of changes to read from the change log. The index lags further behind only while it is being
+    /// rebuilt, and the caller then scans the rows instead.
     /// </summary>
     private const long MaxChanges = 256 << 10;
 
@@ -19,7 +21,7 @@ internal sealed class CountQuery
     private readonly byte[] _to;
     private readonly CountBlock _block = new();
 
-    // The clears that the change log has of the range, each with its revision.
+    // The clears (removals of a whole range at once) in the change log that overlap the counted range.
     private readonly List<ClearedRange> _clears = [];
 
     // The parts of the range that no later run or change has cleared.
@@ -55,6 +57,7 @@ internal sealed class CountQuery
             return null;
         }
 
+        // The runs reach beyond the revision, so subtract the later changes. A clear can't be subtracted.
         if (end > revision)
         {
             return SumChanges(revision, end) is { } later && _clears.Count == 0 ? SumRuns(cover) - later : null;
@@ -148,6 +151,7 @@ internal sealed class CountQuery
         return true;
     }
 
+    // Sums the runs from the newest to the oldest, so that a run's clears hide the earlier runs' keys.
     private long SumRuns(List<CountRun> cover)
     {
         var sum = 0L;
@@ -173,6 +177,7 @@ internal sealed class CountQuery
         return sum;
     }
 
+    // The number of keys that a run added, minus those that it removed, before a row key.
     private long SumBefore(Cursor blocks, CountRun run, byte[] rowKey)
     {
         var name = run.Name(CountRun.BlockPrefix);

@@ -15,7 +15,7 @@ namespace RaftCluster.StateMachine.Storage;
 /// <param name="End">Its last revision.</param>
 internal sealed record CountRun(long Start, long End)
 {
-    /// <summary>The length of a prefix with a name.</summary>
+    /// <summary>The length of a key's prefix and the run's name together.</summary>
     public const int NameLength = 6 + (2 * sizeof(long));
 
     private const byte Format = 1;
@@ -42,7 +42,10 @@ internal sealed record CountRun(long Start, long End)
     /// <summary>How many rows those ranges had.</summary>
     public long ClearedRows { get; init; }
 
-    /// <summary>About how many keys of earlier runs it cancels.</summary>
+    /// <summary>
+    /// About how many keys of earlier runs this run makes obsolete: the keys that it removes, and the rows that it
+    /// clears.
+    /// </summary>
     public long Removed => ((Keys - Sum) / 2) + ClearedRows;
 
     /// <summary>A key of <see cref="Family.Meta"/>. Among runs with one end, the longest comes first.</summary>

@@ -38,8 +38,12 @@ internal sealed unsafe partial class Database
     }
 
     /// <summary>About how many keys a family has.</summary>
-    public long KeysOf(Family family) =>
-        FilesAndMemoryOf(family) is var all ? Math.Max(0, all.Entries - (2 * all.Removals)) : 0;
+    public long KeysOf(Family family)
+    {
+        // A deletion marker is an entry itself, and cancels another one.
+        var all = FilesAndMemoryOf(family);
+        return Math.Max(0, all.Entries - (2 * all.Removals));
+    }
 
     /// <summary>The size of the memtables, which is about what <see cref="Flush"/> writes.</summary>
     public long MemtableBytes()

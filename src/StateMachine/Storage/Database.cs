@@ -59,7 +59,8 @@ internal sealed unsafe partial class Database
     public Lock WritingInSteps { get; } = new();
 
     /// <summary>
-    /// Whether its format uses <see cref="Family.Former"/>. It is set before any view has a record there.
+    /// Whether the store's format puts superseded versions into the column family <see cref="Family.Former"/>. It is
+    /// set before any view has a record there.
     /// </summary>
     public bool UsesFormer { get; set; }
 

@@ -118,7 +118,7 @@ internal sealed class DatabaseTuning : IDisposable
         );
     }
 
-    /// <summary>How its files are laid out.</summary>
+    /// <summary>Sets the block format, the cache and the filters of a family's files.</summary>
     private void SetTable(nint columns, Family family)
     {
         var table = RocksApi.rocksdb_block_based_options_create();

@@ -73,6 +73,7 @@ internal sealed class EntryBatch(Database database, long budget) : IDisposable
         _batch.Dispose();
     }
 
+    // Counts a write. If the batch would exceed its budget, first moves what it has to the journal on disk.
     private void Reserve(int length)
     {
         if (_length > 0 && _length + length > (_journal is null ? budget : budget / 4))

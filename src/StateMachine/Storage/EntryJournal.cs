@@ -141,6 +141,7 @@ internal sealed class EntryJournal : IDisposable
             var step = Read(ref buffer, offset);
             offset += HeaderLength + step.Length;
             using var batch = step[0] == Batch ? new WriteBatch(step[1..]) : BatchOfStoredVersion(step[1..]);
+            // Until the last step, mark the store as unfinished, and record where to continue after a crash.
             if (offset < _file.Length)
             {
                 BinaryPrimitives.WriteInt64LittleEndian(next, offset);

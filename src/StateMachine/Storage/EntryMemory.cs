@@ -120,7 +120,8 @@ internal sealed class EntryMemory(string folder, long budget) : IDisposable
     {
         if (_responses is null || !_responses.TryGetTarget(out var file) || file.Length >= MaxResponseFileLength)
         {
-            _responses = new WeakReference<StoreFile>(file = Create());
+            file = Create();
+            _responses = new WeakReference<StoreFile>(file);
             _responseFiles.Enqueue(_responses);
         }
 

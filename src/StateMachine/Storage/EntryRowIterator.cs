@@ -95,6 +95,7 @@ internal sealed class EntryRowIterator : IRowIterator
         {
             var order = Order();
             _onPending = order >= 0;
+            // The entry has changed this stored row, so skip the stored version.
             if (order == 0)
             {
                 _hasStored = MoveStored();
@@ -102,6 +103,7 @@ internal sealed class EntryRowIterator : IRowIterator
 
             if (!_onPending)
             {
+                // Skip a stored row that lies in a cleared range.
                 if (_cleared.Any && _cleared.RevisionOf(_cursor!.Key, RowRecord.RevisionOf(_cursor.Value)) > 0)
                 {
                     _hasStored = MoveStored();
@@ -111,6 +113,7 @@ internal sealed class EntryRowIterator : IRowIterator
                 return true;
             }
 
+            // Skip a changed row that was removed, singly or with a range.
             Invariant.Holds(_pending.TryGet(_pendingKeys[_next].Span, out _row), "a listed row is pending");
             if (_row.Metadata.Exists && _cleared.RevisionOf(_pendingKeys[_next].Span, _row.Metadata.Revision) == 0)
             {

@@ -16,6 +16,7 @@ internal sealed class Generation : IDisposable
     {
         Database = database;
         Start = start;
+        // From format 3 on, most superseded versions go to the column family Former, which is faster to write.
         database.UsesFormer = StoreFormat.UsesFormer(database);
         _batch = new EntryBatch(database, database.Options.EntryBytes);
         Memory = new EntryMemory(database.Folder, database.Options.EntryBytes);

@@ -3,7 +3,7 @@ namespace RaftCluster.StateMachine.Storage;
 /// <summary>
 /// Iterates over the history row by row, stopping at the version that was current at a revision, and skipping rows that
 /// did not exist then. It advances only up to the bound that the caller gives, because there may be any number of rows
-/// to skip.
+/// to skip. A group is the key prefix that all versions of one row share; within it, newer versions come first.
 /// </summary>
 internal sealed class HistoryIterator : IPastRows
 {
@@ -72,6 +72,7 @@ internal sealed class HistoryIterator : IPastRows
         _isFound = false;
         while (_isValid)
         {
+            // Stop at a row beyond the bound. Skip the bound's own row, because the caller handles it.
             var order = limit.IsEmpty
                 ? -1
                 : HistoryKey.GroupOf(_cursor.Key).SequenceCompareTo(limit) * (_descending ? -1 : 1);
@@ -113,13 +114,16 @@ internal sealed class HistoryIterator : IPastRows
         _groupLength = group.Length;
     }
 
-    /// <summary>Looks for the version of this group's row.</summary>
+    /// <summary>
+    /// Finds the version that this group's row had at the revision. Returns false if the row did not exist then.
+    /// </summary>
     private bool FindVersion()
     {
         // Ascending, a group is entered at its newest version; descending, at its oldest.
         var entered = RowRecord.Read(_cursor.Value);
         _isLookedUp = _descending || entered.Metadata.Revision > _revision;
-        if (_descending ? entered.Metadata.Created > _revision : !_isLookedUp && entered.IsTombstone)
+        var didNotExist = _descending ? entered.Metadata.Created > _revision : !_isLookedUp && entered.IsTombstone;
+        if (didNotExist)
         {
             return false;
         }

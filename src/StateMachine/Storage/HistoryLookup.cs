@@ -1,7 +1,9 @@
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// Looks up superseded versions of single rows, in <see cref="Family.History"/> and <see cref="Family.Former"/>.
+/// Looks up superseded versions of single rows. They are in two column families. <see cref="Family.History"/> is
+/// ordered by row, so it can be searched directly. <see cref="Family.Former"/> stores a version under the revision that
+/// replaced it, so it is reached by stepping back from a newer version.
 /// </summary>
 /// <param name="view">The view to read in.</param>
 /// <param name="end">
@@ -75,7 +77,8 @@ internal sealed class HistoryLookup(ReadView view, byte[]? end = null) : IDispos
             return true;
         }
 
-        // The bounds keep RocksDB from scanning the deleted versions of any number of other rows.
+        // Otherwise step back from the nearest newer version in the History family. The bounds keep RocksDB from
+        // scanning the deleted versions of any number of other rows.
         var seekKey = HistoryKeyOf(rowKey, revision);
         using var newer = view.OpenCursor(Family.History, HistoryKey.GroupOf(seekKey), seekKey);
         from = newer.Last() ? RowRecord.Read(newer.Value).Metadata : from;
@@ -88,12 +91,14 @@ internal sealed class HistoryLookup(ReadView view, byte[]? end = null) : IDispos
     /// </summary>
     private bool StepBack(ReadOnlySpan<byte> rowKey, ref RowMetadata from, long revision, int maxSteps)
     {
-        for (
-            ;
-            maxSteps > 0 && from.Version > 1 && from.Created <= revision && PinFormer(rowKey, from.Revision);
-            maxSteps--
-        )
+        for (var stepsLeft = maxSteps; stepsLeft > 0; stepsLeft--)
         {
+            var hasEarlierVersion = from.Version > 1 && from.Created <= revision;
+            if (!hasEarlierVersion || !PinFormer(rowKey, from.Revision))
+            {
+                return false;
+            }
+
             from = RowRecord.Read(_pinned.Bytes).Metadata;
             if (from.Revision <= revision)
             {

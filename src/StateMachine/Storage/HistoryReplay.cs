@@ -119,13 +119,19 @@ public sealed class HistoryReplay : IDisposable
     /// <exception cref="StorageException">The disk failed.</exception>
     public void ForgetBefore(KeptOutcomeRecord? firstRetained)
     {
-        while (
-            _generation.Outcomes.Oldest() is { } oldest
-            && (
-                firstRetained is not { } first
-                || (oldest.Time, 0).CompareTo((first.Time, first.Key.Span.SequenceCompareTo(oldest.Key))) < 0
-            )
-        )
+        bool IsBeforeFirstRetained(KeptRecord record)
+        {
+            if (firstRetained is not { } first)
+            {
+                return true;
+            }
+
+            return record.Time != first.Time
+                ? record.Time < first.Time
+                : first.Key.Span.SequenceCompareTo(record.Key) > 0;
+        }
+
+        while (_generation.Outcomes.Oldest() is { } oldest && IsBeforeFirstRetained(oldest))
         {
             _generation.Outcomes.Forget(oldest);
             Commit(Position);

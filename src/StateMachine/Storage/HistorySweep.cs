@@ -4,9 +4,10 @@ using RaftCluster.StateMachine.Storage.Rocks;
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// Deletes the history that no revision from the floor on needs. For each change below the floor, that is the version
-/// it superseded, a delete's tombstone, and the change itself. The change log lists these, so the cost depends only on
-/// what is deleted. It runs concurrently with everything else, and older views are not affected.
+/// Deletes the history that no revision from the floor (the oldest readable one) on needs. For each change below the
+/// floor, that is the version it superseded, a delete's tombstone, and the change itself. The change log lists these,
+/// so the cost depends only on what is deleted. It runs concurrently with everything else, and older views are not
+/// affected.
 /// </summary>
 /// <remarks>
 /// A change at the floor stays, with the version it superseded, because the feed shows the previous value. A crash only
@@ -54,6 +55,8 @@ internal sealed class HistorySweep(Database database)
         )
         {
             var revision = BinaryPrimitives.ReadInt64BigEndian(cursor.Key);
+            // This revision's cleared rows have not moved to the history yet. Return the maximum, so that the caller
+            // tries again.
             if (cleared.Contains(revision))
             {
                 Write(batch);
@@ -109,6 +112,7 @@ internal sealed class HistorySweep(Database database)
             var group = HistoryKey.WriteGroup(ref _historyKey, rowKey);
             if (changes.Previous > 0)
             {
+                // An updated version may be in the Former family. A deleted one is always in the History family.
                 if (changes.Kind == ChangeOperation.Delete || !TryRemoveFormer(batch, revision, rowKey))
                 {
                     Remove(batch, group, changes.Previous);

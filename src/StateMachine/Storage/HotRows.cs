@@ -65,6 +65,7 @@ internal sealed class HotRows
             return;
         }
 
+        // Use the row's own slot, or an empty one of its set.
         at = at >= 0 ? at : Array.IndexOf(_tags, NoRow, SetOf(hash), SlotsPerSet);
         ref var seen = ref _seen[hash % (Sets * SlotsPerSet)];
         if (at < 0 && seen != TagOf(hash))
@@ -76,6 +77,7 @@ internal sealed class HotRows
             return;
         }
 
+        // Evict the set's slots in turn.
         at = at >= 0 ? at : SetOf(hash) + (_next++ & (SlotsPerSet - 1));
         _tags[at] = TagOf(hash);
         ref var slot = ref _slots[at];

@@ -1,8 +1,9 @@
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// Lets a scan at an old revision skip rows that were inserted later. Any row that existed then, and still does, has
-/// its key in a run of the <see cref="CountIndex"/> up to that revision.
+/// Lets a scan at an old revision skip rows that were inserted later. It uses the runs of the <see cref="CountIndex"/>,
+/// which are sorted lists of the keys that a span of revisions added or removed. Any row that existed at the revision,
+/// and still does, has its key in a run up to that revision.
 /// </summary>
 internal sealed class KeySkip : IDisposable
 {

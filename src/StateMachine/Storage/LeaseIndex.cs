@@ -111,7 +111,14 @@ internal sealed class LeaseIndex
         {
             if (key.AsSpan().StartsWith(from))
             {
-                _ = listed ? keys.Add(key) : keys.Remove(key);
+                if (listed)
+                {
+                    keys.Add(key);
+                }
+                else
+                {
+                    keys.Remove(key);
+                }
             }
         }
 
@@ -142,7 +149,14 @@ internal sealed class LeaseIndex
         {
             if (IsIn(table, range, key))
             {
-                _ = listed ? keys.Add(key) : keys.Remove(key);
+                if (listed)
+                {
+                    keys.Add(key);
+                }
+                else
+                {
+                    keys.Remove(key);
+                }
             }
         }
 
@@ -152,10 +166,11 @@ internal sealed class LeaseIndex
     /// <summary>Resets the state of the current entry, whether or not it was written.</summary>
     public void Clear() => _pending.Clear();
 
-    private static bool IsIn(ReadOnlySpan<byte> table, KeyRange range, ReadOnlySpan<byte> key) =>
-        RowKeyOf(key) is var rowKey
-        && RowKey.TableOf(rowKey).SequenceEqual(table)
-        && range.Contains(RowKey.KeyOf(rowKey));
+    private static bool IsIn(ReadOnlySpan<byte> table, KeyRange range, ReadOnlySpan<byte> key)
+    {
+        var rowKey = RowKeyOf(key);
+        return RowKey.TableOf(rowKey).SequenceEqual(table) && range.Contains(RowKey.KeyOf(rowKey));
+    }
 
     private bool IsListed(byte[] key)
     {

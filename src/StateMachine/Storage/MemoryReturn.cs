@@ -23,6 +23,7 @@ public static class MemoryReturn
 
     private const int LargeObjectHeap = 3;
 
+    // An eighth of the heap's limit.
     private static readonly long _garbageThreshold = MemoryPlan.OfProcess.Heap / 8;
 
     private static readonly Lock _collecting = new();
@@ -60,13 +61,13 @@ public static class MemoryReturn
     /// <param name="allocated">The bytes that applying it has allocated.</param>
     internal static void AfterEntry(int length, long allocated)
     {
+        var hasMuchGarbage =
+            allocated > _garbageThreshold / 8 && Interlocked.Add(ref _garbage, allocated) > _garbageThreshold;
         var isDue =
-            (allocated > _garbageThreshold / 8 && Interlocked.Add(ref _garbage, allocated) > _garbageThreshold)
-            || (
-                length + allocated > LongEntry
-                && NativeHeap.IsMemoryShort
-                && LargeObjects > Volatile.Read(ref _largeObjectsAfterCollection) + (_garbageThreshold / 2)
-            );
+            hasMuchGarbage || (length + allocated > LongEntry && NativeHeap.IsMemoryShort && HaveLargeObjectsGrown());
+        static bool HaveLargeObjectsGrown() =>
+            LargeObjects > Volatile.Read(ref _largeObjectsAfterCollection) + (_garbageThreshold / 2);
+
         if (isDue && IsCollectionQuick)
         {
             Collect();

@@ -110,9 +110,14 @@ internal sealed class OutcomeRecords : IOutcomeRecords
         }
 
         // Rare: nothing is stored yet, or all stored records have the same time as the new ones.
-        var (least, length) = stored is { } first
-            ? (TimeIndexKeyOf(first.Time, first.Key), first.Length)
-            : (EndOfTimeIndex, 0);
+        var least = EndOfTimeIndex;
+        var length = 0;
+        if (stored is { } first)
+        {
+            least = TimeIndexKeyOf(first.Time, first.Key);
+            length = first.Length;
+        }
+
         foreach (var (timeKey, added) in _added)
         {
             if (timeKey.Span.SequenceCompareTo(least) < 0)

@@ -35,11 +35,13 @@ internal sealed class RangeIterator : IDisposable
         _descending = descending;
         _present = view.OpenCursor(Family.Rows, from, to);
         // At the view's own revision the history is not needed.
-        _past =
-            revision < view.Position.Revision
-                ? ChangedRows.TryOpen(view, from, to, revision, descending)
-                    ?? (IPastRows)new HistoryIterator(view, from, to, revision, descending)
-                : null;
+        if (revision < view.Position.Revision)
+        {
+            // Finding the changed rows in the change log is cheaper than scanning the history, if there are few.
+            _past = ChangedRows.TryOpen(view, from, to, revision, descending);
+            _past ??= new HistoryIterator(view, from, to, revision, descending);
+        }
+
         _earlier = _past is null ? null : new HistoryLookup(view);
     }
 
@@ -47,12 +49,18 @@ internal sealed class RangeIterator : IDisposable
     public ReadOnlySpan<byte> Key => _onPresent ? RowKey.KeyOf(_present.Key) : _past!.Key;
 
     /// <summary>The row; valid until the next move.</summary>
-    public RowRecord Record =>
-        RowRecord.Read(
-            !_onPresent ? _past!.Value
-            : _isEarlier ? _earlier!.Value
-            : _present.Value
-        );
+    public RowRecord Record
+    {
+        get
+        {
+            if (!_onPresent)
+            {
+                return RowRecord.Read(_past!.Value);
+            }
+
+            return RowRecord.Read(_isEarlier ? _earlier!.Value : _present.Value);
+        }
+    }
 
     /// <summary>Moves to the next row; false after the last.</summary>
     public bool Next()
@@ -69,11 +77,22 @@ internal sealed class RangeIterator : IDisposable
 
         while (true)
         {
-            // The current row's version is already known, so NextBefore skips that row's history.
+            // A removed row that sorts before the next current row comes first. NextBefore skips the current row's own
+            // history, because its version is already known.
             _onPresent = _past is null || !_past.NextBefore(_hasPresent ? _present.Key : default);
-            if (!_onPresent || !_hasPresent || !_cleared.Any || !IsCleared())
+            if (!_onPresent)
             {
-                return !_onPresent || _hasPresent;
+                return true;
+            }
+
+            if (!_hasPresent)
+            {
+                return false;
+            }
+
+            if (!_cleared.Any || !IsCleared())
+            {
+                return true;
             }
 
             _hasPresent = SkipNewer(MovePresent());
@@ -112,7 +131,18 @@ internal sealed class RangeIterator : IDisposable
                 break;
             }
 
-            isValid = MovePresent() && (++skipped % _view.Database.Options.StepsBeforeSkip != 0 || Skip());
+            isValid = MovePresent();
+            if (!isValid)
+            {
+                break;
+            }
+
+            // After many newer rows, jump ahead with the count index instead of stepping.
+            skipped++;
+            if (skipped % _view.Database.Options.StepsBeforeSkip == 0)
+            {
+                isValid = Skip();
+            }
         }
 
         return isValid;

@@ -33,11 +33,13 @@ internal sealed partial class RowChanges
 
     public long? CountFromIndex(string table, KeyRange range)
     {
+        // The index does not know a range that this entry has cleared.
         if (Cleared != _storedCleared)
         {
             return null;
         }
 
+        // Count the rows as they were before the entry, and correct that by the entry's own changes.
         var before = new AppliedPosition { Revision = _revision };
         using var rows = new RowReader(new ReadView(database, before, Math.Min(Floor, _revision), Cleared));
         var count = rows.CountFromIndex(table, range, _revision);

@@ -20,7 +20,8 @@ internal sealed partial class RowChanges
         {
             // Raise the format, because an older version would drop the history that subscriptions hold.
             batch.Put(Family.Meta, MetaRecords.FormatKey, [StoreFormat.WithProgress]);
-            HasProgress = _usesFormer = true;
+            _usesFormer = true;
+            HasProgress = true;
         }
 
         batch.Put(Family.Meta, MetaRecords.ProgressKey(name, part), record.ToArray());

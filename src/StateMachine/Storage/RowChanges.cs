@@ -45,7 +45,9 @@ internal sealed partial class RowChanges(
 
     public long Floor { get; private set; } = floor;
 
-    /// <summary>Whether the store uses <see cref="Family.Former"/> with this entry.</summary>
+    /// <summary>
+    /// Whether the store, with this entry, puts superseded versions into the column family <see cref="Family.Former"/>.
+    /// </summary>
     public bool UsesFormer => _usesFormer;
 
     /// <summary>
@@ -138,6 +140,8 @@ internal sealed partial class RowChanges(
                 ? new TableSize(1, RowKey.KeyOf(rowKey).Length + value.Length)
                 : new TableSize(0, value.Length - before)
         );
+        // Keep the replaced version for reads at old revisions: in the Former family, which is faster to write, or else
+        // in the History family.
         if (_usesFormer && FormerVersions.Accepts(_found, after, rowKey.Length + before))
         {
             batch.Put(Family.Former, FormerVersions.KeyOf(ref _historyKey, after.Revision, rowKey), FoundRecord);
@@ -152,6 +156,7 @@ internal sealed partial class RowChanges(
         var record = fits ? _arena.Allocate(length) : GC.AllocateUninitializedArray<byte>(length);
         RowRecord.Write(record.Span, after, contentType, value);
         batch.Put(Family.Rows, rowKey, record.Span);
+        // The entry's later transactions must see the new record. Beyond the memory budget it is kept in a file.
         AddPending(rowKey, new PendingRow(after, fits || _isLast ? record : memory.Spill(record.Span)));
 
         // Release the found row first, because updating the cache overwrites its copy.
@@ -285,6 +290,7 @@ internal sealed partial class RowChanges(
 
         var group = HistoryKey.WriteGroup(ref _historyKey, rowKey);
         var length = HistoryKey.WriteRevision(_historyKey, group, metadata.Revision);
+        // A version from before this entry is still in RocksDB, so the batch may refer to it instead of copying it.
         if (metadata.Revision <= _revision)
         {
             batch.PutStoredVersion(_historyKey.AsSpan(0, length), rowKey, record);

@@ -50,7 +50,7 @@ internal sealed partial class RowReader
         var time = BinaryPrimitives.ReadInt64BigEndian(cursor.Key[1..]);
         var key = cursor.Key[(1 + sizeof(long))..].ToArray();
         using var stored = view.Database.Get(Family.Keys, OutcomeRecords.KeyOf(key), view.ReadOptions);
-        Invariant.Holds(stored.Found, "what the order of the kept outcomes names is kept");
+        Invariant.Holds(stored.Found, "each outcome in the index by time has a record");
         return new KeptOutcomeRecord(time, key, stored.Bytes.ToArray());
     }
 }

@@ -166,7 +166,13 @@ internal sealed partial class RowReader
                     return null;
                 }
 
-                if (range.Contains(iterator.Key) && iterator.Key.ToArray() is var key && seen.Add(key))
+                if (!range.Contains(iterator.Key))
+                {
+                    continue;
+                }
+
+                var key = iterator.Key.ToArray();
+                if (seen.Add(key))
                 {
                     var before = SizeOf(Get(table, key, known.Revision));
                     var after = SizeOf(Get(table, key, now));

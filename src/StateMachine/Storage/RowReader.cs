@@ -28,6 +28,7 @@ internal sealed partial class RowReader(ReadView view) : IRowReader
         var prefix = RowKey.WritePrefix(rowKey, table);
         key.CopyTo(rowKey[prefix..]);
         rowKey = rowKey[..(prefix + key.Length)];
+        // Use the current version if it is old enough, unless its range was cleared. Otherwise search the history.
         var current = RowMetadata.None;
         using (var stored = view.Database.Get(Family.Rows, rowKey, view.ReadOptions))
         {

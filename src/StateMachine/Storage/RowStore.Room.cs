@@ -1,6 +1,9 @@
 namespace RaftCluster.StateMachine.Storage;
 
-/// <content>Cleanup in three stages: settling cleared rows, sweeping the history, and reclaiming disk space.</content>
+/// <content>
+/// Cleanup in three stages. Settling moves the rows of a cleared range into the history. Sweeping deletes the history
+/// below the floor, which is the oldest readable revision. Reclaiming has RocksDB rewrite its files to free disk space.
+/// </content>
 public sealed partial class RowStore
 {
     /// <summary>How long a settling step yields to an entry that waits for the lock.</summary>
@@ -98,6 +101,7 @@ public sealed partial class RowStore
         {
             return OnDatabase(database =>
             {
+                // To free all that is possible, also drop the versions that the floor itself has superseded.
                 if (all)
                 {
                     while (
@@ -144,6 +148,8 @@ public sealed partial class RowStore
                 return false;
             }
 
+            // The rows' last versions are needed only if the clearing is still readable. Copying them takes disk space,
+            // so that is skipped when space is short or is being reclaimed.
             var withVersions =
                 oldest.Revision > _generation.Floor || (keepsLast && oldest.Revision == _generation.Floor);
             if (withVersions && (!keepsLast || freeSpace / 2 < oldest.Bytes))
@@ -167,7 +173,8 @@ public sealed partial class RowStore
     }
 
     /// <summary>
-    /// Renews the view after the count index has released its own, which would be mistaken for a long reader's.
+    /// Replaces the newest view with a fresh one, while the count index is idle. The indexer's view would otherwise be
+    /// mistaken for a long reader's.
     /// </summary>
     /// <returns>The last write that the new view is certain to have.</returns>
     private ulong RenewViewAfterIndexing(Database database)

@@ -7,7 +7,8 @@ namespace RaftCluster.StateMachine.Storage;
 /// <summary>
 /// The state machine's store: the replicated rows in one RocksDB folder. RocksDB's write-ahead log is off. After a
 /// crash the store is at the end of some entry, no earlier than <see cref="Persisted"/>, and the Raft log replays the
-/// rest.
+/// rest. A <see cref="Generation"/> is the open folder with the objects that apply entries; installing a snapshot
+/// replaces it. Readers share a <see cref="ReadView"/>, the RocksDB snapshot that is published after each entry.
 /// </summary>
 public sealed partial class RowStore : IStateMachine
 {
@@ -152,6 +153,7 @@ public sealed partial class RowStore : IStateMachine
             lock (_viewLock)
             {
                 before = _view;
+                // The entry drops history, so first hand the old view to the listener that still needs it.
                 if (_generation.Floor > before.Floor && DroppingHistory is { } hold && before.TryEnter())
                 {
                     hold(new RetainedView(before));

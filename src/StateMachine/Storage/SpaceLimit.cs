@@ -80,7 +80,8 @@ internal sealed class SpaceLimit
         _rocks = rocks;
         if (IsSmallAtStart)
         {
-            Allow(_freeSpace = _freeAtStart / 2);
+            _freeSpace = _freeAtStart / 2;
+            Allow(_freeSpace);
             StallWrites(false);
         }
     }
@@ -90,7 +91,9 @@ internal sealed class SpaceLimit
     {
         lock (_setting)
         {
-            (_freeSpace, _isTight) = (freeSpace, freeSpace < WorkingSpace);
+            var isTight = freeSpace < WorkingSpace;
+            _freeSpace = freeSpace;
+            _isTight = isTight;
             if (!_isReclaiming)
             {
                 Allow(freeSpace);

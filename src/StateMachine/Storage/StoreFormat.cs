@@ -3,7 +3,10 @@ using RaftCluster.StateMachine.Storage.Rocks;
 namespace RaftCluster.StateMachine.Storage;
 
 /// <summary>
-/// The format number of a whole store, which is written at its creation and checked whenever it is opened.
+/// Reads, checks and upgrades the format number of a store on disk, and reads the store's other metadata. The formats
+/// are: 1, without leases and idempotency keys; 2, that of a new store; 3, with range clearings and the column family
+/// <see cref="Family.Former"/> for superseded versions; 4, with the progress records of subscriptions. These numbers
+/// are unrelated to the formats of log entries.
 /// </summary>
 internal static class StoreFormat
 {
@@ -12,7 +15,10 @@ internal static class StoreFormat
     /// </summary>
     public const byte Current = WithProgress;
 
-    /// <summary>The format of a store that has applied an entry of format 4.</summary>
+    /// <summary>
+    /// The format of a store that may have cleared ranges, and superseded versions in <see cref="Family.Former"/>. A
+    /// store moves to it when an entry shows that all members can open it.
+    /// </summary>
     public const byte WithFormer = 3;
 
     /// <summary>The format of a store that has had a subscription.</summary>
@@ -23,6 +29,7 @@ internal static class StoreFormat
     /// </summary>
     public const byte Unfinished = byte.MaxValue;
 
+    // The format of a new store, which has no cleared ranges and does not use the family Former.
     private const byte WithoutClearings = 2;
 
     /// <summary>The families that a store of format 1 does not have.</summary>
@@ -64,7 +71,7 @@ internal static class StoreFormat
     /// <summary>Checks the format as <see cref="Check"/> does, and upgrades a store of format 1.</summary>
     public static void CheckAndUpgrade(Database database) => Upgrade(database, Check(database));
 
-    /// <summary>The format of an open store.</summary>
+    /// <summary>The format of a store that uses the given features.</summary>
     public static byte Of(bool usesFormer, bool hasProgress) =>
         (usesFormer, hasProgress) switch
         {

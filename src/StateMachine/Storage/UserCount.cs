@@ -29,7 +29,7 @@ internal struct UserCount()
     public bool Leave()
     {
         var left = Interlocked.Decrement(ref _users);
-        Invariant.Holds(left >= 0, "who leaves has entered");
+        Invariant.Holds(left >= 0, "a reference is released only after it was taken");
         return left == 0;
     }
 }

@@ -28,6 +28,7 @@ internal static class ConditionEvaluation
 
     public static bool IsTrue(Condition condition, IRowLookup rows)
     {
+        // A range condition must hold for every row. An empty range is tested like an absent row.
         if (condition.End is { } end)
         {
             var keys = new KeyRange(condition.Key, end);

@@ -40,7 +40,8 @@ public sealed class ReadTransaction(Transaction transaction, ImmutableArray<Fenc
         var revision = view.Position.Revision;
         foreach (var fence in fences)
         {
-            if (CurrentFence(fence.Lock) is var currentFence && currentFence != fence.Number)
+            var currentFence = CurrentFence(fence.Lock);
+            if (currentFence != fence.Number)
             {
                 _outcome = new Outcome.Fenced(revision, fence.Lock, currentFence);
                 yield break;
@@ -110,6 +111,7 @@ public sealed class ReadTransaction(Transaction transaction, ImmutableArray<Fenc
     {
         var rest = new KeyRange(range.Start, range.End);
         var count = 0L;
+        // The count index gives the result in one step. Without it, count the rows in batches.
         var all = view.CountFromIndex(range.Table, rest, view.Position.Revision);
         while (true)
         {

@@ -15,8 +15,8 @@ public enum ConflictRule : byte
     Prompt = 2,
 
     /// <summary>
-    /// Only one site writes a row, so there are none. If its home was taken from a site that kept writing, it acts like
-    /// <see cref="Record"/>.
+    /// Only one site, the row's home, writes it, so there are no concurrent versions. If the home was taken from a site
+    /// that kept writing, it acts like <see cref="Record"/>.
     /// </summary>
     Home = 3,
 

@@ -35,7 +35,7 @@ public sealed class RowVersions
     /// <summary>The newest version; null when there is none.</summary>
     public RowVersion? Newest => Versions.IsEmpty ? null : Versions[0];
 
-    /// <summary>Creates one from a version vector and versions.</summary>
+    /// <summary>Creates a row from a version vector and versions. The vector is extended to cover them.</summary>
     /// <param name="seen">The version vector.</param>
     /// <param name="versions">The versions, each with a stamp of its own, in any order.</param>
     public static RowVersions Of(VersionVector seen, IEnumerable<RowVersion> versions)
@@ -49,7 +49,7 @@ public sealed class RowVersions
         return new RowVersions(seen, sorted);
     }
 
-    /// <summary>Creates one from a row whose columns are merged.</summary>
+    /// <summary>Wraps a row whose columns are merged, as a row with a single version.</summary>
     public static RowVersions Of(MergedRow row) =>
         row.Seen.Origins.IsEmpty ? None : new RowVersions(row.Seen, [row.Version], row);
 

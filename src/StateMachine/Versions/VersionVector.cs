@@ -19,7 +19,7 @@ public sealed class VersionVector : IEquatable<VersionVector>
     /// <summary>The origins and their highest numbers, by origin.</summary>
     public ImmutableArray<(ulong Origin, long Number)> Origins => _origins;
 
-    /// <summary>Makes one.</summary>
+    /// <summary>Creates a vector from the highest write number of each origin.</summary>
     /// <param name="origins">Each origin at most once, in any order, with a number above 0.</param>
     /// <exception cref="InvariantException">An origin is there twice, or its number is not above 0.</exception>
     public static VersionVector Of(IEnumerable<(ulong Origin, long Number)> origins)
@@ -75,6 +75,7 @@ public sealed class VersionVector : IEquatable<VersionVector>
             return other;
         }
 
+        // Merge the two lists, which are sorted by origin.
         var both = ImmutableArray.CreateBuilder<(ulong, long)>(_origins.Length + other._origins.Length);
         var mine = 0;
         var theirs = 0;
@@ -93,7 +94,9 @@ public sealed class VersionVector : IEquatable<VersionVector>
             }
             else
             {
-                both.Add((_origins[mine].Origin, Math.Max(_origins[mine++].Number, other._origins[theirs++].Number)));
+                both.Add((_origins[mine].Origin, Math.Max(_origins[mine].Number, other._origins[theirs].Number)));
+                mine++;
+                theirs++;
             }
         }
 

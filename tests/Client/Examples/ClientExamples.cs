@@ -4,7 +4,9 @@ using RaftCluster.Client;
 
 namespace RaftCluster.Tests.Client.Examples;
 
-/// <summary>Every example of the client's documentation, compiled: a region each, which <see cref="ExampleTests"/> compares.</summary>
+/// <summary>
+/// Every example of the client's documentation, compiled: a region each, which <see cref="ExampleTests"/> compares.
+/// </summary>
 internal static class ClientExamples
 {
     internal static async Task DefineAsync(RaftClusterClient client)
@@ -103,7 +105,8 @@ internal static class ClientExamples
     {
         #region lock
         await using var held = await client.Locks.AcquireAsync("jobs/nightly");
-        // Only who holds the lock gets through with its fence, even if this process is paused for longer than the lock lives.
+        // Only who holds the lock gets through with its fence, even if this process is paused for longer than the lock
+        // lives.
         await client.PutAsync("jobs/nightly/state", "running"u8.ToArray(), new() { Fences = [held.Fence] }, held.Lost);
         #endregion
     }

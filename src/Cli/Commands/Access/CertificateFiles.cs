@@ -47,7 +47,7 @@ internal static class CertificateFiles
     /// <summary>Makes a node's certificate, signed by the CA of the folder.</summary>
     /// <param name="folder">Where the CA is, and the files go.</param>
     /// <param name="node">The node's id.</param>
-    /// <param name="addresses">Names and IP addresses of it.</param>
+    /// <param name="addresses">The DNS names and IP addresses at which clients reach the node.</param>
     /// <param name="validity">The validity period, capped at the CA's expiry.</param>
     /// <param name="now">The current time.</param>
     /// <returns>The files that were made.</returns>
@@ -191,7 +191,7 @@ internal static class CertificateFiles
             throw new IOException($"{there} is there already: move it away first.");
         }
 
-        // The key first: a certificate without one is of no use to anybody.
+        // Write the key first, because a certificate without its key is useless.
         var own = new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write };
         if (!OperatingSystem.IsWindows())
         {

@@ -71,6 +71,7 @@ internal static class TokenCommand
                 result.AddError("--ttl and --expires both say when the token ends: state one of them.");
             }
 
+            // Catch a comma-separated list, which would otherwise be taken as one table or prefix.
             if (
                 result
                     .Given(on)

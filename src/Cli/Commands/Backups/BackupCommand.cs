@@ -57,7 +57,7 @@ internal static class BackupCommand
         var files = Files();
         var quick = new Option<bool>("--quick")
         {
-            Description = "Checks the checksums alone, and does not put the rows together.",
+            Description = "Verifies only the checksums, without restoring the rows.",
         };
         var scratch = new Option<string?>("--scratch")
         {
@@ -133,7 +133,7 @@ internal static class BackupCommand
         var later = new Option<bool>("--rows-later")
         {
             Description =
-                "Leaves the rows of placed tables out, when one node can't hold them. 'backup load' brings them.",
+                "Leaves the rows of placed tables out, when one node can't hold them. 'backup load' loads them later.",
         };
         var raise = new RevisionOptions();
         var command = new Command(

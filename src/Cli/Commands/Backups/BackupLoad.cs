@@ -110,7 +110,7 @@ internal static class BackupLoad
         }
         catch (EndOfStreamException)
         {
-            // The exit code of the node's program says whether that was all.
+            // The stream has ended. The exit code of raftcluster-node tells whether it was complete.
         }
 
         return batch.ToArray();

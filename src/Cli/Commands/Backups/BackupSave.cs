@@ -30,7 +30,7 @@ internal sealed class BackupSave
 
     private readonly Option<string?> _since = new("--since")
     {
-        Description = "An increment: what happened since this revision, or since the backup in this file.",
+        Description = "Saves an incremental backup: the changes since this revision, or since the backup in this file.",
         HelpName = "revision|file",
     };
 

@@ -2,7 +2,10 @@ using System.CommandLine;
 
 namespace RaftCluster.Cli;
 
-/// <summary>What a restore or a recovery does with the revision.</summary>
+/// <summary>
+/// The options <c>--raise-revision</c> and <c>--keep-revision</c>, which choose the revision at which a restored or
+/// recovered cluster continues.
+/// </summary>
 internal sealed class RevisionOptions
 {
     internal Option<bool> Raise { get; } =

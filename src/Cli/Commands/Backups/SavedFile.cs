@@ -21,7 +21,7 @@ internal sealed class SavedFile : IAsyncDisposable
         _stream = stream;
     }
 
-    /// <summary>Where its bytes go.</summary>
+    /// <summary>The stream that writes the temporary file.</summary>
     internal Stream Stream => _stream;
 
     /// <summary>Creates the temporary file.</summary>
@@ -56,7 +56,7 @@ internal sealed class SavedFile : IAsyncDisposable
         Posix.SyncFolder(Path.GetDirectoryName(_path)!);
     }
 
-    /// <summary>Removes it, unless it was saved.</summary>
+    /// <summary>Closes the temporary file, and deletes it unless it was saved.</summary>
     public async ValueTask DisposeAsync()
     {
         await _stream.DisposeAsync();

@@ -136,7 +136,7 @@ internal static class ConflictCommand
         var remove = new Option<bool>("--delete") { Description = "Removes the row." };
         var command = new Command(
             "resolve",
-            "Replaces the versions of a row that stand side by side by one. A version that comes meanwhile stays, as a new conflict.\n"
+            "Replaces the concurrent versions of a row with one version. A version that arrives meanwhile becomes a new conflict.\n"
                 + "Also brings back a version that lost."
         )
         {
@@ -237,7 +237,8 @@ internal static class ConflictCommand
             return null;
         }
 
-        // A token may be limited to a prefix.
+        // Only the listing returns losing versions. List with the key as the prefix, because the token may be limited
+        // to a prefix.
         await foreach (var row in client.Conflicts.ListWithPrefixAsync(table, key, key, 1, context.Cancellation))
         {
             return row.Key == key

@@ -127,6 +127,7 @@ internal static class ConflictWatch
         CancellationToken stop
     )
     {
+        // Maps each handled row's key to its context, which changes whenever the row's versions change.
         var known = new Dictionary<string, string>(StringComparer.Ordinal);
         while (true)
         {

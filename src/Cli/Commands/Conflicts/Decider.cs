@@ -84,7 +84,7 @@ internal sealed class Decider(CommandContext context, RaftClusterClient client, 
         }
         catch (OperationCanceledException)
         {
-            // Without the lock it must not decide any more.
+            // The lock was lost or the user interrupted, so the program must not decide any more.
             process.Kill(entireProcessTree: true);
             throw;
         }

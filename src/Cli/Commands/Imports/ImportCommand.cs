@@ -53,7 +53,7 @@ internal static class ImportCommand
                 + "A row that expires gets the time that it had left (ttlMs). A row with a lease is left out if the file "
                 + "does not include that time.\n"
                 + "A file is read to its end before anything is written, so that a\n"
-                + "mistake in it changes nothing. Many rows are written at once. Of two rows with one key the later one counts. After a break, run it again.\n\n"
+                + "mistake in it changes nothing. Many rows are written at once. Of two rows with one key the later one counts. If it is interrupted, run it again.\n\n"
                 + "With --from-etcd it copies a running etcd instead, with its leases, and follows its changes. It takes ETCDCTL_CACERT, ETCDCTL_CERT,\n"
                 + "ETCDCTL_KEY, ETCDCTL_USER and ETCDCTL_PASSWORD as etcdctl does."
         )

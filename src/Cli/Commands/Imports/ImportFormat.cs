@@ -147,6 +147,7 @@ internal sealed class FormatDetector(ImportFormat? specified)
 
         _hasBare = true;
         _isInArray |= place == RecordPlace.Array;
+        // A value that is not base64, or is an ordinary word, proves that the values are plain text.
         if (Decoded(value) is not { } bytes || (!IsReadable(bytes) && IsWord(value.GetString()!)))
         {
             _bare = ImportFormat.Raftctl;

@@ -97,7 +97,8 @@ internal sealed class ImportReader(Stream file, ImportFormat? format)
     private static ImportedRow Raftctl(JsonRecord record)
     {
         var row = record.Value;
-        if ((Bytes(row, "key64") is { } octets ? KeyText.Of(octets) : Text(row, "key")) is not { } key)
+        var key = Bytes(row, "key64") is { } octets ? KeyText.Of(octets) : Text(row, "key");
+        if (key is null)
         {
             return Keyless(record);
         }
@@ -177,7 +178,7 @@ internal sealed class ImportReader(Stream file, ImportFormat? format)
 
         var key = KeyText.Of(name);
 
-        // An empty value is left out, and so is a lease that is none.
+        // etcd omits an empty value, and a lease of 0.
         var read = new ImportedRow(record.Line, key, default)
         {
             IsLeased = row.TryGetProperty("lease", out var lease) && lease.ToString() != "0",

@@ -210,11 +210,20 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
         try
         {
             var result = await _writer.PutAsync(write.Key, row, () => _stop is not null);
-            _ = result is PutResult.Refused ? Interlocked.Increment(ref _kept) : Interlocked.Increment(ref _written);
+            if (result is PutResult.Refused)
+            {
+                _ = Interlocked.Increment(ref _kept);
+            }
+            else
+            {
+                _ = Interlocked.Increment(ref _written);
+            }
+
             _ = Interlocked.Add(ref _expiring, result is not PutResult.Refused && left is not null ? 1 : 0);
         }
         catch (RaftClusterException late) when (late.Outcome is Outcome.Applied)
         {
+            // The table's home site applied the write, but it has not been replicated back to this site yet.
             _ = Interlocked.Increment(ref _written);
             _ = Interlocked.Increment(ref _late);
             _ = Interlocked.Add(ref _expiring, left is not null ? 1 : 0);
@@ -288,7 +297,7 @@ internal sealed class ImportRun(CommandContext context, RaftClusterClient client
             RaftClusterException { Code: "unauthenticated" } => "Run it again with a token that the nodes know.",
             _ when failure is InvalidDataException || IsRowError(failure) =>
                 "--skip-refused names such rows, and continues without them.",
-            _ => "Run again, it writes them all.",
+            _ => "Run it again to write all rows.",
         };
 
     internal static string DescribeRow(ImportedRow row) =>

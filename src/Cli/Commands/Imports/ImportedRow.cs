@@ -15,7 +15,10 @@ internal sealed record ImportedRow(long Line, string Key, ReadOnlyMemory<byte> V
     /// <summary>How long it had left when it was listed; null when the file does not say.</summary>
     internal TimeSpan? TimeLeft { get; init; }
 
-    /// <summary>Whether the row comes from a listing. Without <see cref="TimeLeft"/>, it then had no expiry.</summary>
+    /// <summary>
+    /// Whether the row was exported by raftctl or a node. Such exports include the time left, so a null
+    /// <see cref="TimeLeft"/> means that the row never expires.
+    /// </summary>
     internal bool IsListed { get; init; }
 
     /// <summary>Whether the row belongs to a table with columns rather than to kv.</summary>

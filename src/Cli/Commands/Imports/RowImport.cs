@@ -21,6 +21,7 @@ internal sealed class RowImport(CommandContext context, RaftClusterClient client
     internal async Task<PutResult> PutAsync(string key, ImportedRow row, Func<bool> isStopped)
     {
         var left = plan.TimeToLiveOf(row);
+        // A row that had no expiry must not get the default TTL of its new table.
         var mustStay =
             left is null
             && (row.IsListed || row.IsLeased)
@@ -45,6 +46,7 @@ internal sealed class RowImport(CommandContext context, RaftClusterClient client
             }
             catch (RaftClusterException older) when (older.Problem is { Code: "malformed", Field: "import" })
             {
+                // The node is too old to know the import flag, so report the original rejection.
                 throw rejected;
             }
         }
@@ -65,7 +67,10 @@ internal sealed class RowImport(CommandContext context, RaftClusterClient client
             : PutInTransactionAsync(key, row, options);
     }
 
-    /// <summary>etcd's clients write keys that no URL can carry.</summary>
+    /// <summary>
+    /// Writes a row in a transaction, which carries the key in its body. etcd's clients write keys that no URL can
+    /// carry.
+    /// </summary>
     private async Task<PutResult> PutInTransactionAsync(string key, ImportedRow row, WriteOptions options)
     {
         var address = RowAddress.Kv(key);

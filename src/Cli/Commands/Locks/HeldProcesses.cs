@@ -26,7 +26,8 @@ internal sealed class HeldProcesses(int command, string mark)
     private readonly record struct Entry(int Id, long Started);
 
     /// <summary>
-    /// Sends a signal to all of them, parents first: a shell must not go on to its next line when its child is gone.
+    /// Sends a signal to the command and all its descendants, parents first, so that a shell does not run its next line
+    /// when its child dies.
     /// </summary>
     internal void Signal(int signal)
     {
@@ -65,7 +66,7 @@ internal sealed class HeldProcesses(int command, string mark)
         }
     }
 
-    /// <summary>Ends all of them: SIGTERM, and SIGKILL after their grace.</summary>
+    /// <summary>Stops all the processes with SIGTERM, and with SIGKILL after the grace period.</summary>
     internal Task StopAsync(TimeSpan grace, TimeProvider time)
     {
         Signal(Posix.SIGTERM);

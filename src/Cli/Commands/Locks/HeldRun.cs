@@ -54,7 +54,7 @@ internal static class HeldRun
         );
     }
 
-    /// <summary>Its exit code; null when it was stopped because the lock was lost.</summary>
+    /// <summary>Runs the command and returns its exit code; null if it was stopped because the lock was lost.</summary>
     private static async Task<int?> RunWhileHeldAsync(CommandContext context, Hold hold, HoldOptionsOf options)
     {
         using var signals = new SignalForwarder(context.Terminal.Signals);

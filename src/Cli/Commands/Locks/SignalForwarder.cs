@@ -80,6 +80,7 @@ internal sealed class SignalForwarder : IDisposable
         }
 
         Last = Posix.NumberOf(signal);
+        // The terminal has already sent these signals to the command.
         if (signal is PosixSignal.SIGINT or PosixSignal.SIGQUIT && Posix.IsForeground())
         {
             return;

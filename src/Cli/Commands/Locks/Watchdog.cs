@@ -5,7 +5,7 @@ using System.Globalization;
 namespace RaftCluster.Cli;
 
 /// <summary>
-/// Stops a command that runs under a lock when raftctl is killedby a signal that it can't catch. A shell waits at a
+/// Stops a command that runs under a lock when raftctl is killed by a signal that it can't catch. A shell waits at a
 /// pipe that only this process holds open. If the pipe closes without a last line, the shell runs raftctl again to stop
 /// the command.
 /// </summary>
@@ -23,7 +23,7 @@ internal sealed class Watchdog : IDisposable
 
     private Watchdog(Process shell) => _shell = shell;
 
-    /// <summary>Starts one, before the command starts.</summary>
+    /// <summary>Starts a watchdog. Call it before the command starts.</summary>
     /// <param name="terminal">Provides the command line that runs raftctl.</param>
     /// <param name="grace">How long the command may take to end.</param>
     /// <param name="mark">The marker in the environment of the command's processes.</param>
@@ -76,7 +76,7 @@ internal sealed class Watchdog : IDisposable
     /// </summary>
     public void Dispose()
     {
-        // Two lines, for the first is still due if the command could not be started.
+        // Write two lines, because the shell still waits for the process id if the command could not be started.
         WriteLine("\n");
         _shell.Dispose();
     }

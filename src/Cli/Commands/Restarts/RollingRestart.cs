@@ -72,7 +72,7 @@ internal sealed class RollingRestart(
         return ExitCodes.Ok;
     }
 
-    /// <summary>Learners and followers first, whoever leads last.</summary>
+    /// <summary>Returns the nodes still to restart, in order: learners, then followers, then the leader.</summary>
     private IEnumerable<string> Order(ClusterLook snapshot) =>
         snapshot
             .Members.Where(member => !_done.Contains(member.Id))

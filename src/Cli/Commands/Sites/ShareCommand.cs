@@ -232,7 +232,10 @@ internal static class ShareCommand
         return command;
     }
 
-    /// <summary>The exit code when sums might count twice; null when the table may be shared.</summary>
+    /// <summary>
+    /// Fails the command if sharing could count a sum column twice, and returns the exit code. Returns null if the
+    /// table may be shared.
+    /// </summary>
     private static int? RejectSums(CommandContext context, Sharing sharing) =>
         sharing is { RisksRows: true, DropsRules: false }
         && sharing.Before?.Columns?.FirstOrDefault(static column => column.Merge == ColumnMerge.Sum) is { } sum
@@ -275,7 +278,7 @@ internal static class ShareCommand
         CancellationToken cancellation
     ) => client.Tables.GetAsync(table, new ReadOptions { Consistency = Consistency.Linearizable }, cancellation);
 
-    /// <summary>Only the list of tables counts their rows.</summary>
+    /// <summary>Whether a table has rows. It lists all tables, because only the listing includes row counts.</summary>
     private static async Task<bool> HasRowsAsync(
         RaftClusterClient client,
         string table,

@@ -25,7 +25,7 @@ internal static class SiteAddCommand
         };
         var token = new Option<string?>("--their-token-file")
         {
-            Description = "An administrator's token of the other cluster, if it has other ones.",
+            Description = "An administrator's token of the other cluster, if it differs from this cluster's.",
             HelpName = "file",
         };
         var authorities = new Option<string?>("--their-ca")
@@ -96,8 +96,8 @@ internal static class SiteAddCommand
                         return rejected;
                     }
 
-                    // An address that is not a member's belongs to a proxy or gateway, and the members' addresses may then be
-                    // unreachable.
+                    // An address that is not a member's belongs to a proxy or gateway, and the members' addresses may
+                    // then be unreachable.
                     var members = await MembersAsync(other, context.Cancellation);
                     await client.Sites.AddAsync(
                         called,
@@ -165,6 +165,7 @@ internal static class SiteAddCommand
         return null;
     }
 
+    // Checks that both clusters have distinct, expected names. Returns the exit code of the failure, or null.
     private static int? Reject(CommandContext context, SiteList here, SiteList there, string called, string url)
     {
         if (here.Name is null)
@@ -209,6 +210,7 @@ internal static class SiteAddCommand
         return RejectNamesake(context, here, there) ?? RejectNamesake(context, there, here);
     }
 
+    // Fails if a site is already linked with a different cluster (another lineage) of the other site's name.
     private static int? RejectNamesake(CommandContext context, SiteList one, SiteList other) =>
         one.Items.Any(site => site.Name == other.Name && (site.Lineage ?? other.Lineage) != other.Lineage)
             ? context.Fail(

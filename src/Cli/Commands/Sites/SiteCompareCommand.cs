@@ -126,6 +126,8 @@ internal static class SiteCompareCommand
         CancellationToken cancellation
     )
     {
+        // Comparisons are numbered by round. Poll until both sites have finished the requested round, or only this site
+        // if the other is too old to take part.
         var round = await client.Sites.CompareAsync(name, cancellation);
         for (var moved = Stopwatch.GetTimestamp(); ; await Task.Delay(_pollInterval, cancellation))
         {

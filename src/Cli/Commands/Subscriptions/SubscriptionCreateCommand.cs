@@ -25,7 +25,10 @@ internal static class SubscriptionCreateCommand
         Headers,
     }
 
-    /// <summary>A member that begins with <c>push.</c> belongs to the webhook.</summary>
+    /// <summary>
+    /// The command-line options, each with the JSON property of the definition that it sets. Properties that start with
+    /// <c>push.</c> belong to the webhook.
+    /// </summary>
     private static readonly (string Option, string Value, string Member, Shape Shape, string Help)[] _options =
     [
         ("--table", "table", "table", Shape.Text, "Only rows of this table (default: kv and all with a leader)."),
@@ -51,8 +54,14 @@ internal static class SubscriptionCreateCommand
             "A header of each push, as 'X-Shop: 7'. May be repeated."
         ),
         ("--format", "format", "format", Shape.Text, "The format of pushes: json (default), cloudevents or debezium."),
-        ("--most", "number", "push.most", Shape.Number, "The most events in one push (default: 1)."),
-        ("--concurrency", "number", "push.concurrency", Shape.Number, "The most pushes at once (default: 16)."),
+        ("--most", "number", "push.most", Shape.Number, "The maximum number of events in one push (default: 1)."),
+        (
+            "--concurrency",
+            "number",
+            "push.concurrency",
+            Shape.Number,
+            "The maximum number of concurrent pushes (default: 16)."
+        ),
         ("--push-timeout", "time", "push.timeout", Shape.Text, "How long a push may take (default: 15s)."),
     ];
 

@@ -61,12 +61,14 @@ internal sealed class QuorumOptionsOf
     private static Quorum? Parse(ArgumentResult result)
     {
         var text = result.Tokens[0].Value;
-        Quorum? quorum =
-            text == "all" ? Quorum.All
-            : text is "majority" or "quorum" ? Quorum.Majority
-            : int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var count) && count > 0
-                ? Quorum.FromInt32(count)
-            : null;
+        Quorum? quorum = text switch
+        {
+            "all" => Quorum.All,
+            "majority" or "quorum" => Quorum.Majority,
+            _ when int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out var count) && count > 0 =>
+                Quorum.FromInt32(count),
+            _ => (Quorum?)null,
+        };
         if (quorum is null)
         {
             result.AddError($"'{text}' is not a number of replicas; write a number from 1, majority or all.");

@@ -149,7 +149,7 @@ internal static class ReplicasCommand
         else if (!Differ(now, static replica => replica.Rows) && Differ(now, static replica => replica.Deleted))
         {
             code = ExitCodes.Ok;
-            why = "but removed rows that only some remember may be the cause";
+            why = "but tombstones that only some replicas still have may be the cause";
         }
 
         await terminal.Error.WriteLineAsync(
@@ -159,7 +159,8 @@ internal static class ReplicasCommand
     }
 
     /// <summary>
-    /// Whether the responding replicas differ in a property. Replicas of a placed table always do, and are ignored.
+    /// Whether the responding replicas differ in a property. Replicas of a placed table, which alone report hinted rows
+    /// (<c>Strays</c>), always do and are ignored.
     /// </summary>
     private static bool Differ<T>(IReadOnlyList<TableCopy> replicas, Func<TableCopy, T> part) =>
         replicas.Where(static replica => replica is { Answers: true, Strays: null }).DistinctBy(part).Count() > 1;

@@ -52,7 +52,7 @@ internal static class RowChangeCommands
         Complete(
             terminal,
             globals,
-            new("touch", "Moves the expiry of a row without a leader, and writes no value."),
+            new("touch", "Resets the expiry of a row without a leader, without changing its value."),
             [],
             change: null
         );
@@ -62,7 +62,7 @@ internal static class RowChangeCommands
         new("--ttl")
         {
             Description =
-                "The row expires after this time, as 30s. In a table without a leader, never overrides the table's "
+                "The row expires after this time, as 30s. In a table without a leader, the value 'never' overrides the table's "
                 + "default.",
             HelpName = "time",
             CustomParser = ParseTtl,
@@ -103,7 +103,10 @@ internal static class RowChangeCommands
         }
     }
 
-    /// <summary>Gives a command its row, its options and its action. Without a change it moves the expiry.</summary>
+    /// <summary>
+    /// Adds the arguments, options and action that all these commands share. A null <paramref name="change"/> only
+    /// resets the row's expiry.
+    /// </summary>
     private static Command Complete(
         Terminal terminal,
         GlobalOptions globals,

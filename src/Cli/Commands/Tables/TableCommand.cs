@@ -132,6 +132,8 @@ internal static class TableCommand
                 globals,
                 async (context, client) =>
                 {
+                    // There are three cases: --definition replaces the whole definition, a new table is built from the
+                    // options, and --or-change applies the options to the current definition.
                     var table = context.Parsed.GetRequiredValue(name);
                     var options = write.From(context);
                     if (options.When == Precondition.None && !context.Parsed.GetValue(change))
@@ -195,7 +197,7 @@ internal static class TableCommand
                         );
                     }
 
-                    return await ReportAsync(context, table, changed, "its definition is another");
+                    return await ReportAsync(context, table, changed, "its definition has changed");
 
                     TableDefinition Change(TableDefinition found)
                     {
@@ -352,7 +354,7 @@ internal static class TableCommand
                 context,
                 table,
                 rejected.CurrentRevision,
-                "its definition is another",
+                "its definition has changed",
                 result.Replayed
             ),
             _ when context.Json => DoneAsync(

@@ -32,11 +32,11 @@ internal sealed class DiskException : IOException
     /// <summary>Whether the limit of open files was reached. The disk itself is healthy.</summary>
     public bool IsOutOfFileHandles { get; }
 
-    /// <summary>From an error number of the C library.</summary>
+    /// <summary>Creates the exception from an error number of the C library.</summary>
     public static DiskException FromErrno(string operation, string path, long? offset, int error) =>
         new(operation, path, offset, error, Marshal.GetPInvokeErrorMessage(error));
 
-    /// <summary>From what the base library throws: on Unix its HResult is the error number.</summary>
+    /// <summary>Creates the exception from one that .NET threw, whose HResult is the error number on Unix.</summary>
     public static DiskException From(string operation, string path, long? offset, Exception thrown) =>
         new(operation, path, offset, thrown.HResult, thrown.Message);
 }

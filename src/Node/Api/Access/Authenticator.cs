@@ -51,7 +51,7 @@ internal sealed class Authenticator(
     public static Problem NoLongerAuthorized { get; } =
         new(
             ProblemCode.Unauthenticated,
-            "the token is not known any more, has ended, or is for less than this",
+            "the token was revoked, has expired, or no longer allows this request",
             "Authorization"
         );
 
@@ -262,6 +262,7 @@ internal sealed class Authenticator(
     private Caller? Find(string name, ReadOnlySpan<char> secret) =>
         Read(name) is var (row, caller) && row.MatchesSecret(secret) && !HasExpired(row) ? caller : null;
 
+    // Reads a token's row. The parsed token is cached until that row or one of its roles changes.
     private (TokenRow Row, Caller Caller)? Read(string name)
     {
         using var rows = store.Read();

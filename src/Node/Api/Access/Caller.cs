@@ -179,8 +179,11 @@ internal sealed record Caller(string Name, Right Right, ImmutableArray<Scope> On
             return null;
         }
 
-        var own = WithoutRoles ?? this;
-        var keyNamespace = OutcomeOwner ?? (own.Right < Right.Write ? $"\n{Name}" : string.Join('\n', own.On));
+        var token = WithoutRoles ?? this;
+
+        // A token that may write only through its roles has no scopes to go by, so its name is used.
+        var tokenNamespace = OutcomeOwner is null && token.Right < Right.Write ? $"\n{Name}" : OutcomeOwner;
+        var keyNamespace = tokenNamespace ?? string.Join('\n', token.On);
         return keyNamespace.Length == 0
             ? key
             : Convert.ToHexStringLower(SHA256.HashData(Encoding.UTF8.GetBytes($"{keyNamespace}\n\n{key}")));

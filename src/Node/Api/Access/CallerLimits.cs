@@ -104,6 +104,7 @@ internal sealed record CallerLimits(long? Requests, long? WriteBytes, long? Read
                 return reader.Integer(name, 1, MaxValue) ?? this[limit];
             }
 
+            // An explicit null removes the limit. Reading the member keeps End from reporting it as unknown.
             _ = reader.Optional(name);
             return null;
         }

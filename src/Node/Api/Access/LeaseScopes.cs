@@ -60,6 +60,8 @@ internal sealed class LeaseScopes
         var record = LeaseRecord.Read(row.Value.Span);
         var creator = record.On;
         var isCreator = creator is [var only] && only == CreatorPrefix + caller.Name;
+        // The creator was recorded as scopes: any token that covers them counts as the creator, and no other may use
+        // the lease.
         if (!creator.IsEmpty && !IsUser(creator))
         {
             isCreator = creator.All(text => Scope.Read(text, out var scope) is null && caller.Covers(scope));
@@ -77,7 +79,8 @@ internal sealed class LeaseScopes
         return (isCreator && use == LeaseUse.Attach) || CoversRows(node.Time, caller, rows, lease, use);
     }
 
-    // Earlier versions would read the name as a scope that the user lacks.
+    // Whether all members understand a user's name as a lease's creator. Earlier versions would read it as a scope that
+    // the user lacks.
     private static bool RecordsUsers(NodeServices node) => node.Consensus.StateVersion >= EntryFormats.OfLeaseMakers;
 
     private static bool IsUser(ImmutableArray<string> creator) =>

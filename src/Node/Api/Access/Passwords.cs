@@ -28,7 +28,7 @@ internal sealed class Passwords
 
     private const int Rounds = 200_000;
 
-    // No user has this name.
+    // The name under which new passwords wait in the queue. No user has this name.
     private const string AdministratorsLane = "";
     private static readonly TimeSpan _maximumWait = TimeSpan.FromSeconds(30);
 

@@ -18,11 +18,21 @@ internal static class RequestAccess
     /// Checks a request that names no keys. A limited token may make it only if it needs no more than the right to
     /// monitor.
     /// </summary>
-    public static Problem? CheckRight(RequestContext request, Right right) =>
-        (right <= Right.Read ? request.Caller?.AsReader() : request.Caller) is not { } caller
-            ? null
-            : caller.Require(right)
-                ?? (caller.IsLimited && right > Right.Monitor ? caller.OutOfScope("requests that name no keys") : null);
+    public static Problem? CheckRight(RequestContext request, Right right)
+    {
+        var caller = right <= Right.Read ? request.Caller?.AsReader() : request.Caller;
+        if (caller is null)
+        {
+            return null;
+        }
+
+        if (caller.Require(right) is { } problem)
+        {
+            return problem;
+        }
+
+        return caller.IsLimited && right > Right.Monitor ? caller.OutOfScope("requests that name no keys") : null;
+    }
 
     /// <summary>Checks keys that are read or written.</summary>
     public static Problem? CheckKeys(RequestContext request, TouchedKeys keys) => request.Caller?.Require(keys);
@@ -74,6 +84,7 @@ internal static class RequestAccess
             return null;
         }
 
+        // An allowed lease is remembered, so that a request with many rows checks it only once.
         var problem = CheckLease(request, caller, lease, LeaseUse.Attach);
         request.AllowedLease = problem is null ? lease : 0;
         return problem;
@@ -91,9 +102,13 @@ internal static class RequestAccess
     public static Problem? CheckLeaseUse(RequestContext request, LeaseUse use, long lease)
     {
         var reads = use == LeaseUse.Read;
-        return (reads ? request.Caller?.AsReader() : request.Caller?.AsWriter()) is { } caller
-            ? caller.Require(reads ? Permissions.Read : Permissions.Write) ?? CheckLease(request, caller, lease, use)
-            : null;
+        var caller = reads ? request.Caller?.AsReader() : request.Caller?.AsWriter();
+        if (caller is null)
+        {
+            return null;
+        }
+
+        return caller.Require(reads ? Permissions.Read : Permissions.Write) ?? CheckLease(request, caller, lease, use);
     }
 
     /// <summary>
@@ -177,7 +192,7 @@ internal static class RequestAccess
     private static Problem? CheckLease(RequestContext request, Caller caller, long lease, LeaseUse use) =>
         !caller.IsLimited || request.Node.LeaseScopes.Allows(request.Node, caller, lease, use)
             ? null
-            : caller.OutOfScope($"all that is on lease {lease}, or for what its maker put there");
+            : caller.OutOfScope($"all rows of lease {lease}, or for the scopes of its creator");
 
     private static Problem? Check(
         RequestContext request,

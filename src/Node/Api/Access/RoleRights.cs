@@ -7,11 +7,16 @@ namespace RaftCluster.Node.Api;
 /// <summary>Adds what a token's roles permit to the token's own rights.</summary>
 internal static class RoleRights
 {
-    /// <summary>Builds the caller for a token with roles.</summary>
+    /// <summary>
+    /// Builds the caller for a token with roles. The result covers the rows that it may both read and write. Its
+    /// <see cref="Caller.Reader"/> and <see cref="Caller.Writer"/> cover the rows that it may read, and those that it
+    /// may write.
+    /// </summary>
     /// <param name="own">The token without its roles.</param>
     /// <param name="permissions">The permissions of all its roles.</param>
     public static Caller Join(Caller own, IReadOnlyList<KeyPermission> permissions)
     {
+        // Roles add nothing to a token that may already write everything, and don't apply to a site's token.
         if (own is { Right: Right.Admin or Right.Site } or { Right: Right.Write, IsLimited: false })
         {
             return own;
@@ -22,7 +27,11 @@ internal static class RoleRights
         var writable = Unite(own.Right >= Right.Write ? own.On : [], permissions.Where(static one => one.Writes));
         var both = readsAll ? writable : Intersect(readable, writable);
 
-        var user = own.LimitedTo(Right.Monitor, []) with { WithoutRoles = own };
+        // Each of the three callers starts from one that may only monitor, and has access to no rows.
+        var user = own.LimitedTo(Right.Monitor, []) with
+        {
+            WithoutRoles = own,
+        };
         var reader = readable.IsEmpty ? user : user.LimitedTo(Right.Read, readable);
         reader = readsAll ? own with { WithoutRoles = own } : reader;
         var writer = writable.IsEmpty ? user : user.LimitedTo(Right.Write, writable);

@@ -9,11 +9,14 @@ namespace RaftCluster.Node.Api;
 /// </summary>
 internal static class SiteRights
 {
-    /// <summary>The changes for a site hold only the tables that are shared with it.</summary>
+    /// <summary>
+    /// For a request of the changes that are meant for the site <paramref name="name"/>. That site's own token may read
+    /// them all, because they contain only the tables that are shared with it.
+    /// </summary>
     public static Caller? OfChanges(Caller site, string name) =>
         name == site.Name ? site with { Right = Right.Admin } : null;
 
-    /// <summary>The token counts as one that is limited to the tables that are shared with the site.</summary>
+    /// <summary>For a transaction: the token may write the tables that are shared with its site.</summary>
     public static Caller? OfTransactions(RequestContext request, Caller site)
     {
         using var rows = request.Node.Store.Read();
@@ -29,7 +32,7 @@ internal static class SiteRights
             : null;
     }
 
-    /// <summary>The token counts as one that is limited to the table, if that is shared with the site.</summary>
+    /// <summary>For a request of rows: the token may write the table, if that is shared with its site.</summary>
     public static Caller? OfRows(RequestContext request, Caller site, string table)
     {
         using var rows = request.Node.Store.Read();

@@ -57,7 +57,9 @@ internal static class BatchWrite
         return null;
     }
 
-    /// <summary>Proposes the items on this node, which leads.</summary>
+    /// <summary>
+    /// Proposes the items on this node, which leads. Proposals are deferred, so that many items share one log entry.
+    /// </summary>
     public static async Task<Decision[]> DecideAsync(RequestContext request, BatchItem[] items, Deadline deadline)
     {
         if (items.Max(item => item.OldestVersion) is > 0 and var needed)
@@ -70,7 +72,8 @@ internal static class BatchWrite
         var growth = new PendingGrowth(request.Node, SharedLimits.MaxItems / 4);
         for (var at = 0; at < items.Length; at++)
         {
-            // A large removal gets an entry of its own, between the items before it and those behind it.
+            // A large removal gets an entry of its own, between the items before it and those after it. A patch also
+            // waits for the earlier items if they add too much to its row (see PendingGrowth).
             var isLarge = IsLargeRemoval(request, items[at]);
             if (growth.Add(items[at]) || isLarge)
             {
@@ -124,6 +127,7 @@ internal static class BatchWrite
 
         request.HasIdempotencyKeys = Array.TrueForAll(items, item => item.Key is not null);
         using var deadline = request.StartDeadline();
+        // Try locally if this node leads, and otherwise forward. Repeat if the leader has changed meanwhile.
         for (var tries = 0; ; tries++)
         {
             var leads = request.Node.Consensus.Leadership.Role == Role.Leader;
@@ -165,8 +169,8 @@ internal static class BatchWrite
     }
 
     /// <summary>
-    /// Interprets the decision on one item. There is neither a problem nor an outcome when the leader has only accepted
-    /// the item.
+    /// Interprets the decision on one item. There is neither a problem nor an outcome when the item is only on the
+    /// leader's disk, as the durability <c>leader</c> allows.
     /// </summary>
     public static (Problem? Problem, Outcome? Outcome, bool IsReplayed) Conclude(
         RequestContext request,

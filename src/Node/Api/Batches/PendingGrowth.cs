@@ -40,6 +40,7 @@ internal sealed class PendingGrowth(NodeServices node, long maximumBytes)
         return mustWait;
     }
 
+    // Whether the table limits the size of its merged rows. The result is cached for the batch.
     private bool IsBounded(string table)
     {
         if (!_isBounded.TryGetValue(table, out var isBounded))

@@ -12,7 +12,10 @@ internal static class BackupRequest
     /// <summary>Responds with an incremental backup, or with a full one if <paramref name="since"/> is null.</summary>
     /// <param name="request">The request.</param>
     /// <param name="since">The revision after which the incremental backup starts.</param>
-    /// <param name="readsNewest">Whether the caller reads the newest format.</param>
+    /// <param name="readsNewest">
+    /// Whether the caller can read the newest backup format. An older caller gets the replicas of tables without a
+    /// leader as a file.
+    /// </param>
     public static async ValueTask RunAsync(RequestContext request, long? since, bool readsNewest = false)
     {
         if (RequestAccess.CheckRight(request, Right.Admin) is { } forbidden)

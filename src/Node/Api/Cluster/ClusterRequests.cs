@@ -43,7 +43,8 @@ internal static class ClusterRequests
                         done.Changed && change is MemberChange.Add
                     ),
                     MembershipAnswer.NotLeader => null,
-                    // An operator must restart the older members first, so a client's retry would only delay the message.
+                    // An operator must restart the older members first, so a client's retry would only delay the
+                    // message.
                     MembershipAnswer.Refused { Reason: MembershipRejection.MembersTooOld } old
                         when change is MemberChange.Raise => new Result.Refused(
                         ProblemOf(old) with

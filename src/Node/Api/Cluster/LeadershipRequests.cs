@@ -64,6 +64,7 @@ internal static class LeadershipRequests
             }
         );
 
+    // Makes one attempt, here or on the leader. Returns null if the caller should try again.
     private static async ValueTask<Result?> TryTransferAsync(
         RequestContext request,
         string? to,
@@ -101,6 +102,7 @@ internal static class LeadershipRequests
         return null;
     }
 
+    // Runs the action on the given member: here if that is this node, and otherwise by forwarding the request to it.
     private static async ValueTask RunOnMemberAsync(
         RequestContext request,
         string? id,
@@ -116,19 +118,33 @@ internal static class LeadershipRequests
 
         var self = request.Node.Options.Node;
         using var deadline = request.StartDeadline();
-        await request.RespondAsync(
-            ClusterRequests.MemberOf(request.Node, id ?? self) is not { } member ? NoMember(id ?? self)
-            : member.Id == self ? await act(request.Node, deadline.Token)
-            : !request.Options.IsForwarded && await request.ForwardAsync(member, body, deadline) == Forwarded.Answered
-                ? new Result.AnsweredElsewhere()
-            : new Result.Refused(
-                ClusterRequests.NotChanged($"{member.Id} did not respond") with
-                {
-                    Outcome = ProblemOutcome.Unknown,
-                    Retryable = true,
-                }
-            )
-        );
+        Result result;
+        if (ClusterRequests.MemberOf(request.Node, id ?? self) is not { } member)
+        {
+            result = NoMember(id ?? self);
+        }
+        else if (member.Id == self)
+        {
+            result = await act(request.Node, deadline.Token);
+        }
+        else
+        {
+            // A request is forwarded over one hop at most.
+            var forwarded = request.Options.IsForwarded
+                ? Forwarded.NothingDone
+                : await request.ForwardAsync(member, body, deadline);
+            if (forwarded == Forwarded.Answered)
+            {
+                result = new Result.AnsweredElsewhere();
+            }
+            else
+            {
+                var problem = ClusterRequests.NotChanged($"{member.Id} did not respond");
+                result = new Result.Refused(problem with { Outcome = ProblemOutcome.Unknown, Retryable = true });
+            }
+        }
+
+        await request.RespondAsync(result);
     }
 
     private static Result ResultOf(NodeServices node, LeadershipResult result) =>

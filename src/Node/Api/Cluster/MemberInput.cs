@@ -98,11 +98,15 @@ internal static class MemberInput
         PeerAddress? peer = null;
         MemberRole? role = null;
         var promotion = Promotion.Auto;
+        if (fields.GetValueOrDefault("id", id) != id)
+        {
+            return Problem.Malformed("id", "a member keeps its id");
+        }
+
         var problem =
-            fields.GetValueOrDefault("id", id) != id ? Problem.Malformed("id", "a member keeps its id")
-            : fields.Count == 0
+            fields.Count == 0
                 ? Problem.Malformed("body", "the body changes nothing: state url, peer, role, promote, zone or weight")
-            : null;
+                : null;
         problem ??= fields.TryGetValue("url", out var urlText) ? ReadUrl(urlText, out url) : null;
         problem ??= fields.TryGetValue("peer", out var peerText) ? ReadPeer(peerText, out peer) : null;
         problem ??= ReadPromotion(fields, out promotion);
@@ -142,6 +146,7 @@ internal static class MemberInput
     {
         zone = fields.GetValueOrDefault("zone");
         weight = null;
+        // Besides zone and weight, the body may only repeat the member's id.
         if (
             fields.Keys.FirstOrDefault(name =>
                 name is not ("zone" or "weight") && (name, fields[name]) != ("id", id)

@@ -41,6 +41,7 @@ internal static class ConflictRequests
             return;
         }
 
+        // The page starts no earlier than the prefix.
         start = prefix.AsSpan().SequenceCompareTo(start) > 0 ? prefix : start;
         await WithReservedMemoryAsync(request, () => RespondWithPageAsync(request, table!, prefix, start, limit));
     }
@@ -135,6 +136,7 @@ internal static class ConflictRequests
             return TableChecks.Absent(name);
         }
 
+        // A table that is no longer shared may still have versions that lost.
         if (
             table.Definition is { Leaderless: null, Sites.IsEmpty: true }
             && !request.Node.Store.Conflicts.Lost.ContainsKey(name)

@@ -46,6 +46,7 @@ internal static class LeaderlessConflicts
     )
     {
         var state = versions.Count > 1 ? VersionState.Open : VersionState.Current;
+        // A version that never expires shows a TTL of 0 only if the table has a default TTL.
         long? ttlIfPermanent = table.Definition.Leaderless!.TtlMs > 0 ? 0 : null;
         return new ShownConflict(key, context, [.. versions.Select(ToVersionView)]);
 

@@ -28,6 +28,8 @@ internal static class SharedConflicts
         var key = (byte[]?)null;
         var lost = new List<ShownVersion>();
         var bytes = 0L;
+        // The conflicts table has adjacent entries for each row: one for an open conflict, and one for each lost
+        // version. They are collected until the key changes.
         foreach (var row in rows.Range(SystemTables.Conflicts, keys, rows.Position.Revision))
         {
             var record = ConflictRecord.Read(row.Value);
@@ -36,7 +38,7 @@ internal static class SharedConflicts
                 found.Add(Read(rows, table, key, sites, lost));
                 key = null;
                 lost = [];
-                bytes = bytes + found[^1].Length;
+                bytes += found[^1].Length;
                 if (found.Count + 1 == max || bytes >= ConflictRequests.MaxBytes)
                 {
                     return [.. found, new ShownConflict(record.Key.ToArray(), "", [])];

@@ -14,18 +14,17 @@ internal static class OwnerForwarding
 {
     /// <summary>Forwards or redirects the request to an owner, unless this node is one or can reach none.</summary>
     /// <returns>Whether a response was sent. If not, nothing was done.</returns>
-    public static ValueTask<bool> TryAsync(
-        RequestContext request,
-        Table table,
-        byte[]? key,
-        ReadOnlyMemory<byte> body
-    ) =>
-        key is null
-        || table.Definition.Conflicts == ConflictRule.Newest
-        || !Partitions.ArePlaced(table)
-        || request.Options.IsForwarded
-            ? default
-            : ForwardAsync(request, table, key, body);
+    public static ValueTask<bool> TryAsync(RequestContext request, Table table, byte[]? key, ReadOnlyMemory<byte> body)
+    {
+        // The rule "newest" keeps no version vectors, and a request is forwarded only once.
+        var needsOwner = table.Definition.Conflicts != ConflictRule.Newest && Partitions.ArePlaced(table);
+        if (key is null || !needsOwner || request.Options.IsForwarded)
+        {
+            return default;
+        }
+
+        return ForwardAsync(request, table, key, body);
+    }
 
     private static async ValueTask<bool> ForwardAsync(
         RequestContext request,

@@ -8,7 +8,8 @@ using RaftCluster.StateMachine.Storage.Copies;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// Serves the requests that show or change placement: which members own the partitions of placed tables.
+/// Serves the requests that show or change placement. A placed table splits its rows into partitions, and stores each
+/// on some of the members, its owners.
 /// </summary>
 internal static class PlacementRequests
 {
@@ -144,6 +145,8 @@ internal static class PlacementRequests
         );
     }
 
+    // Checks the admin right, and runs a change on the leader, forwarding the request if needed. A null result means
+    // that this node no longer leads.
     private static ValueTask RunOnLeaderAsync(
         RequestContext request,
         byte[] body,
@@ -170,6 +173,7 @@ internal static class PlacementRequests
             );
     }
 
+    // A null proposal means that nothing had to be written.
     private static Result? Conclude(Proposal? proposal, Result done) =>
         proposal switch
         {

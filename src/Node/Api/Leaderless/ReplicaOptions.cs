@@ -18,7 +18,9 @@ internal sealed class ReplicaOptions(string first)
     /// <summary>How many replicas must respond to a read; null if not specified.</summary>
     public int? R { get; set; }
 
-    /// <summary>Whether fewer are enough when the others are unreachable; null if not specified.</summary>
+    /// <summary>
+    /// Whether the request is sloppy: fewer replicas are enough when the others are unreachable. Null if not specified.
+    /// </summary>
     public bool? Sloppy { get; set; }
 
     /// <summary>The name of the first such header or parameter in the request.</summary>
@@ -36,16 +38,17 @@ internal sealed class ReplicaOptions(string first)
         // An explicit request for a linearizable read overrides the table's defaults.
         var isStrict =
             replicas?.R is null && options.SpecifiesConsistency && options.Consistency == ReadConsistency.Linearizable;
-        rowOptions = new RowOptions(
-            R: replicas?.R
-                ?? (
-                    isStrict ? AtLeastMajority(request, table, table.Definition.Leaderless!.R)
-                    : options.Consistency == ReadConsistency.Local ? 1
-                    : null
-                ),
-            Sloppy: replicas?.Sloppy ?? (isStrict ? false : null),
-            N: n
-        );
+        var r = replicas?.R;
+        if (isStrict)
+        {
+            r = AtLeastMajority(request, table, table.Definition.Leaderless!.R);
+        }
+        else if (r is null && options.Consistency == ReadConsistency.Local)
+        {
+            r = 1;
+        }
+
+        rowOptions = new RowOptions(R: r, Sloppy: replicas?.Sloppy ?? (isStrict ? false : null), N: n);
         if (options.IfMatch is not null)
         {
             return ConditionNotSupported(HeaderNames.IfMatch);
@@ -53,7 +56,7 @@ internal sealed class ReplicaOptions(string first)
 
         if (replicas?.W is not null)
         {
-            return Problem.Malformed("w", "w is how many disks must have a write; of a read it is r");
+            return Problem.Malformed("w", "w is how many disks must have a write; for a read, use r");
         }
 
         if (replicas?.Resolve is not null)
@@ -73,14 +76,19 @@ internal sealed class ReplicaOptions(string first)
     {
         var options = request.Options;
         var replicas = request.Options.Copies;
+
+        // An explicit durability overrides the table's defaults.
         var isStrict = replicas?.W is null && options.SpecifiesDurability;
-        rowOptions = new RowOptions(
-            W: !isStrict ? replicas?.W
-                : options.Durability == Durability.All ? RowOptions.All
-                : AtLeastMajority(request, table, table.Definition.Leaderless!.W),
-            Sloppy: replicas?.Sloppy ?? (isStrict ? false : null),
-            N: n
-        );
+        var w = replicas?.W;
+        if (isStrict)
+        {
+            w =
+                options.Durability == Durability.All
+                    ? RowOptions.All
+                    : AtLeastMajority(request, table, table.Definition.Leaderless!.W);
+        }
+
+        rowOptions = new RowOptions(W: w, Sloppy: replicas?.Sloppy ?? (isStrict ? false : null), N: n);
         if (options.Condition is { } header)
         {
             return ConditionNotSupported(header);
@@ -104,7 +112,7 @@ internal sealed class ReplicaOptions(string first)
 
         if (replicas?.R is not null)
         {
-            return Problem.Malformed("r", "r is how many replicas must respond to a read; of a write it is w");
+            return Problem.Malformed("r", "r is how many replicas must respond to a read; for a write, use w");
         }
 
         return null;

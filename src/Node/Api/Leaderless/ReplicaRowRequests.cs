@@ -32,11 +32,19 @@ internal static class ReplicaRowRequests
 
         using var deadline = request.StartDeadline();
         var outcome = await request.Node.Leaderless!.Rows.ReadAsync(table, key, options, deadline.Token);
-        await request.RespondAsync(
-            outcome is not RowOutcome.Found found ? new Result.Refused(ReplicaRejections.Of(outcome))
-            : allVersions ? new Result.VersionsFound(table, LeaderlessConflicts.ToView(request, table, key, found))
-            : new Result.CopyFound(table, found)
-        );
+        if (outcome is not RowOutcome.Found found)
+        {
+            await request.RespondAsync(new Result.Refused(ReplicaRejections.Of(outcome)));
+        }
+        else if (allVersions)
+        {
+            var versions = LeaderlessConflicts.ToView(request, table, key, found);
+            await request.RespondAsync(new Result.VersionsFound(table, versions));
+        }
+        else
+        {
+            await request.RespondAsync(new Result.CopyFound(table, found));
+        }
     }
 
     /// <summary>Writes a row. If there is no key, it generates one.</summary>
@@ -56,6 +64,7 @@ internal static class ReplicaRowRequests
             return request.RejectAsync(ReplicaRejections.RetryWithGeneratedKey());
         }
 
+        // With a context, a put adds its difference to each sum column, so a duplicate would count twice.
         var hasSums =
             request.Options.Copies?.Resolve is not null
             && table.Definition.Forms.Values.Any(static form => form.Rule == ColumnRule.Sum);
@@ -70,6 +79,7 @@ internal static class ReplicaRowRequests
             return request.RejectAsync(Rejections.OfInput(fault));
         }
 
+        // Escapes may be all that makes the row too long.
         if (row.Length > request.Node.Options.MaxValue)
         {
             row = JsonText.WithoutEscapedPairs(row);
@@ -97,7 +107,9 @@ internal static class ReplicaRowRequests
         );
     }
 
-    /// <summary>Changes parts of a merged row, by a merge patch or a list of steps.</summary>
+    /// <summary>
+    /// Changes parts of a row in a table with <c>"conflicts":"merge"</c>, by a JSON merge patch or a list of steps.
+    /// </summary>
     public static ValueTask PatchAsync(
         RequestContext request,
         Table table,
@@ -189,7 +201,10 @@ internal static class ReplicaRowRequests
             MaxValueLength = request.Node.Options.MaxValue,
         };
 
-    /// <summary>Performs a write whose rights were already checked. A large write first waits for a permit.</summary>
+    /// <summary>
+    /// Performs a write whose rights were already checked. A large write first waits for a permit, which limits how
+    /// many run at once.
+    /// </summary>
     public static async ValueTask<RowOutcome> WriteAsync(
         RequestContext request,
         Table table,
@@ -242,6 +257,7 @@ internal static class ReplicaRowRequests
                     + "Leave the key out, and send the request once"
             );
 
+    // Identifies the attempt by its idempotency key, so that one which its own retry has overtaken does nothing.
     private static RowOptions WithAttempt(
         RequestContext request,
         Table table,
@@ -250,6 +266,8 @@ internal static class ReplicaRowRequests
         RowOptions options
     ) => options with { Attempt = WriteAttempt.Of(table.Created, key, request.Options.IdempotencyKey, retry) };
 
+    // Adds what the request says about the write, and whether all nodes can read the newer form of merged rows, with
+    // branches.
     private static WantedWrite WithRequestOptions(RequestContext request, Table table, WantedWrite write) =>
         write with
         {

@@ -85,6 +85,7 @@ internal sealed class ReplicaScan(
                 continue;
             }
 
+            // A further row matches after the limit, so the client gets a token to continue.
             if (Count == query.Limit)
             {
                 Next = new PageToken(revision, query.Hash, _last).ToString();
@@ -94,6 +95,7 @@ internal sealed class ReplicaScan(
             var shown = new Row(key, row.Value, SystemTables.ContentType, row.Revision, row.Created, row.Version);
             if (output?.Write(shown, row.TtlMs, row.Conflicts) == false)
             {
+                // The output has no space for this row. After it was sent, the next page starts with this row again.
                 var remaining = query.Descending
                     ? query.Rest with
                     {
@@ -112,6 +114,7 @@ internal sealed class ReplicaScan(
         }
 
         _skipped += _page.Skipped;
+        // A scan over many deleted rows ends early, if the client expects pages and can be given a token.
         if (_page.Rest is { } rest && _skipped >= MaxSkipped && CanResume && query.Limit is not null)
         {
             // The next request starts right after the last key that was scanned.

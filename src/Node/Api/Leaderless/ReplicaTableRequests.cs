@@ -3,7 +3,10 @@ using RaftCluster.Node.Replication.Leaderless;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Requests about all copies of a table without a leader.</summary>
+/// <summary>
+/// Serves the operator's requests about all replicas of a table without a leader: listing their state, and comparing
+/// them.
+/// </summary>
 internal static class ReplicaTableRequests
 {
     /// <summary>Responds with the state of each node's replica.</summary>
@@ -20,9 +23,13 @@ internal static class ReplicaTableRequests
                 )
         );
 
-    /// <summary>Compares the replicas, and sends each one the rows that it lacks.</summary>
+    /// <summary>
+    /// Compares the replicas, and sends each one the rows that it lacks. With <paramref name="acceptsLoss"/>, the
+    /// replicas that respond then count as complete, although other disks were lost.
+    /// </summary>
     public static ValueTask CompareAsync(RequestContext request, string name, bool acceptsLoss)
     {
+        // For a placed table, accepting a loss changes the owners of partitions, which only the leader can do.
         if (acceptsLoss && RequestRouter.Leaderless(request.Node, name) is { } placed && Partitions.ArePlaced(placed))
         {
             return PlacementRequests.AcceptLossAsync(request, placed);

@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Api;
 
 /// <summary>
 /// Serves the only kind of transaction that a table without a leader accepts: unconditional additions to the sum
-/// columns of one merged row.
+/// columns of one row, in a table with <c>"conflicts":"merge"</c>.
 /// </summary>
 internal static class ReplicaTransaction
 {

@@ -18,7 +18,10 @@ internal static class RowSteps
     /// <summary>The names of the steps, in the order of their kinds.</summary>
     public static readonly string[] Names = ["patch", "add", "addElement", "removeElement"];
 
-    /// <summary>Reads the body of a patch, which is strict JSON already.</summary>
+    /// <summary>
+    /// Converts the body of a patch to steps, and returns the validation error or null. An object is a single merge
+    /// patch.
+    /// </summary>
     public static Fault? Read(TableDefinition definition, JsonElement json, out List<RowStep> steps)
     {
         steps = [];
@@ -80,6 +83,8 @@ internal static class RowSteps
             return null;
         }
 
+        // Give each sum, set or map without a default its empty value. Reading that row then fills in the other
+        // defaults, and fails if a column is required.
         using var empty = JsonDocument.Parse(
             JsonText.Write(json =>
             {
@@ -113,7 +118,8 @@ internal static class RowSteps
     {
         step = default;
         var name = reader.Text("op");
-        if (Array.IndexOf(Names, name) is not (>= 0 and var at))
+        var at = Array.IndexOf(Names, name);
+        if (at < 0)
         {
             return reader.Fault
                 ?? new Fault("op", $"is one of {string.Join(", ", Names)}{NearestName.Hint(name ?? "", Names)}");
@@ -128,6 +134,7 @@ internal static class RowSteps
             return reader.Fault ?? new Fault("column", "is missing");
         }
 
+        // An addition without "by" adds 1.
         step = new RowStep(kind, column, value is { } stated ? JsonText.Of(stated) : "1"u8.ToArray());
         return kind == StepKind.Patch
             ? PatchInput.Read(definition, value!.Value, out _)?.In("value")

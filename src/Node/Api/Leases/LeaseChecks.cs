@@ -10,7 +10,10 @@ internal static class LeaseChecks
     public static readonly TimeSpan MaxTtl = TimeSpan.FromHours(24);
     public static readonly TimeSpan MinTtl = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>As long as in a table without a leader, so that any row can be imported into any table.</summary>
+    /// <summary>
+    /// The maximum TTL of a row. It is the same as in a table without a leader, so that any row can be imported into
+    /// any table.
+    /// </summary>
     public static readonly TimeSpan MaxRowTtl = TimeSpan.FromDays(365);
 
     /// <summary>Reads how long a lease lasts without a keep-alive.</summary>
@@ -42,7 +45,7 @@ internal static class LeaseChecks
             : Problem.Malformed("owner", $"owner has 1 to {LeaseRecord.MaximumOwnerLength} bytes");
 
     /// <summary>The error for a lease that does not exist.</summary>
-    public static Problem Absent(long id, string why = "it ended, or never was") =>
+    public static Problem Absent(long id, string why = "it ended, or never existed") =>
         new(
             ProblemCode.LeaseAbsent,
             string.Create(CultureInfo.InvariantCulture, $"there is no lease {id}: {why}"),

@@ -37,6 +37,7 @@ internal static class LeaseRequests
     public static async ValueTask<LeaseAnswer> RenewAsync(NodeServices node, long id, CancellationToken cancellation)
     {
         var response = await node.Leases.KeepAliveAsync(id, cancellation);
+        // In a site, the renewal may write shared rows, which needs the site's name to be settled on this leader.
         if (response is LeaseAnswer.Alive && node.Sites is { } sites && !await sites.WaitForNameAsync(cancellation))
         {
             return new LeaseAnswer.NotLeader();

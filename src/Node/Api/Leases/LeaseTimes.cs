@@ -59,6 +59,8 @@ internal sealed class LeaseTimes
             needed.RemoveWhere(id => FindCached(node.Time, id) is { } left && times.TryAdd(id, left));
         }
 
+        // Query the leader for the rest. A read that may be stale does not wait for a leader that has just failed to
+        // respond.
         if (
             needed.Count > 0
             && node.Consensus.Leadership.Leader is { } leader
@@ -102,6 +104,7 @@ internal sealed class LeaseTimes
         Result.LeasesListed response
     )
     {
+        // First mark all as ended; the second loop overwrites those that the leader lists.
         foreach (var id in response.Revision >= revision ? requested : [])
         {
             times[id] = 0;

@@ -14,6 +14,8 @@ internal sealed class LockAcquisition : Write, IDisposable
     private readonly TimeSpan _wait;
     private readonly TimeSpan _timeLimit;
     private readonly long _startedAt;
+
+    // This request's registration with LockVisits, which cleans up after owners whose clients have disconnected.
     private LockVisits.Visit? _visit;
     private long _revisionAtPrepare;
 
@@ -40,8 +42,13 @@ internal sealed class LockAcquisition : Write, IDisposable
     private TimeSpan Remaining => _timeLimit - Elapsed is { Ticks: > 0 } left ? left : TimeSpan.Zero;
 
     /// <summary>Starts an attempt with the remaining time.</summary>
-    public void StartAttempt() =>
-        (NeedsAnotherAttempt, _request.IsReplayed, _request.Options.Wait) = (false, false, Remaining);
+    public void StartAttempt()
+    {
+        var remaining = Remaining;
+        NeedsAnotherAttempt = false;
+        _request.IsReplayed = false;
+        _request.Options.Wait = remaining;
+    }
 
     /// <inheritdoc/>
     public override Problem? Authorize(RequestContext request, Caller caller) =>
@@ -117,6 +124,7 @@ internal sealed class LockAcquisition : Write, IDisposable
     /// <inheritdoc/>
     public void Dispose() => _visit?.Dispose();
 
+    // Waits in the lock's queue until the owner holds the lock, loses its position, or the leader changes.
     private async Task<Result> WaitAsync(OperationResult.LockQueued queued)
     {
         // Reserve some time to leave the queue and respond before the request times out.
@@ -185,6 +193,8 @@ internal sealed class LockAcquisition : Write, IDisposable
         return new Result.Again();
     }
 
+    // Handles a wait that was cancelled: the client is gone, this node stops, or the time is up. The lock may have been
+    // granted just before the owner leaves the queue.
     private async Task<Result> LeaveAsync(OperationResult.LockQueued queued)
     {
         if (_request.Aborted.IsCancellationRequested)

@@ -20,6 +20,7 @@ internal sealed class LockRelease(Operation.ReleaseLock release)
         Deadline deadline
     )
     {
+        // First remove the waiters whose clients are gone, so that the lock does not pass to one of them.
         await request.Node.LockVisits.SkipGoneAsync(release.Name);
         return await base.DecideAsync(request, key, deadline);
     }

@@ -54,6 +54,8 @@ internal abstract class ForwardedProposal
             case var lost when Array.TrueForAll(lost, response => response is Proposal.Unknown):
                 return Forwarded.Unknown;
             default:
+                // If this node can't interpret the responses, the request itself is forwarded. The leader then finds
+                // the outcome that this attempt stored, which is no replay for the client.
                 if (!await CanConcludeAsync(request, responses, deadline))
                 {
                     request.HasOutcomeFromEarlierAttempt |=

@@ -93,9 +93,8 @@ internal static class Forwarding
                 return new Result.Refused(TimedOut(request));
             }
 
-            var forwarded =
-                (proposal is null ? null : await proposal.TryAsync(request, leader, deadline))
-                ?? await ForwardAsync(request, leader, body, deadline);
+            var proposed = proposal is null ? null : await proposal.TryAsync(request, leader, deadline);
+            var forwarded = proposed ?? await ForwardAsync(request, leader, body, deadline);
             node.Diagnosis.Metrics.Reads.Forwarded(forwarded);
             return forwarded switch
             {

@@ -41,7 +41,7 @@ internal static class ProposalPath
             var leads = node.Consensus.Leadership.Role == Role.Leader;
             if (leads)
             {
-                // The end of a lease may write shared rows.
+                // The end of a lease may write shared rows, which needs the site's name.
                 if (node.Sites is { IsNamed: false } sites && !await sites.WaitForNameAsync(deadline.Token))
                 {
                     return conclude(request, null, new Result.Refused(Forwarding.TimedOut(request)));

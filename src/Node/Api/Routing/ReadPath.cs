@@ -67,6 +67,7 @@ internal static class ReadPath
             using var deadline = Deadline.Start(left, node.Time);
             if (await Forwarding.TryAsync(request, read.Body, deadline, tries, isRejectedHere: !follows) is { } result)
             {
+                // If forwarding failed too, report why this node could not serve the read itself.
                 await (
                     result is Result.Refused && passage == ReadGateResult.NotCaughtUp
                         ? request.RejectAsync(ReadAdmission.Rejection(passage, options))

@@ -71,11 +71,13 @@ internal static class RequestRouter
         }
 
         using var rows = request.Node.Store.Read();
+        // One route for each combination of a table and a home.
         var routes = transactions
             .SelectMany(static transaction => transaction.Touches())
             .DistinctBy(row => (row.Table, HomeDefinition.SiteOf(HomesOf(row.Table), row.Start.Span)))
             .Select(row => RouteOf(request, rows, row.Table, row.Start.ToArray()))
             .ToList();
+        // A request from another site is not forwarded again, so all of its rows must have their home here.
         if (
             request.Options.From is not null
             && routes.Find(static route => route is { IsLocal: false }) is { } rejected
@@ -97,6 +99,9 @@ internal static class RequestRouter
             request.Node.Definitions.Find(rows, table, rows.Position.Revision)?.Definition.Homes ?? [];
     }
 
+    // Finds the route for one row; null if its table has no homes. The route has a rejection if the sender does not
+    // share the table, if this site is the home but may not write yet, or if the home has left the table or can't be
+    // reached.
     private static HomeRoute? RouteOf(RequestContext request, IRowReader rows, string table, byte[] key)
     {
         var found = request.Node.Definitions.Find(rows, table, rows.Position.Revision);
@@ -149,6 +154,7 @@ internal static class RequestRouter
         }
 
         var site = SiteRow.Read(rows, home);
+        // A restored site has no working links until an operator resumes them.
         if (local is not null && (local.Cluster != request.Node.Options.ClusterId || site is { IsSuspended: true }))
         {
             var why = $"the row is written at the site {home}; nothing was done: {ShareAdvice.OfRestored(local.Name)}";
@@ -170,8 +176,8 @@ internal static class RequestRouter
     }
 
     /// <summary>
-    /// The home sees this site's token and not the caller's, so a forbidden request must stay here, where it is
-    /// rejected.
+    /// Whether the caller may run all the transactions. The home sees this site's token and not the caller's, so a
+    /// forbidden request must stay here, where it is rejected.
     /// </summary>
     private static bool AreAllowed(RequestContext request, IEnumerable<TransactionInput> transactions) =>
         transactions.All(transaction => RequestAccess.CheckTransaction(request, transaction) is null);

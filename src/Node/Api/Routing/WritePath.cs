@@ -27,6 +27,7 @@ internal static class WritePath
             if (leads)
             {
                 var decision = await write.DecideAsync(request, KeyOf(request, body.Span), deadline);
+                // The outcome stored under the key does not count for this write, so run it again without the key.
                 if (write.IgnoresReplay(decision))
                 {
                     decision = await Proposals.DecideAsync(request, write, key: null, deadline);

@@ -92,6 +92,7 @@ internal readonly record struct PageToken(long Revision, ulong Query, ReadOnlyMe
         {
             KeyHash = isShortened ? Hash128.Read(bytes[HeaderLength..]) : null,
         };
+        // Only the canonical text of a token is valid.
         return token.Revision >= 0 && token.ToString() == text;
     }
 

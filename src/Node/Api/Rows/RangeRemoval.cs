@@ -45,8 +45,9 @@ internal abstract class RangeRemoval(string table, KeyRange range) : Write
     {
         var store = request.Node.Store;
         var known = _usesOlderFormat ? null : Measure(store, table, range);
+        var usesClearing = known is not null || (!_usesOlderFormat && NeedsClearing(store));
         return Plan.Propose(
-            known is not null || (!_usesOlderFormat && NeedsClearing(store))
+            usesClearing
                 ? EntryCodec.EncodeTransaction(new Clearing(BaseTransaction, table, range, known ?? default))
                 : OneByOne
         );

@@ -53,6 +53,7 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
     /// <summary>Counts the rows, and disposes of the view.</summary>
     public async ValueTask<long> CountAsync(RequestContext request, IRowReader view, long revision)
     {
+        // The pace makes a long scan yield its thread to other reads now and then.
         var pace = request.BeginRead();
         var count = 0L;
         using var meter = new ReadMeter(request);
@@ -158,11 +159,13 @@ internal sealed class RangeScan(RangeQuery query, RowsQuery read)
 
             meter.Add(row);
             var matches = Matches(row);
+            // The page is full, and this row shows that another page follows.
             if (matches && left == 0)
             {
                 return slice with { LastKey = last.ToArray(), HasMore = true, IsEnd = true };
             }
 
+            // The row does not fit into the slice's memory budget, so the next slice starts with it.
             if (matches && !rows.Write(row))
             {
                 var rest = _query.Descending

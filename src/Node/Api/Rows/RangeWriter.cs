@@ -56,6 +56,7 @@ internal sealed class RangeWriter(
     {
         // The table's defaults can make a short row long.
         row = ItemWriter.Format(row, form, keysOnly);
+        // Reserve for the worst case, in which every byte of text must be escaped.
         var maxBytes =
             (ResponseSlice.MaxEscapedBytes * (ItemBytes + row.Key.Length + (row.ContentType?.Length ?? 0L)))
             + ((form.IsJson ? 1L : ResponseSlice.MaxEscapedBytes) * row.Value.Length);

@@ -56,6 +56,7 @@ internal sealed class RowPut(string table, byte[] key, JsonElement json, LeaseCh
                 return new Result.Written(put.Revision, written.Version, written.Lease);
             case Outcome.Transacted { Succeeded: false } rejected:
                 var currentRevision = RowRevisionOf(rejected);
+                // If the caller's own condition holds, it was the condition that the row must exist that failed.
                 return new Result.Refused(
                     request.Options.When.Accepts(currentRevision)
                         ? new Problem(

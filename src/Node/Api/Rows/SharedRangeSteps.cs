@@ -51,6 +51,7 @@ internal sealed class SharedRangeSteps(string table, KeyRange range)
             var result = step.ResultOf(request, decision);
             if (result is Result.Refused { Problem: var problem })
             {
+                // After the first step some rows are gone, so the error must not claim that nothing was done.
                 return isFirst || problem.Outcome == ProblemOutcome.Applied
                     ? decision
                     : new Decision(null, Stopped(problem));

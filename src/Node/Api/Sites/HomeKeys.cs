@@ -15,7 +15,9 @@ namespace RaftCluster.Node.Api;
 /// <param name="OutcomeKeys">The keys under which this site stores the outcomes if it applies the write itself.</param>
 internal sealed record HomeKeys(IdempotencyOptions Marker, IReadOnlyList<string> OutcomeKeys)
 {
-    /// <summary>Can't collide with a client's key, which never has a control character.</summary>
+    /// <summary>
+    /// The prefix of a marker's key. It can't collide with a client's key, which never has a control character.
+    /// </summary>
     private const string MarkerPrefix = "\t";
 
     /// <summary>The keys of a single write or a transaction; null when it has none.</summary>
@@ -109,6 +111,7 @@ internal sealed record HomeKeys(IdempotencyOptions Marker, IReadOnlyList<string>
         using var rows = node.Store.Read();
         var homes = new List<string?>();
         var sites = new List<string>();
+        // Go back through the table's definitions, from the current one to the one in force at that revision.
         for (var at = rows.Position.Revision; at >= since; )
         {
             if (at < rows.OldestRevision)

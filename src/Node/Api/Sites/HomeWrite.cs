@@ -6,9 +6,10 @@ using RaftCluster.StateMachine.Sites;
 namespace RaftCluster.Node.Api;
 
 /// <summary>
-/// Runs one request for rows that have a home: a single site that may write them. If that is another site, the request
-/// is sent there. The response to a write waits until the link has replicated it back, and carries its local revision,
-/// so that the client can read its write and use the entity tag.
+/// Runs one read or write of rows that have a home: a single site that may write them. If that is another site, the
+/// request is sent there. Each site has its own revisions, which clients use as entity tags, so conditions are
+/// translated to the home's. The response to a write waits until replication has brought it back, and carries its local
+/// revision, so that the client can read its write and use the tag.
 /// </summary>
 /// <param name="request">
 /// The request. Its rights must be checked already, because the home sees only this site's token.
@@ -73,26 +74,36 @@ internal sealed class HomeWrite(RequestContext request, HomeRoute route, IHomeCh
     {
         using var deadline = request.StartDeadline();
         await WaitForCatchUpAsync(deadline);
+        // This site responds if it has the outcome of an earlier attempt, or if the client forbids sending the request
+        // elsewhere.
         if (keys?.WasDecidedHere(request.Node) == true || (request.Options.Site == SiteChoice.Here && !_route.IsLocal))
         {
             await RespondLocallyAsync();
             return;
         }
 
+        // A marker from an earlier attempt means that the write may have been applied at a site that was the home then.
         var (earlier, rejection) = keys is null
             ? default
             : await keys.FindOrStoreMarkerAsync(request, _route, deadline);
         if (rejection is not null)
         {
             await request.RejectAsync(rejection);
+            return;
         }
-        else if (earlier is not { } since || !await TryFormerHomesAsync(since, deadline))
+
+        if (earlier is { } since && await TryFormerHomesAsync(since, deadline))
         {
-            await (
-                _route.Site is { } site
-                    ? WriteAtHomeAsync(site, isRetry: earlier is not null, deadline)
-                    : RespondLocallyAsync()
-            );
+            return;
+        }
+
+        if (_route.Site is { } site)
+        {
+            await WriteAtHomeAsync(site, isRetry: earlier is not null, deadline);
+        }
+        else
+        {
+            await RespondLocallyAsync();
         }
     }
 
@@ -157,6 +168,7 @@ internal sealed class HomeWrite(RequestContext request, HomeRoute route, IHomeCh
         }
         else if (reply.Tag > 0 && request.Options.IfMatch is { Any: false })
         {
+            // The home has a version that is not here yet, so no entity tag from this site can match it.
             await request.RejectAsync(ChangedAtHome(site));
         }
         else
@@ -187,14 +199,9 @@ internal sealed class HomeWrite(RequestContext request, HomeRoute route, IHomeCh
 
             // A site of an older version stores its rejection of this very query under the key.
             var mayBeFromThisQuery = reply.Outcome == HomeOutcome.Unmet && site.Format < PageFormats.Second;
-            if (
-                reply.Outcome == HomeOutcome.KeyReused
-                || (
-                    reply.Outcome != HomeOutcome.NotHome
-                    && !mayBeFromThisQuery
-                    && (reply.IsReplayed || reply.WrittenRevision > 0)
-                )
-            )
+            var hasOutcome = reply.IsReplayed || reply.WrittenRevision > 0;
+            var hasDecided = hasOutcome && reply.Outcome != HomeOutcome.NotHome && !mayBeFromThisQuery;
+            if (reply.Outcome == HomeOutcome.KeyReused || hasDecided)
             {
                 await ConcludeAsync(site, reply, before: null, deadline);
                 return true;
@@ -206,6 +213,7 @@ internal sealed class HomeWrite(RequestContext request, HomeRoute route, IHomeCh
 
     private async ValueTask WriteAtHomeAsync(SiteRow site, bool isRetry, Deadline deadline)
     {
+        // A local lease can be translated only if an If-Match ties it to the row's current version.
         if (channel.Lease != 0 && request.Options.When.Kind != PreconditionKind.RevisionIn)
         {
             await request.RejectAsync(ForeignLease(site));
@@ -266,6 +274,8 @@ internal sealed class HomeWrite(RequestContext request, HomeRoute route, IHomeCh
             return (Precondition.None, wantsMatch ? unmet : null);
         }
 
+        // The client's tag names the local version. The condition then depends on whether the home still has the same
+        // one.
         var remote = await channel.QueryRowAsync(site, withVersion: true, deadline);
         if (remote.Outcome is not (HomeOutcome.Done or HomeOutcome.Absent))
         {
@@ -309,6 +319,7 @@ internal sealed class HomeWrite(RequestContext request, HomeRoute route, IHomeCh
         return row.Lease == channel.Lease && remote.Lease != 0 ? (remote.Lease, null) : (0, ForeignLease(site));
     }
 
+    // Responds to the client according to the home's reply to a write.
     private async ValueTask ConcludeAsync(SiteRow site, HomeReply reply, Row? before, Deadline deadline)
     {
         request.IsReplayed = reply.IsReplayed && request.Options.IsRetryable;
@@ -336,14 +347,12 @@ internal sealed class HomeWrite(RequestContext request, HomeRoute route, IHomeCh
 
     private async ValueTask RespondWhenReplicatedAsync(SiteRow site, HomeReply reply, Row? before, Deadline deadline)
     {
-        if (
-            (
-                reply.WrittenRevision == 0
-                    ? request.Node.Store.Applied.Revision
-                    : await WaitForReplicationAsync(site, reply.WrittenRevision, deadline)
-            )
-            is not { } arrived
-        )
+        // A request that wrote nothing has nothing to wait for.
+        var replicated =
+            reply.WrittenRevision == 0
+                ? request.Node.Store.Applied.Revision
+                : await WaitForReplicationAsync(site, reply.WrittenRevision, deadline);
+        if (replicated is not { } arrived)
         {
             await request.RejectAsync(
                 new Problem(
@@ -374,25 +383,34 @@ internal sealed class HomeWrite(RequestContext request, HomeRoute route, IHomeCh
         Deadline deadline
     )
     {
+        // The key was generated, so the row is this write's if it was written only once.
         if (_route.Key.Length == 0)
         {
             return row.Version == 1;
         }
 
+        // The row was written exactly once since the request was sent.
         if (row.Created == before?.Created && row.Version == before.Version + 1 && !written.IsReplayed)
         {
             return true;
         }
 
-        // A former home may lack a write that is here already.
+        // Otherwise the home must still have the row as this request wrote it. A former home may lack a later write
+        // that is here already, so its version must also be the local one.
         var isFormer = site.Name != _route.Site?.Name;
         var remote = await channel.QueryRowAsync(site, withVersion: isFormer, deadline);
-        return remote.Tag > 0
-            && remote.Tag == written.Tag
-            && (
-                !isFormer
-                || (FindVersion(_route.Key) is var here && here.Tag == row.Revision && here.Version == remote.Version)
-            );
+        if (remote.Tag <= 0 || remote.Tag != written.Tag)
+        {
+            return false;
+        }
+
+        if (!isFormer)
+        {
+            return true;
+        }
+
+        var here = FindVersion(_route.Key);
+        return here.Tag == row.Revision && here.Version == remote.Version;
     }
 
     /// <summary>Waits until this site has replicated another site's changes up to a revision.</summary>
@@ -404,6 +422,7 @@ internal sealed class HomeWrite(RequestContext request, HomeRoute route, IHomeCh
             long next;
             using (var rows = request.Node.Store.Read())
             {
+                // The link's position counts only if it follows this table, that is, its initial copy is complete.
                 if (
                     SiteRow.Read(rows, site.Name) is { } now
                     && now.Position >= revision

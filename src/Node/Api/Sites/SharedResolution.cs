@@ -58,6 +58,8 @@ internal sealed class SharedResolution(string table, byte[] key, JsonElement? va
         return Plan.Propose(
             EntryCodec.EncodeTransactionWithFormat(
                 EntryFormats.OfLeaderless,
+                // If the condition fails, the transaction reads the row instead, so that the error can report its
+                // revision.
                 new Transaction(
                     found.Requirement is { } requirement ? [requirement] : [],
                     Condition.From(found.Name, key, request.Options.When) is { } condition ? [condition] : [],

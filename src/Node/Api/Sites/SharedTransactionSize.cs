@@ -74,8 +74,8 @@ internal static class SharedTransactionSize
     }
 
     /// <summary>
-    /// Estimates the weight that <see cref="ChangeChunks"/> will count at the other site. Each changed row is sent in
-    /// full.
+    /// Estimates the disk space that an operation needs at the other site, as <see cref="ChangeChunks"/> will count it:
+    /// the new row, which is sent in full, plus the row that it replaces, or half of a row that it deletes.
     /// </summary>
     private static long WeightOf(IRowReader rows, Operation operation, TouchedKeys keys)
     {

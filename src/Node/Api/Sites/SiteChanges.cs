@@ -35,14 +35,15 @@ internal sealed class SiteChanges(
     public async ValueTask CopyAsync(string table, long revision, byte[] after, bool isDigest)
     {
         SitePage? page = null;
-        var problem =
-            (request.Node.Store.Applied.Revision < revision ? await ConfirmAsync() : null)
-            ?? (
-                request.Node.Store.Applied.Revision < revision
-                    ? Problem.Malformed("at", "at is a revision that has happened")
-                    : null
-            )
-            ?? Read(changes => page = changes.Copy(table, revision, after, withLost: !isDigest));
+
+        // The revision may be one that another node has applied, and this one has not yet.
+        var problem = request.Node.Store.Applied.Revision < revision ? await ConfirmAsync() : null;
+        if (problem is null && request.Node.Store.Applied.Revision < revision)
+        {
+            problem = Problem.Malformed("at", "at is a revision that has happened");
+        }
+
+        problem ??= Read(changes => page = changes.Copy(table, revision, after, withLost: !isDigest));
         await (
             page is null
                 ? request.RejectAsync(problem ?? TableChecks.Absent(table, "copy"))
@@ -70,18 +71,25 @@ internal sealed class SiteChanges(
             // A node that is cut off from its cluster must not say that there is nothing new.
             SitePage page = null!;
             SitePageBuilder read = null!;
-            var problem =
-                (isLastPoll ? await ConfirmAsync() : null)
-                ?? Read(changes => (page, read) = (changes.Follow(from), changes));
+            var problem = isLastPoll ? await ConfirmAsync() : null;
+            problem ??= Read(changes =>
+            {
+                page = changes.Follow(from);
+                read = changes;
+            });
             if (problem is not null)
             {
                 await request.RejectAsync(problem);
                 return;
             }
 
+            // The response covers all polls: it reports whether any of them passed a real write, and the transaction
+            // before the first requested one.
             moved |= page.Head.Moved;
             before = from == first ? page.Head.Before : before;
-            if (isLastPoll || read.MetDefinition || !page.Changes.IsEmpty || page.Head.Next <= page.Head.Revision)
+            var hasNews = read.MetDefinition || !page.Changes.IsEmpty;
+            var hasMoreRevisions = page.Head.Next <= page.Head.Revision;
+            if (isLastPoll || hasNews || hasMoreRevisions)
             {
                 page = page with { Head = page.Head with { Moved = moved, Before = before } };
                 await (read.HasRest ? RespondInChunksAsync(page, read) : RespondAsync(page));
@@ -101,6 +109,8 @@ internal sealed class SiteChanges(
         }
     }
 
+    // Waits until the leader confirms that this node has applied all committed changes; returns the error if it does
+    // not.
     private async ValueTask<Problem?> ConfirmAsync()
     {
         using var limit = new CancellationTokenSource(_confirmationTimeout, request.Node.Time);
@@ -117,6 +127,8 @@ internal sealed class SiteChanges(
             };
     }
 
+    // Checks that the requesting site is the linked one and may be served, and then calls the action with a page
+    // builder.
     private Problem? Read(Action<SitePageBuilder> read)
     {
         using var rows = request.Node.Store.Read();
@@ -163,6 +175,7 @@ internal sealed class SiteChanges(
         return null;
     }
 
+    // Responds with a page whose last transaction is too long for one buffer.
     private ValueTask RespondInChunksAsync(SitePage page, SitePageBuilder changes)
     {
         // The remaining chunks are read into the buffer of the first changes, so those are copied.
@@ -178,6 +191,7 @@ internal sealed class SiteChanges(
 
     private ValueTask RespondAsync(SitePage page, IEnumerable<ReadOnlyMemory<byte>>? rest = null)
     {
+        // Omit the tables that the site has cached, and tell it how large a transaction this site's disks can take.
         var head =
             accepted.List is { } known && request.Node.Sites is { } sites
                 ? sites.SentTableLists.Shorten(name, known, page.Head)

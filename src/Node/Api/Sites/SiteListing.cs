@@ -37,6 +37,7 @@ internal static class SiteListing
                 var localSite = OwnSite.Read(rows);
                 var sites = request.Node.Sites!.GetStatuses(rows);
                 var conflicts = request.Node.Store.Conflicts;
+                // The sites that a table is shared with, but that have no link.
                 var unlinked = SitePageBuilder
                     .SharedTables(rows, request.Node.Definitions)
                     .SelectMany(static table => table.Definition.Sites)

@@ -17,7 +17,9 @@ internal sealed class SiteWrite(string name, ImmutableArray<Uri> urls) : Write
         using var rows = request.Node.Store.Read();
         var (localSite, others) = SiteRow.ReadAll(rows);
         var known = others.FirstOrDefault(other => other.Name == name);
-        if (urls.IsEmpty ? known is not null : localSite?.Name == name)
+        // A name can't belong to both this cluster and another site.
+        var isNameTaken = urls.IsEmpty ? known is not null : localSite?.Name == name;
+        if (isNameTaken)
         {
             return Plan.Reject(
                 new Problem(
@@ -29,17 +31,13 @@ internal sealed class SiteWrite(string name, ImmutableArray<Uri> urls) : Write
             );
         }
 
-        if (
-            urls.IsEmpty
-            && localSite is not null
-            && localSite.Name != name
-            && (!others.IsEmpty || SitePageBuilder.SharedTables(rows, request.Node.Definitions).Any())
-        )
+        var renamesThisSite = urls.IsEmpty && localSite is not null && localSite.Name != name;
+        if (renamesThisSite && (!others.IsEmpty || SitePageBuilder.SharedTables(rows, request.Node.Definitions).Any()))
         {
             return Plan.Reject(
                 new Problem(
                     ProblemCode.Conflict,
-                    $"this site is known to others as {localSite.Name}: unshare its tables and remove them first; nothing was done"
+                    $"this site is known to others as {localSite!.Name}: unshare its tables and remove them first; nothing was done"
                 )
             );
         }

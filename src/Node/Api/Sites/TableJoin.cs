@@ -23,6 +23,7 @@ internal sealed class TableJoin(string site, string table) : Write
         }
 
         var found = request.Node.Definitions.Find(rows, table, rows.Position.Revision);
+        // The lineage records which other sites' tables this one has merged with, and stores the permission.
         var (text, revision) = TableLineage.Read(rows, table);
         var lineage = TableLineage.Of(text, found?.Definition.Sharing ?? default);
         if (found is { Definition.Sites.IsEmpty: true })
@@ -36,11 +37,14 @@ internal sealed class TableJoin(string site, string table) : Write
             || request
                 .Node.Sites!.GetStatuses(rows)
                 .Exists(other => other.Link.AdvertisedTables.Any(remote => remote.Name == table));
+        // Only a table that has merged with nothing yet can be blocked, and only under version 2 of the merge rules or
+        // later.
         if (localSite.Rules is null || !lineage.IsNew || !isKnown)
         {
             return Reject($"{table} does not wait to join another site's table");
         }
 
+        // Sums in rows from before the sharing would count twice, which no permission can override.
         if (found is not null && MergeDefinition.HasSums(found.Definition) && SiteIds.StartedWithRows(lineage.Base))
         {
             return Reject(ShareAdvice.OfOldRows(table, hasSums: true));

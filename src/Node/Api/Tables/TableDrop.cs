@@ -64,7 +64,8 @@ internal sealed class TableDrop(string table, Precondition when) : RangeRemoval(
         };
 
     /// <summary>
-    /// Only a clearing removes the lost versions of conflicts, which must not appear in a later table of this name.
+    /// A table with lost versions of conflicts needs a <see cref="Clearing"/>. Nothing else removes them, and they must
+    /// not appear in a later table of this name.
     /// </summary>
     protected override bool NeedsClearing(IStateMachine store) => store.Conflicts.Lost.ContainsKey(TableName);
 

@@ -39,6 +39,8 @@ internal sealed class TablePut(string table, StatedDefinition specified, bool is
         Deadline deadline
     )
     {
+        // A table without a leader and with a numeric n may be placed, which needs a newer state version. Find out
+        // whether placement is possible, and poll the members for the first layout.
         if (specified.Definition.Leaderless is { N: > 0 } requested && request.Node.Leaderless is { } node)
         {
             // A new cluster chooses its state version here, and what n means depends on that.
@@ -46,6 +48,8 @@ internal sealed class TablePut(string table, StatedDefinition specified, bool is
             if (rejection is null && WantsPlacement(request, requested, node.Replicas))
             {
                 rejection = await request.Node.Consensus.AllowAsync(EntryFormats.OfPlacement, deadline.Token);
+                // A placed table's id is the revision that creates it, which must stay well below the limit of such
+                // ids.
                 _mayPlace =
                     rejection is null && request.Node.Store.Applied.Revision < StorageKeys.PlacedTableIdLimit / 4 * 3;
             }
@@ -71,6 +75,7 @@ internal sealed class TablePut(string table, StatedDefinition specified, bool is
         var found = request.Node.Definitions.FindWithQuota(rows, table, rows.Position.Revision);
         var when = request.Options.When;
         var requested = specified.Definition;
+        // 1. Merge the requested definition with the stored one.
         if (
             found is not null
             && KeepsSharing(request, found.Definition)
@@ -93,6 +98,7 @@ internal sealed class TablePut(string table, StatedDefinition specified, bool is
             return Plan.Reject(new Problem(ProblemCode.TableConflict, $"{fault.Path} {fault.Detail}", fault.Path));
         }
 
+        // 2. Decide the placement and the sharing, and collect the warnings.
         if (DecidePlacement(request, found, ref after, out var layout) is { } placementProblem)
         {
             return Plan.Reject(placementProblem);
@@ -119,6 +125,7 @@ internal sealed class TablePut(string table, StatedDefinition specified, bool is
         _notes = DefinitionNotes.Of(specified, found?.Definition, after);
         var hidden = HiddenColumns.WarningsOf(rows, table, found?.Definition, after);
         _notes = _notes with { Warnings = _notes.Warnings.AddRange(hidden) };
+        // 3. Check that the definitions of all tables still fit into memory.
         var stored = DefinitionWriter.Stored(after);
         var growth = Definitions.BytesOf(table, stored.Length) - (found?.Bytes ?? 0);
         var max = request.Node.Definitions.MaxBytes;
@@ -138,6 +145,7 @@ internal sealed class TablePut(string table, StatedDefinition specified, bool is
             );
         }
 
+        // 4. Propose it, in the oldest entry format whose readers understand the definition.
         var define = new Transaction(
             [new TableRequirement(table, found?.Revision ?? 0)],
             Condition.From(SystemTables.Tables, _key, when) is { } condition ? [condition] : [],
@@ -159,9 +167,9 @@ internal sealed class TablePut(string table, StatedDefinition specified, bool is
     }
 
     /// <summary>
-    /// Whether a definition without <c>sites</c> leaves the table shared. A caller that names the revision has read the
-    /// definition, so it omits <c>sites</c> on purpose. Any other caller may be a service that defines its table at
-    /// each start, and knows nothing of the sharing.
+    /// Whether a definition without <c>sites</c> leaves the table shared. A caller that names the revision in If-Match
+    /// has read the definition, so it omits <c>sites</c> on purpose. Any other caller may be a service that defines its
+    /// table at each start, and knows nothing of the sharing.
     /// </summary>
     private bool KeepsSharing(RequestContext request, TableDefinition before) =>
         !before.Sites.IsEmpty

@@ -38,7 +38,9 @@ internal sealed class AddInput(OperationHead head, Operation.Add parsed) : Opera
             return null;
         }
 
-        // Use the newer format only if the cluster has it already, because an add must not raise the state version.
+        // A row may hold a value from a dropped column of the same name, which reads hide. Only a newer entry format
+        // makes an add ignore it too. Use that format only if the cluster has it already, because an add must not raise
+        // the state version.
         var knowsHidden = moment.StateVersion >= EntryFormats.OfHiddenSummands;
         bound = parsed with
         {
@@ -73,7 +75,10 @@ internal sealed class AddInput(OperationHead head, Operation.Add parsed) : Opera
         return JsonText.Of(by);
     }
 
-    /// <summary>A column that was added to a table is nullable, or has a value for earlier rows.</summary>
+    /// <summary>
+    /// Which stored values the add must ignore, because reads hide them. Only a column that was added later can have
+    /// such values, and that is nullable or has a default for earlier rows.
+    /// </summary>
     private static HiddenValues HiddenIn(TableDefinition definition, string column) =>
         (definition.IndexOf(column) is >= 0 and var at ? definition.Columns[at] : null) switch
         {

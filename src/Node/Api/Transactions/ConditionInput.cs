@@ -42,11 +42,16 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
         var subject = Subject(reader);
         var comparesAmount =
             subject == "value" && !TableNames.HasObjects(table) && reader.Kind("value") == JsonValueKind.Number;
-        var bind =
-            subject is null ? null
-            : comparesAmount
-                ? Always(Condition.OnAmount(table, key, comparison, JsonText.Of(reader.Optional("value")!.Value)))
-            : Read(reader, subject, table, key, comparison);
+        Binding<IReadOnlyList<Condition>>? bind = null;
+        if (comparesAmount)
+        {
+            bind = Always(Condition.OnAmount(table, key, comparison, JsonText.Of(reader.Optional("value")!.Value)));
+        }
+        else if (subject is not null)
+        {
+            bind = Read(reader, subject, table, key, comparison);
+        }
+
         reader.End();
         condition = new ConditionInput(path, table, key, bind!)
         {
@@ -72,6 +77,7 @@ internal sealed record ConditionInput(string Path, string Table, byte[] Key, Bin
     private static string? Subject(ObjectReader reader)
     {
         var present = _subjects.Where(reader.Has).ToList();
+        // With a column, the value is what the column is compared with, and not a second subject.
         if (present.Contains("column"))
         {
             present.Remove("value");

@@ -48,6 +48,7 @@ internal sealed class PutInput(OperationHead head, Operation.Put parsed, JsonEle
     public override Fault? Bind(Table table, Moment moment, out Operation bound)
     {
         bound = parsed;
+        // A value of kv is opaque, so there is nothing to check against a definition.
         if (row is null)
         {
             bound = GeneratesKey ? parsed with { Key = NewKey(moment) } : parsed;

@@ -59,6 +59,7 @@ internal static class ResultWriter
     {
         Invariant.Holds(transacted.Results.Length == 1 && !operation.IsRead, "it is one operation, which writes");
         var result = transacted.Results[0];
+        // These two results don't write a revision themselves.
         if (result is OperationResult.Deleted or OperationResult.Patched { Found: false })
         {
             json.WriteNumber("revision", transacted.Revision);

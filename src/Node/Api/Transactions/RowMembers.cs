@@ -35,6 +35,7 @@ internal static class RowMembers
 
         if (Keys.Check(name, key, mayBeEmpty, table) is { } problem)
         {
+            // The message starts with the member's name, which Fail adds again.
             reader.Fail(name, problem.Detail[(name.Length + 1)..]);
         }
 

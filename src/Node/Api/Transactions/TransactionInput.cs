@@ -179,7 +179,7 @@ internal sealed record TransactionInput(
             ? null
             : new Fault(
                 $"{second.Path}.table",
-                $"{second.Table} makes keys of revisions, and a transaction has one: it can make one row of it"
+                $"{second.Table} uses revisions as keys, so a transaction can insert only one row into it"
             );
     }
 
@@ -198,11 +198,12 @@ internal sealed record TransactionInput(
             );
         }
 
+        // A transaction creates at most one lease, so all of its puts with a TTL must have the same one.
         var times = Then.Concat(Else).Where(operation => operation.Lease.TtlMs > 0).ToList();
         var other = times.Find(operation => operation.Lease.TtlMs != times[0].Lease.TtlMs);
         return other is null
             ? null
-            : new Fault($"{other.Path}.ttl", "is not that of the puts before: a transaction makes one lease");
+            : new Fault($"{other.Path}.ttl", "differs from that of an earlier put: a transaction creates one lease");
     }
 
     private delegate Fault? ReadItem<T>(JsonElement json, string path, out T item);

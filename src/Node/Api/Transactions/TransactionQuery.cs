@@ -28,6 +28,7 @@ internal static class TransactionQuery
             return false;
         }
 
+        // Run it step by step, only until it exceeds a limit.
         var read = new ReadTransaction(transaction, request.Options.Fences, rows);
         return read.Steps()
             .Any(_ =>

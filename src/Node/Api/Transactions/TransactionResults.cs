@@ -15,7 +15,9 @@ internal static class TransactionResults
     public static ResponseRows Format(NodeServices node, Result.Transacted result, IRowReader? view)
     {
         using var newest = view is null ? node.Store.Read() : null;
-        var (rows, (input, outcome)) = (view ?? newest!, result);
+        var rows = view ?? newest!;
+        var (input, outcome) = result;
+
         // The leader responds to a transaction that went through the log, and it tracks the leases' times itself.
         var leaseTimes =
             result.LeaseTimes

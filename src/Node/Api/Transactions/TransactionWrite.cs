@@ -31,8 +31,8 @@ internal sealed class TransactionWrite(TransactionInput input) : Write
         }
 
         // A retry still gets the outcome that is stored under its key.
-        return (key is null ? null : await Proposals.CatchUpAsync(request, key, deadline))
-            ?? new Decision(null, problem);
+        var earlier = key is null ? null : await Proposals.CatchUpAsync(request, key, deadline);
+        return earlier ?? new Decision(null, problem);
     }
 
     /// <inheritdoc/>

@@ -49,7 +49,7 @@ internal sealed class AuditFile(string path, long maxSize) : IDisposable
         };
         if (!OperatingSystem.IsWindows())
         {
-            // The file shows who acted from which address, so other users must not read it.
+            // The file shows who acted from which address, so only its owner and its group may read it.
             options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.GroupRead;
         }
 

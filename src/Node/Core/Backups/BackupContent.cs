@@ -55,6 +55,7 @@ internal static class BackupContent
         await writer.BeginAsync(header, token).ConfigureAwait(false);
         var encoder = new IncrementEncoder();
         var outcomesSince = 0L;
+        // 1. The transactions after the base revision, each with its changes.
         using (var changes = view.Changes(new ChangePlace(Math.Max(1, header.Since!.Value))))
         {
             changes.ShowsRanges = true;
@@ -88,12 +89,14 @@ internal static class BackupContent
             }
         }
 
+        // 2. The outcomes that were stored under idempotency keys since the base.
         foreach (var outcome in view.OutcomesStoredSince(outcomesSince))
         {
             encoder.Add(outcome);
             await SendAsync(writer, encoder, token).ConfigureAwait(false);
         }
 
+        // 3. The progress of every subscription, which is not in the change log.
         foreach (var row in view.Range(SystemTables.Subscriptions, KeyRange.All, view.Position.Revision))
         {
             foreach (var part in ProgressRecord.Parts.ToArray())
@@ -106,6 +109,7 @@ internal static class BackupContent
             }
         }
 
+        // 4. The oldest outcome that is still stored, so that a restore discards those before it.
         KeptOutcomeRecord? first = null;
         foreach (var outcome in view.OutcomesStoredSince(0))
         {

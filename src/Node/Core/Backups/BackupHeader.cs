@@ -191,11 +191,12 @@ internal sealed record BackupHeader
                     CultureInfo.InvariantCulture,
                     out _
                 ) => throw new JsonException("a state hash that is none"),
-            _ => header.Files.IsDefault
-            || header.Files.FirstOrDefault(file => file.Length < 0 || !SnapshotManifest.IsPlain(file.Name))
-                is not { } file
-                ? header
-                : throw new JsonException($"a file named '{file.Name}' of {file.Length} bytes"),
+            { Files.IsDefault: false }
+                when header.Files.FirstOrDefault(file => file.Length < 0 || !SnapshotManifest.IsPlain(file.Name))
+                    is { } invalid => throw new JsonException(
+                $"a file named '{invalid.Name}' of {invalid.Length} bytes"
+            ),
+            _ => header,
         };
     }
 }

@@ -124,7 +124,8 @@ internal sealed class BackupReader : IDisposable
             throw DamageError(Offset - 1, "an unexpected section starts here");
         }
 
-        (_copies ??= open(new BackupFile(CopiesFile.Name, 0))).Write(ReadPiece(minLength: 0));
+        _copies ??= open(new BackupFile(CopiesFile.Name, 0));
+        _copies.Write(ReadPiece(minLength: 0));
     }
 
     private byte[] ReadPiece(int minLength)

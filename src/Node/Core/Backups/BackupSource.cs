@@ -172,10 +172,22 @@ public sealed class BackupSource(
     internal async Task<BackupReplicas?> CopiesAsync(
         CancellationToken token,
         CopyBackupOptions replicaOptions = default
-    ) =>
-        GatherCopies is not null && await GatherCopies(replicaOptions.IsLocal, token).ConfigureAwait(false) is { } rows
-            ? new BackupReplicas(rows, replicaOptions.AsFile ? await rows.SaveAsync(token).ConfigureAwait(false) : null)
-            : null;
+    )
+    {
+        if (GatherCopies is null)
+        {
+            return null;
+        }
+
+        var rows = await GatherCopies(replicaOptions.IsLocal, token).ConfigureAwait(false);
+        if (rows is null)
+        {
+            return null;
+        }
+
+        var file = replicaOptions.AsFile ? await rows.SaveAsync(token).ConfigureAwait(false) : null;
+        return new BackupReplicas(rows, file);
+    }
 
     private sealed class BackupResources(IDisposable rows, BackupReplicas? leaderlessRows) : IDisposable
     {
@@ -190,7 +202,8 @@ public sealed class BackupSource(
     {
         var status = consensus.Status;
         using var rows = store.Read();
-        // A restored cluster begins with a low state version, but a site keeps its rules.
+        // A restored cluster starts with a low state version, but its shared tables may already use rules that need a
+        // higher one.
         var version = Math.Max(status.StateVersion, SharedRows.UsesRulesV2(rows) ? EntryFormats.OfSharedExpiry : 0);
         return new BackupHeader
         {

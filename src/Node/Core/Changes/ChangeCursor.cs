@@ -20,8 +20,9 @@ internal enum FeedStep
 
 /// <summary>
 /// One reader's position in the change feed. It yields every change that passes a filter, in order and once, in slices
-/// of bounded size. It reads the change log until it reaches the end, and then joins the <see cref="ChangeHub"/> and
-/// reads only the revisions that the hub marks as relevant. When it falls behind, it returns to the change log.
+/// of bounded size. It has two modes. While it is behind, it scans the change log. At the end of the log it joins the
+/// <see cref="ChangeHub"/> and is live: the hub marks the revisions that concern this reader, and it reads only those.
+/// When it falls behind, it returns to scanning.
 /// </summary>
 internal sealed class ChangeCursor : IDisposable
 {
@@ -80,7 +81,7 @@ internal sealed class ChangeCursor : IDisposable
     /// <summary>Whether it has yielded all up to a revision that the hub has reached. Safe from any thread.</summary>
     public bool HasPassed(long reached)
     {
-        // In this order: a slice clears the flag before it takes the marks.
+        // Read the marks before the flag, because a slice clears the flag before it takes the marks.
         var first = _subscriber.First;
         return _isAtEnd ? (first == 0 || first > reached) && !_subscriber.IsReset : Next > reached;
     }
@@ -127,7 +128,7 @@ internal sealed class ChangeCursor : IDisposable
 
     private async ValueTask<FeedStep> ReadBehindAsync(IChangeReceiver receiver, CancellationToken cancellation)
     {
-        // Not on the thread that woke this reader, which has others to wake.
+        // Leave the thread that woke this reader, because it has others to wake.
         await Task.Yield();
         using (await _hub.AcquirePermitAsync(cancellation))
         {
@@ -135,6 +136,7 @@ internal sealed class ChangeCursor : IDisposable
         }
     }
 
+    // Scans the change log up to its end, joins the hub, and then scans up to the first revision that the hub covers.
     private FeedStep ReadBehind(IChangeReceiver receiver)
     {
         var last = _hasJoined ? _subscriber.Start - 1 : _hub.Store.Applied.Revision;
@@ -174,6 +176,8 @@ internal sealed class ChangeCursor : IDisposable
         }
 
         var first = _subscriber.TakeMarks(reached, _marked);
+        // The last slice took marks that it did not finish. Which ones is not recorded, so read every revision from
+        // there on.
         if (_hasRemainder)
         {
             first = Next;
@@ -202,6 +206,8 @@ internal sealed class ChangeCursor : IDisposable
     private FeedStep YieldEvents(IEventReceiver receiver, long reached)
     {
         var first = Next;
+        // An empty list means that the marks were too many to list, so any revision up to the reached one may be
+        // relevant.
         var count = _marked.Count > 0 ? _marked.Count : reached - Next + 1;
         for (var at = 0L; at < count; at++)
         {
@@ -230,6 +236,7 @@ internal sealed class ChangeCursor : IDisposable
                 return FeedStep.More;
             }
 
+            // The event was too large to cache, so read it from the change log.
             if (rendered is { IsTooLarge: true } && rendered.IsFor(_subscriber))
             {
                 LeaveHub();
@@ -251,6 +258,7 @@ internal sealed class ChangeCursor : IDisposable
 
         var last = _marked.Count > 0 ? _marked[^1] : reached;
         var isComplete = true;
+        // One scan serves when the marks are not listed, or are consecutive.
         if (_marked.Count == 0 || _marked.Count == last - Next + 1)
         {
             isComplete = Scan(view, receiver, last);
@@ -277,6 +285,7 @@ internal sealed class ChangeCursor : IDisposable
     /// <summary>Opens a view that has <see cref="Next"/>; null when that revision was compacted.</summary>
     private IRowReader? OpenView()
     {
+        // A reader that has been live may use a view that was retained from before a compaction.
         var view = _keptUp ? _hub.Dropped.Read(Next) : _hub.Store.Read();
         if (Next >= view.OldestRevision)
         {
@@ -338,10 +347,11 @@ internal sealed class ChangeCursor : IDisposable
             Position++;
             var takesMore =
                 !_subscriber.Filter.Wants(iterator.Kind, iterator.Table, iterator.Key) || receiver.Receive(iterator);
+            // The receiver did not accept this change, so the next slice starts with it.
             if (!takesMore && receiver.LacksMemory)
             {
                 _resumeAt = resumeAt;
-                Position = Position - 1;
+                Position--;
                 return false;
             }
 

@@ -33,7 +33,9 @@ internal sealed partial class ChangeHub
     /// <summary>Unregisters a reader.</summary>
     public void Remove(Feed feed) => _feeds.TryRemove(feed, out _);
 
-    /// <summary>Counts a reader in; false when there are too many already.</summary>
+    /// <summary>
+    /// Admits a reader; false if the limit is reached. On success the caller must call <see cref="Leave"/>.
+    /// </summary>
     public bool TryEnter()
     {
         if (Interlocked.Increment(ref _readers) <= Limits.Readers)
@@ -45,6 +47,6 @@ internal sealed partial class ChangeHub
         return false;
     }
 
-    /// <summary>Counts a reader out.</summary>
+    /// <summary>Releases a reader's slot.</summary>
     public void Leave() => Interlocked.Decrement(ref _readers);
 }

@@ -7,8 +7,9 @@ namespace RaftCluster.Node.Core.Changes;
 
 /// <summary>
 /// Reads the applied changes once for all readers that have reached the end of the change log. For each transaction it
-/// finds the interested readers, renders the event if any needs it, caches it for a while, and wakes only those
-/// readers. It runs as its own task, so the apply loop knows nothing of it.
+/// finds the interested readers, and marks the revision in each one's <see cref="Subscriber"/>. It renders the event if
+/// any of them needs it, caches it for a while, and wakes only those readers. It runs as its own task, so the apply
+/// loop knows nothing of it.
 /// </summary>
 internal sealed partial class ChangeHub : IAsyncDisposable
 {
@@ -31,8 +32,8 @@ internal sealed partial class ChangeHub : IAsyncDisposable
     // Whether the hub is idle, without readers. The next reader then restarts it at the current revision.
     private bool _isIdle;
 
-    // Written under the lock. The hub's task reads them without it, because only it writes them unless idle. reached ≤
-    // matched.
+    // The last revision whose readers were marked, and the last one that was published to them, which is never higher.
+    // The hub's task reads both without the lock, because only it writes them unless it is idle.
     private long _matched;
     private long _reached;
     private long _batch = 1;
@@ -85,7 +86,7 @@ internal sealed partial class ChangeHub : IAsyncDisposable
     /// <summary>History that was dropped a moment ago, for readers that kept up.</summary>
     public DroppedHistory Dropped { get; }
 
-    /// <summary>The revision up to which all interested readers have their marks. It never decreases.</summary>
+    /// <summary>The revision up to which the hub has marked all interested readers. It never decreases.</summary>
     public long Reached => Volatile.Read(ref _reached);
 
     /// <summary>Whether the node stops: all readers are to end.</summary>

@@ -41,7 +41,7 @@ internal sealed class ChangeJson : IDisposable
             $"{{\"revision\":{revision},\"term\":{term},\"index\":{index},\"at\":\"{at:yyyy-MM-ddTHH:mm:ss.fffZ}\",\"changes\":[",
             out var written
         );
-        Invariant.Holds(fits, "four numbers fit into the room for them");
+        Invariant.Holds(fits, "four numbers fit into their buffer");
         output.Advance(written);
     }
 

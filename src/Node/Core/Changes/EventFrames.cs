@@ -27,7 +27,7 @@ internal static class EventFrames
                     $"id: {revision}{mark}\nevent: change\ndata: ",
                     out written
                 );
-        Invariant.Holds(fits, "a number fits into the room for it");
+        Invariant.Holds(fits, "a number fits into its buffer");
         output.Advance(written);
     }
 }

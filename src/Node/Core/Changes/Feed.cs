@@ -71,9 +71,8 @@ internal sealed class Feed : IDisposable
         Phase switch
         {
             FeedPhase.InRows => applied + 1, // The rows are as new as their view; later changes follow them.
-            FeedPhase.AtEnd when _cursor.FirstMarked is var first => first == 0
-                ? applied + 1
-                : Math.Min(first, applied + 1),
+            FeedPhase.AtEnd when _cursor.FirstMarked is not 0 and var first => Math.Min(first, applied + 1),
+            FeedPhase.AtEnd => applied + 1,
             _ => Math.Min(Next, applied + 1),
         };
 

@@ -57,7 +57,8 @@ internal sealed class FeedEvents(ChangeFilter filter, RowShaper shaper) : IEvent
             _open.Write(","u8);
         }
 
-        (_json ??= new ChangeJson()).WriteChange(_open, change, (before, after));
+        _json ??= new ChangeJson();
+        _json.WriteChange(_open, change, (before, after));
 
         // Prefer to stop between two events. Only a long event is split.
         return _output.Written < _end + SliceBytes;

@@ -121,6 +121,8 @@ internal sealed class Subscriber(ChangeFilter filter, Action? wake = null) : IVa
             }
             else
             {
+                // The marks were too many to list. If some are not published yet, continue with the first unpublished
+                // revision.
                 _first = _last > reached ? reached + 1 : 0;
                 _count = _first > 0 ? _count : 0;
             }

@@ -6,7 +6,8 @@ namespace RaftCluster.Node.Core.Consistency;
 /// <summary>
 /// Dedicated threads for reads that scan many rows. Consensus runs on the thread pool, which has few threads, so
 /// several long reads there would delay heartbeats. A read starts on its request's thread, and continues here in time
-/// slices if it takes longer. The slices go round-robin over the lanes, so one caller's backlog delays no other.
+/// slices if it takes longer. The slices go round-robin over the lanes, which are queues by caller, so one caller's
+/// backlog delays no other.
 /// </summary>
 internal sealed class LongReads : IDisposable
 {
@@ -153,8 +154,15 @@ internal sealed class Pace(LongReads threads, ReadLane lane = default)
     public bool ShouldYield => ++_rows % RowsBetweenChecks == 0 && IsLate;
 
     /// <summary>Like <see cref="ShouldYield"/>, after a step that may have taken long by itself.</summary>
-    public bool IsLate =>
-        threads.Milliseconds() - _end is > 0 and var late && (!IsLong || threads.AnyWaits || late > Overtime);
+    public bool IsLate
+    {
+        get
+        {
+            // A read on a dedicated thread may exceed its slice for a while if no other read waits.
+            var late = threads.Milliseconds() - _end;
+            return late > 0 && (!IsLong || threads.AnyWaits || late > Overtime);
+        }
+    }
 
     /// <summary>Yields the thread, and continues with this read's next slice.</summary>
     /// <param name="aborted">Cancelled when the client no longer waits.</param>

@@ -33,9 +33,11 @@ public sealed class ReadGate(IReadIndex consensus, IStateMachine store, Freshnes
     {
         try
         {
-            await (
-                store.Applied.Revision >= revision ? default : consensus.WaitForRevisionAsync(revision, cancellation)
-            );
+            if (store.Applied.Revision < revision)
+            {
+                await consensus.WaitForRevisionAsync(revision, cancellation);
+            }
+
             return ReadGateResult.Open;
         }
         catch (OperationCanceledException)

@@ -22,7 +22,7 @@ internal sealed partial class SessionHistory(
     private const string Earlier =
         "is of an earlier cluster with the same members: this one restarted with empty folders";
 
-    /// <summary>No cluster is restored so often, so an epoch with this bit is a mark.</summary>
+    /// <summary>No cluster is restored 2^30 times, so an epoch with this bit set is a random mark.</summary>
     private const int MarkBit = 1 << 30;
 
     private static readonly TimeSpan _betweenWarnings = TimeSpan.FromMinutes(10);
@@ -38,6 +38,7 @@ internal sealed partial class SessionHistory(
     /// </returns>
     public string? Check(SessionToken token)
     {
+        // The origin is the random number that the cluster drew at its creation. A node without data does not know it.
         var origin = consensus.SessionOrigin;
         if (token.History == HistoryOf(origin ?? 0))
         {

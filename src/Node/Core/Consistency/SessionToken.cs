@@ -29,7 +29,9 @@ public readonly record struct SessionToken(ulong ClusterId, int Epoch, long Revi
     /// <summary>The length of a token, in characters.</summary>
     public const int TextLength = Length / 3 * 4;
 
-    /// <summary>Reads a token strictly: one text for each token, and none for anything else.</summary>
+    /// <summary>
+    /// Parses a token. It accepts only the exact text that <see cref="ToString"/> writes, with a valid checksum.
+    /// </summary>
     public static bool TryParse(ReadOnlySpan<char> text, out SessionToken token)
     {
         token = default;

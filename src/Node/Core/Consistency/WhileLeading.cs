@@ -38,6 +38,7 @@ internal static class WhileLeading
         while (!stop.IsCancellationRequested)
         {
             using var leadershipEnded = new CancellationTokenSource();
+            // The term is 0 while this node does not lead. Each round serves one term, until the led term changes.
             var led = term;
             var serving =
                 led == 0

@@ -70,7 +70,8 @@ internal sealed class LeaseBook
         }
         else if (known.Created < created)
         {
-            (known.Created, known.Ends) = (created, Later(known.Ends, ends));
+            known.Created = created;
+            known.Ends = Later(known.Ends, ends);
             if (known.IsEnding)
             {
                 known.IsEnding = false;

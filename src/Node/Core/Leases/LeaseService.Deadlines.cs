@@ -4,10 +4,16 @@ namespace RaftCluster.Node.Core.Leases;
 
 public sealed partial class LeaseService
 {
-    /// <summary>How long a new leader waits for the keep-alive of a shared row that is due.</summary>
+    /// <summary>
+    /// The minimum time that a new leader gives the lease of a shared row, even if its deadline has passed, so that a
+    /// keep-alive can still arrive.
+    /// </summary>
     private static readonly TimeSpan _grace = TimeSpan.FromSeconds(30);
 
-    /// <summary>Waits until a restored site has its new id, since the end of a merged row is a write of it.</summary>
+    /// <summary>
+    /// Waits until a restored site has its new id. No lease may end before that, because removing a merged row is a
+    /// write under that id.
+    /// </summary>
     internal Func<CancellationToken, Task> WaitForSiteId { get; set; } = static _ => Task.CompletedTask;
 
     /// <summary>Whether this leader has received a keep-alive for a lease that is still alive.</summary>
@@ -28,6 +34,7 @@ public sealed partial class LeaseService
         lock (_gate)
         {
             var ttl = TimeSpan.FromMilliseconds(ttlMs);
+            // Another site decides when this row expires, so its lease must not expire here.
             if (leftMs == ExpiryLeases.Unlimited)
             {
                 _tenure?.Book.Add(id, created, ttl, Now);

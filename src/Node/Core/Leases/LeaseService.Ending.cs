@@ -106,6 +106,7 @@ public sealed partial class LeaseService
                 case Proposal.NoRoom when leases is [var alone]:
                     _ = tenure.Postponed.Writer.TryWrite(alone);
                     return;
+                // Together they need too much disk space, so end each half separately.
                 case Proposal.NoRoom:
                     await EndAsync(tenure, leases[..(leases.Count / 2)]).ConfigureAwait(false);
                     leases = leases[(leases.Count / 2)..];

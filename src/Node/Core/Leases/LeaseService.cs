@@ -10,7 +10,8 @@ namespace RaftCluster.Node.Core.Leases;
 /// <summary>
 /// Tracks the expiry of leases on the leader, and proposes the end of expired ones, so that all nodes end them at the
 /// same revision. Keep-alives are not written to the log; instead a new leader gives every lease its full TTL before it
-/// ends any. One timer serves all leases.
+/// ends any. One timer serves all leases. The state of one term as leader is a <see cref="Tenure"/>, which is discarded
+/// when that term ends.
 /// </summary>
 public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
 {
@@ -213,6 +214,7 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
             Load(tenure);
             await ApplyDeadlinesAsync(tenure).ConfigureAwait(false);
             await WaitForSiteId(tenure.Cancellation).ConfigureAwait(false);
+            // The three loops run until the tenure ends. The first failure is rethrown.
             await await Task.WhenAny(EndDueAsync(tenure), EndPostponedAsync(tenure), RecountOnRequestAsync(tenure))
                 .ConfigureAwait(false);
         }
@@ -235,6 +237,7 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
         lock (_gate)
         {
             tenure.Load(leases, Now);
+            // Another site decides when these rows expire, so their leases must not expire here.
             proxies.ForEach(proxy => tenure.Book.Pin(proxy.Id, proxy.Created));
             Arm();
         }
@@ -310,7 +313,12 @@ public sealed partial class LeaseService : ILeaseListener, IAsyncDisposable
     /// <summary>Sets the timer to when the next lease may be due, if it is not set to an earlier moment.</summary>
     private void Arm()
     {
-        if (_tenure is { Loaded.IsCompleted: true } tenure && tenure.Book.Next is { } next && !(tenure.Armed <= next))
+        if (_tenure is not { Loaded.IsCompleted: true } tenure || tenure.Book.Next is not { } next)
+        {
+            return;
+        }
+
+        if (tenure.Armed is null || tenure.Armed > next)
         {
             tenure.Armed = next;
             var wait = Math.Clamp((next - Now).TotalMilliseconds, 0, _maxWait.TotalMilliseconds);

@@ -4,9 +4,10 @@ using RaftCluster.StateMachine.Locks;
 namespace RaftCluster.Node.Core.Leases;
 
 /// <summary>
-/// Tracks the open lock requests on this node, by lock and owner. When an owner's last request ends without a response,
-/// as when its connection breaks, the owner counts as gone. It keeps its position in the queue if it retries within a
-/// short grace period, but loses it as soon as it would get the lock, so that no one waits for an absent owner.
+/// Tracks the open lock requests (visits) on this node, by lock and owner (the visitor). When an owner's last request
+/// ends without a response, as when its connection breaks, the owner counts as gone. It keeps its position in the queue
+/// if it retries within a short grace period, but loses it as soon as it would get the lock, so that no one waits for
+/// an absent owner.
 /// </summary>
 /// <param name="consensus">Proposes the end of abandoned leases.</param>
 /// <param name="queue">The queues.</param>

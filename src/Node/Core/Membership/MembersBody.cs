@@ -11,11 +11,13 @@ internal sealed record MembersBody(
     [Described("The cluster's name.")] string Cluster,
     [Described(HexDigits = 16)] string ClusterId,
     [Described(Minimum = 1)] int Epoch,
-    [Described("The entry by which these are the members; 0 while they are those the cluster began with.")] long Index,
+    [Described("The index of the log entry that set these members; 0 for the cluster's initial members.")] long Index,
     [Described("That entry's term.")] long Term,
     [Described("Whether that entry is committed.")] bool Committed,
     [Described("All members, by id.")] IReadOnlyList<MemberBody> Members,
-    [Described("Up to which version entries may be proposed: part of the same entry, and never lowered.")]
+    [Described(
+        "The newest format of log entries that may be proposed. The same entry sets it, and it is never lowered."
+    )]
         int StateVersion = 0,
     [Described("Differs after a restore, a recovery, and a new start with the same members.", HexDigits = 16)]
         string? HistoryId = null,
@@ -26,7 +28,8 @@ internal sealed record MembersBody(
     /// <exception cref="InvalidDataException">A member is invalid.</exception>
     public ConfigurationAt ToConfiguration()
     {
-        // An older node sends no history id, so its cluster has no origin.
+        // The history id is the cluster id XOR the origin, a random number drawn at the cluster's creation. An older
+        // node sends none, which gives the origin 0.
         var origin = (Parse(HistoryId) ^ Id) ?? 0;
         var members = Members.Select(member => member.ToMember());
         return new ConfigurationAt(Index, Term, new ClusterConfiguration(members, StateVersion) { Origin = origin });
@@ -54,7 +57,8 @@ internal sealed record MemberBody(
     [Described("The last entry known to be on its disk.")] long? MatchIndex = null,
     [Described("How many entries it lacks.")] long? Lag = null,
     [Described("Milliseconds since it last responded to the leader; absent for never.")] long? LastContactMs = null,
-    [Described("Its zone, for placed tables; absent until one is made or an operator states it.")] string? Zone = null,
+    [Described("Its zone, for placed tables; absent until such a table is created or an operator sets it.")]
+        string? Zone = null,
     [Described("Its share of the partitions of placed tables; absent as the zone is.")] int? Weight = null
 )
 {

@@ -56,8 +56,9 @@ internal sealed class TableRouter(IStateMachine store)
         ImmutableInterlocked.Update(ref _droppedElsewhere, all => all.Except(all.Where(IsGone)).Add(created));
 
     /// <summary>
-    /// Checks the rows directly. The first such table is visible a moment before the store raises the version, and
-    /// other nodes take "gone" as final.
+    /// Checks in the rows whether a table exists. When the first table without a leader is created, its row is visible
+    /// a moment before the store raises the version of definitions. It must not be reported as dropped then, because
+    /// other nodes take that as final.
     /// </summary>
     private bool IsDefined(long created)
     {

@@ -21,7 +21,7 @@ internal static class DefinitionChange
         after = requested;
         if (before.Key != requested.Key)
         {
-            return new Fault("key", "can't change: the rows that are there have the keys they have");
+            return new Fault("key", "can't change: the existing rows already have their keys");
         }
 
         if (LeaderlessDefinition.CheckChange(before, requested) is { } leaderlessError)
@@ -75,7 +75,7 @@ internal static class DefinitionChange
             ? null
             : new Fault(
                 "",
-                "is new and has nothing for the rows that are there: it must be nullable, or have a constant default"
+                "is new and has no value for the existing rows: it must be nullable, or have a constant default"
             );
     }
 
@@ -99,7 +99,7 @@ internal static class DefinitionChange
         }
 
         return before.Nullable && !requested.Nullable
-            ? new Fault("", "can't stop to be nullable: there may be rows without a value in it")
+            ? new Fault("", "must stay nullable: there may be rows without a value in it")
             : null;
     }
 }

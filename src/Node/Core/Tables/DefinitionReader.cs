@@ -153,10 +153,7 @@ internal static class DefinitionReader
             default:
                 return column.Type is ColumnType.String or ColumnType.Any
                     ? null
-                    : new Fault(
-                        "default",
-                        $"is a string when it is settled, but the column is of type {column.Type.Name()}"
-                    );
+                    : new Fault("default", $"generates a string, but the column is of type {column.Type.Name()}");
         }
     }
 

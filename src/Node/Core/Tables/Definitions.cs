@@ -86,7 +86,11 @@ internal sealed class Definitions
         lock (_gate)
         {
             _cachedBytes += table.Bytes - (_cache.GetValueOrDefault(name)?.Bytes ?? 0);
-            _liveBytes = rows is not null && _cachedBytes > MaxBytes ? BytesIn(rows) : _liveBytes;
+            if (rows is not null && _cachedBytes > MaxBytes)
+            {
+                _liveBytes = BytesIn(rows);
+            }
+
             // The cache is not notified when a table is dropped. It clears itself when it holds much more than the live
             // tables need.
             if (_cachedBytes > Math.Max(MaxBytes, _liveBytes) + (MaxBytes / 4))

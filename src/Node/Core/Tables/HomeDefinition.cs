@@ -43,14 +43,17 @@ internal static class HomeDefinition
         var read = ImmutableArray.CreateBuilder<TableHome>();
         foreach (var member in json.EnumerateObject())
         {
-            var (site, turn, from) =
-                member.Value.ValueKind == JsonValueKind.Object
-                    ? (
-                        member.Value.TryGetProperty("site", out var name) ? name : default,
-                        TurnOf(member.Value),
-                        TextIn(member.Value, "from")
-                    )
-                    : (member.Value, 1, null);
+            // A caller sends only the site's name. Storage and other sites have an object with the details.
+            var site = member.Value;
+            var turn = 1L;
+            string? from = null;
+            if (member.Value.ValueKind == JsonValueKind.Object)
+            {
+                site = member.Value.TryGetProperty("site", out var name) ? name : default;
+                turn = TurnOf(member.Value);
+                from = TextIn(member.Value, "from");
+            }
+
             if (site.ValueKind != JsonValueKind.String || !NodeName.IsValid(site.GetString()!))
             {
                 return new Fault(JsonPaths.Member("", member.Name), $"is not a valid site name: {NodeName.Form}");
@@ -84,7 +87,7 @@ internal static class HomeDefinition
 
         if (definition.Homes.All(static home => home.Prefix.Length > 0))
         {
-            return new Fault("home", "says nothing of all other keys: add \"\":\"SITE\"");
+            return new Fault("home", "names no site for the remaining keys: add \"\":\"SITE\"");
         }
 
         if (definition.Homes.FirstOrDefault(home => !definition.Sites.Contains(home.Site)) is { } unknownSite)

@@ -44,6 +44,7 @@ internal static class JsonText
     /// <summary>Writes a value, and its long texts by <see cref="WriteText"/>.</summary>
     public static void WriteValue(Utf8JsonWriter json, JsonElement value)
     {
+        // A short value of any kind takes the default case, and is written in one piece.
         switch (JsonMarshal.GetRawUtf8Value(value).Length > Segment ? value.ValueKind : JsonValueKind.Undefined)
         {
             case JsonValueKind.Object:

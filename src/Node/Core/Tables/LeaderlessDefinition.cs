@@ -98,7 +98,7 @@ internal static class LeaderlessDefinition
     /// </summary>
     public static Fault? CheckChange(TableDefinition before, TableDefinition requested)
     {
-        if (before.Leaderless is null != requested.Leaderless is null)
+        if ((before.Leaderless is null) != (requested.Leaderless is null))
         {
             return new Fault(
                 "leaderless",
@@ -108,10 +108,9 @@ internal static class LeaderlessDefinition
             );
         }
 
-        if (
-            before.Conflicts != requested.Conflicts
-            && !((before.Sites.IsEmpty || requested.Sites.IsEmpty) && before.Leaderless is null)
-        )
+        var staysShared = !before.Sites.IsEmpty && !requested.Sites.IsEmpty;
+        var storesByConflictRule = staysShared || before.Leaderless is not null;
+        if (before.Conflicts != requested.Conflicts && storesByConflictRule)
         {
             return new Fault(
                 "conflicts",

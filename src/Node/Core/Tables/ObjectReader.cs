@@ -7,7 +7,7 @@ using RaftCluster.Node.Platform.Configuration;
 
 namespace RaftCluster.Node.Core.Tables;
 
-/// <summary>Parses the value of one member. The place of an error is relative to that member.</summary>
+/// <summary>Parses the value of one member. The path of an error is relative to that member.</summary>
 internal delegate Fault? ValueParser<T>(JsonElement json, out T value);
 
 /// <summary>
@@ -53,7 +53,7 @@ internal sealed class ObjectReader
     /// <summary>Records an error about a member, unless there is an earlier one.</summary>
     public void Fail(string name, string detail) => Fail(name, new Fault(name, detail));
 
-    /// <summary>Notes what is wrong.</summary>
+    /// <summary>Records an error, unless there is an earlier one.</summary>
     public void Fail(Fault fault) => Fault ??= fault;
 
     /// <summary>Records an error, and the member that determines its position in the text.</summary>
@@ -215,7 +215,9 @@ internal sealed class ObjectReader
         return null;
     }
 
-    /// <summary>Rejects what nobody took.</summary>
+    /// <summary>
+    /// Records an error for the first member that was not read, because it is unknown or a duplicate.
+    /// </summary>
     public void End()
     {
         if (_json.ValueKind != JsonValueKind.Object || _json.GetPropertyCount() == _readCount)

@@ -44,7 +44,8 @@ internal static class PatchInput
             return error;
         }
 
-        // A patch must not raise the state version, because that would prevent a downgrade to 0.2.0.
+        // Use the newer features only if the cluster's state version already allows them. A patch must not raise it,
+        // because that would prevent a downgrade to 0.2.0.
         var missing = defaults.StateVersion >= EntryFormats.OfPatchedDefaults ? MissingFor(definition, json) : [];
         var isBounded = defaults.StateVersion >= EntryFormats.OfBoundedPatches && SharedLimits.IsBounded(definition);
         patch = patch with
@@ -57,12 +58,16 @@ internal static class PatchInput
         return null;
     }
 
-    /// <summary>The defaults of added columns that a valid patch merges into, as an object; empty for none.</summary>
+    /// <summary>
+    /// A row that is older than a column lacks it, and shows the column's default. This returns those defaults, as one
+    /// JSON object, for the columns into which the patch merges an object; empty for none.
+    /// </summary>
     private static byte[] MissingFor(TableDefinition definition, JsonElement json)
     {
         ArrayBufferWriter<byte>? missing = null;
         foreach (var member in json.EnumerateObject())
         {
+            // Only a default that is a non-empty JSON object has members to merge into.
             if (
                 member.Value.ValueKind == JsonValueKind.Object
                 && definition.EarlierOf(member.Name).Span is [(byte)'{', _, _, ..] earlier

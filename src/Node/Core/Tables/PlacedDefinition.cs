@@ -8,10 +8,13 @@ namespace RaftCluster.Node.Core.Tables;
 /// <summary>The facts about the cluster that a table's replica counts are validated against.</summary>
 /// <param name="Voters">How many voters it has.</param>
 /// <param name="Members">How many of its members have a weight.</param>
-/// <param name="MayPlace">Whether all members know placed tables.</param>
+/// <param name="MayPlace">Whether every member's version supports placed tables.</param>
 internal readonly record struct ClusterSize(int Voters, int Members, bool MayPlace);
 
-/// <summary>The part of a definition that places a table on some members: <c>n</c> and <c>partitions</c>.</summary>
+/// <summary>
+/// Reads and validates the settings of a placed table: a table without a leader whose rows are each stored on <c>n</c>
+/// of the members instead of on all voters, grouped into <c>partitions</c>.
+/// </summary>
 internal static class PlacedDefinition
 {
     /// <summary>The greatest <c>n</c>.</summary>
@@ -57,10 +60,8 @@ internal static class PlacedDefinition
     public static Fault? Decide(LeaderlessSettings? before, ClusterSize cluster, ref LeaderlessSettings requested)
     {
         var isPlaced = before is null ? requested.N > 0 && cluster.MayPlace : before.Partitions > 0;
-        if (
-            (isPlaced ? CheckPlaced(before, cluster, requested) : CheckOfVoters(before, cluster, requested)) is
-            { } error
-        )
+        var error = isPlaced ? CheckPlaced(before, cluster, requested) : CheckOfVoters(before, cluster, requested);
+        if (error is not null)
         {
             return error;
         }
@@ -111,6 +112,7 @@ internal static class PlacedDefinition
             _ => null,
         };
 
+    // Checks a table that is not placed. Every voter has a replica of it, so the request may not ask for anything else.
     private static Fault? CheckOfVoters(LeaderlessSettings? before, ClusterSize cluster, LeaderlessSettings requested)
     {
         if (

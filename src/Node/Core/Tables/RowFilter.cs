@@ -43,7 +43,9 @@ internal sealed class RowFilter
         foreach (var (column, comparison, operand, text) in _filters)
         {
             var member = Member(row, column);
-            if (!JsonValues.Holds(member, comparison, text.IsEmpty || member.Span[0] != '"' ? operand : text))
+            // In a column of any type, a string is compared with the operand as text, and other values with it as JSON.
+            var comparesAsText = !text.IsEmpty && member.Span[0] == '"';
+            if (!JsonValues.Holds(member, comparison, comparesAsText ? text : operand))
             {
                 return false;
             }

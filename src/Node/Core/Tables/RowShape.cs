@@ -37,6 +37,7 @@ internal sealed class RowShape(TableDefinition definition)
         reader.Read();
         while (reader.Read() && reader.TokenType == JsonTokenType.PropertyName)
         {
+            // Usually the members are in the definition's order, which saves the lookup by name.
             var at =
                 next < _values.Length && reader.ValueTextEquals(definition.Columns[next].Utf8Name)
                     ? next

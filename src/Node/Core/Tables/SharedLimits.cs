@@ -37,11 +37,13 @@ internal static class SharedLimits
         }
 
         var value = rows.Get(patches[0].Table, patches[0].Key.Span, rows.Position.Revision)?.Value ?? "{}"u8.ToArray();
+        // Every item takes at least one byte, so a short row and short patches can't exceed the limit.
         if (value.Length + patches.Sum(static patch => patch.Value.Length + patch.Missing.Length) <= maxItems)
         {
             return null;
         }
 
+        // A row that is already over the limit may be patched, as long as it does not grow.
         var allowed = Math.Max(maxItems, Count(definition, value));
         foreach (var patch in patches)
         {

@@ -95,6 +95,7 @@ internal static class SitesDefinition
                 Sites = rest,
                 Sharing = definition.Sharing with
                 {
+                    // Only the first remaining site raises the edition, and the others adopt its definition.
                     Edition = definition.Sharing.Edition + (rest[0] == localSite ? 1 : 0),
                 },
             }
@@ -113,7 +114,10 @@ internal static class SitesDefinition
                 : [.. definition.Columns.Select(static column => column with { Merge = default })],
         };
 
-    /// <summary>The entry format in which a definition is written, if it is or was of a shared table.</summary>
+    /// <summary>
+    /// The format of the log entry that writes a definition of a table that is or was shared. It is the oldest format
+    /// that supports the definition.
+    /// </summary>
     public static byte EntryFormatOf(TableDefinition definition) =>
         definition switch
         {
@@ -152,7 +156,7 @@ internal static class SitesDefinition
         }
     }
 
-    /// <summary>Reads what only a stored definition says of its sharing.</summary>
+    /// <summary>Reads the member <c>sharing</c>, which only a stored definition has.</summary>
     public static TableSharing StoredSharing(JsonElement definition) =>
         definition.TryGetProperty("sharing", out var sharing)
             ? new TableSharing(
@@ -167,7 +171,7 @@ internal static class SitesDefinition
             )
             : default;
 
-    /// <summary>Reads the member of a stored definition.</summary>
+    /// <summary>Reads the member <c>sites</c> of a stored definition.</summary>
     public static ImmutableArray<string> Stored(JsonElement definition) =>
         definition.TryGetProperty("sites", out var sites)
             ? [.. sites.EnumerateArray().Select(static site => site.GetString()!)]

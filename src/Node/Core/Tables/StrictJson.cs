@@ -109,10 +109,14 @@ internal static class StrictJson
                 var path = "";
                 foreach (var level in _levels.Reverse())
                 {
-                    path =
-                        level.Names is null ? JsonPaths.Item(path, Math.Max(0, level.At))
-                        : level.Name is null ? path
-                        : JsonPaths.Member(path, level.Name);
+                    if (level.Names is null)
+                    {
+                        path = JsonPaths.Item(path, Math.Max(0, level.At));
+                    }
+                    else if (level.Name is not null)
+                    {
+                        path = JsonPaths.Member(path, level.Name);
+                    }
                 }
 
                 return path;

@@ -75,16 +75,27 @@ internal sealed record TableDefinition(ImmutableArray<Column> Columns, TableKey 
     public ImmutableArray<Column> Columns
     {
         get;
-        init => (field, _indexes, _forms, _lengths) = (value, IndexesOf(value), null, null);
+        init
+        {
+            field = value;
+            _indexes = IndexesOf(value);
+            _forms = null;
+            _lengths = null;
+        }
     } = Columns;
 
-    /// <summary>Any JSON object, under any key.</summary>
+    /// <summary>
+    /// The definition of a free table: it has no columns, so a row is any JSON object, under any key.
+    /// </summary>
     public static TableDefinition Free { get; } = new(default, TableKey.Given);
 
     /// <summary>Whether rows are any JSON objects.</summary>
     public bool IsFree => Columns.IsDefault;
 
-    /// <summary>What merging needs to know of its columns; none when rows are any JSON objects.</summary>
+    /// <summary>
+    /// Each column's merge rule and its value in older rows, which merging needs. It is empty for a table without
+    /// columns.
+    /// </summary>
     public IReadOnlyDictionary<string, ColumnForm> Forms =>
         _forms ??= (IsFree ? [] : Columns).ToDictionary(
             static column => column.Name,

@@ -50,7 +50,7 @@ internal sealed class EtcdProposals(NodeServices api)
     /// <returns>
     /// The outcome; or the status to end the call with, which includes the leader's response if the call was forwarded.
     /// </returns>
-    public ValueTask<(Outcome? Outcome, EtcdStatus? Refusal)> ProposeAsync(
+    public ValueTask<(Outcome? Outcome, EtcdStatus? Rejection)> ProposeAsync(
         ReadOnlyMemory<byte> transaction,
         EtcdCall call,
         bool removesMany = false
@@ -60,14 +60,16 @@ internal sealed class EtcdProposals(NodeServices api)
     /// Like <see cref="ProposeAsync"/>, but also works with a leader of version 0.1.0, which accepts no forwarded etcd
     /// calls.
     /// </summary>
-    public async ValueTask<(Outcome? Outcome, EtcdStatus? Refusal)> ProposeToAnyLeaderAsync(
+    public async ValueTask<(Outcome? Outcome, EtcdStatus? Rejection)> ProposeToAnyLeaderAsync(
         ReadOnlyMemory<byte> transaction,
         EtcdCall call,
         bool removesMany
     )
     {
         var result = await ProposeAsync(transaction, call, removesMany);
-        return removesMany && result.Refusal == EtcdStatus.NotCapable ? await ProposeAsync(transaction, call) : result;
+        return removesMany && result.Rejection == EtcdStatus.NotCapable
+            ? await ProposeAsync(transaction, call)
+            : result;
     }
 
     /// <summary>
@@ -112,6 +114,7 @@ internal sealed class EtcdProposals(NodeServices api)
             EntryCodec.EncodeTransaction(Compaction.Of(1, raises: true)),
             call
         );
+        // NotCapable means that some member runs a version that can't raise the revision directly.
         if (rejection == EtcdStatus.NotCapable)
         {
             (outcome, rejection) = await GrantAndEndAsync(call);
@@ -131,7 +134,7 @@ internal sealed class EtcdProposals(NodeServices api)
     /// Creates revisions in a way that members of an earlier version support: it grants a lease and ends it at once,
     /// which leaves nothing behind.
     /// </summary>
-    private async ValueTask<(Outcome? Outcome, EtcdStatus? Refusal)> GrantAndEndAsync(EtcdCall call)
+    private async ValueTask<(Outcome? Outcome, EtcdStatus? Rejection)> GrantAndEndAsync(EtcdCall call)
     {
         var granted = await ProposeAsync(
             EntryCodec.EncodeTransaction(

@@ -146,6 +146,7 @@ internal sealed class EtcdServer(Http.HttpServices api)
             return;
         }
 
+        // Base64 makes the JSON a third longer than the message.
         await using var stream = await SocketStream.AcceptAsync(call, _decodeLimiter, MaxLengthFor(method) / 3 * 4);
         var status = EtcdStatus.Ok;
         try
@@ -199,6 +200,8 @@ internal sealed class EtcdServer(Http.HttpServices api)
         }
     }
 
+    // Serves one call: it reads the client's timeout, authenticates the caller, admits a long-lived call, and runs the
+    // method under a deadline.
     private async ValueTask<Reply> ServeAsync(Call http, EtcdMethod method, IEtcdStream stream)
     {
         var headers = http.Request.Headers;

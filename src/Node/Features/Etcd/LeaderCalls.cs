@@ -68,6 +68,8 @@ internal static class LeaderCalls
         {
             using var response = await forwarder.SendAsync(request, deadline.Token);
             var status = await ReadAsync(call, response, deadline.Token);
+            // Report that nothing was done, so that the call is retried, if the node no longer leads, or if it is
+            // unavailable and a retry is harmless.
             var isUnavailable = status.Code == StatusCode.Unavailable && status != EtcdStatus.NotCapable;
             return status == EtcdStatus.NotLeader || (isUnavailable && method.IsRepeatable)
                 ? (Forwarded.NothingDone, null)

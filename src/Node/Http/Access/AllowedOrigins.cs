@@ -33,7 +33,7 @@ internal sealed class AllowedOrigins
         headers.AccessControlAllowMethods = "GET, HEAD, PUT, POST, PATCH, DELETE";
         headers.AccessControlMaxAge = "600";
 
-        // A wildcard would not cover Authorization.
+        // Echo the requested headers if they are printable ASCII, because a wildcard would not cover Authorization.
         if (!requestHeaders.AccessControlRequestHeaders.ToString().AsSpan().ContainsAnyExceptInRange(' ', '~'))
         {
             headers.AccessControlAllowHeaders = requestHeaders.AccessControlRequestHeaders;

@@ -50,10 +50,14 @@ internal static class LimitSpec
 
     private static Schema LimitsOf(Schema value) =>
         ObjectOf(
-                Optional("requests", value, "Requests a second. Each operation of a transaction or batch is one."),
-                Optional("writeBytes", value, "Bytes of request bodies and of documents' updates, a second."),
-                Optional("readBytes", value, "Bytes of rows that are read, a second, also those that a filter drops."),
-                Optional("open", value, "Requests, feeds, watches, waits for locks and documents, at a time.")
+                Optional(
+                    "requests",
+                    value,
+                    "Requests per second. Each operation of a transaction or batch counts as one."
+                ),
+                Optional("writeBytes", value, "Bytes of request bodies and document updates per second."),
+                Optional("readBytes", value, "Bytes of rows read per second, including rows that a filter drops."),
+                Optional("open", value, "Concurrent requests, feeds, watches, lock waits and open documents.")
             )
             .Closed();
 }

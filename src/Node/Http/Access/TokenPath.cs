@@ -32,10 +32,7 @@ internal static class TokenPath
 
         if (options.Durability == Durability.Leader)
         {
-            return Problem.Malformed(
-                HeaderNames.Durability,
-                "a token that may be lost again, or come back, is none: quorum or all"
-            );
+            return Problem.Malformed(HeaderNames.Durability, "a change of a token must not be lost: use quorum or all");
         }
 
         return null;

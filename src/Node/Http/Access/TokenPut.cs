@@ -117,7 +117,7 @@ internal static class TokenPut
         var expires = reader.Text("expires");
         if (ttl is not null && expires is not null)
         {
-            reader.Fail("ttl", "can't stand beside expires: state one of them");
+            reader.Fail("ttl", "can't be combined with expires: specify one of them");
         }
         else if (ttl is not null)
         {

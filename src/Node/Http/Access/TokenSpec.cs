@@ -12,7 +12,7 @@ internal static class TokenSpec
 {
     private static readonly Schema _role = Words(Rights.Names)
         .Described(
-            "monitor sees how the cluster is, read also reads rows, write also writes them, and admin may "
+            "monitor sees the cluster's status, read also reads rows, write also writes them, and admin may "
                 + "do everything. site opens only the tables that are shared with the site of the token's name."
         );
 
@@ -52,14 +52,14 @@ internal static class TokenSpec
                 Required("role", _role),
                 Optional("on", _scopes.Between(1, TokenPut.MaxScopes)),
                 Optional("expires", Timestamp, "When it expires."),
-                Optional("ttl", Text, "How long it holds, from 1s to 365d, as 8h. It stands instead of expires."),
+                Optional("ttl", Text, "How long it is valid, from 1s to 365d, such as 8h. Use it instead of expires."),
                 Optional("limits", LimitSpec.Limits),
                 Optional("without", LimitSpec.Without),
                 Optional(
                     "sha256",
                     Hex(64),
-                    "The SHA-256 of a secret that the caller made, of 32 bytes of chance at least; the "
-                        + "token is NAME.SECRET then. Left out, the node makes it and shows it, this once."
+                    "The SHA-256 of a secret that the caller generated from at least 32 random bytes; the "
+                        + "token is then NAME.SECRET. If omitted, the node generates the secret and returns it once."
                 )
             )
             .Closed()
@@ -80,7 +80,7 @@ internal static class TokenSpec
     );
 
     public static EndpointSpec List() =>
-        new("listTokens", "All tokens that clients show, without their secrets.")
+        new("listTokens", "Lists all tokens, without their secrets.")
         {
             HeadId = "headListTokens",
             Parameters = RequestHeaders.OfReads,
@@ -103,13 +103,13 @@ internal static class TokenSpec
         };
 
     public static EndpointSpec Put() =>
-        new("putToken", "Makes a token, or another one under its name: the old one is rejected from then on.")
+        new("putToken", "Creates a token, or replaces the one with this name, which is rejected from then on.")
         {
             Parameters = [_name, .. RequestHeaders.OfWrites],
             Body = Body.Json(_newToken),
             Responses =
             [
-                new(201, "The name is new.", Body.Json(_madeToken), ETag, WriteCount, Replayed),
+                new(201, "The token was created.", Body.Json(_madeToken), ETag, WriteCount, Replayed),
                 new(200, "It replaced another token.", Body.Json(_madeToken), ETag, WriteCount, Replayed),
             ],
             Problems = [NotSupported, DiskFull],

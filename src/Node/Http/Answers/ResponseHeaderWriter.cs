@@ -86,7 +86,8 @@ internal sealed class ResponseHeaderWriter(
     {
         var text = _revision;
 
-        // Only before the first write can the history that tokens name still change.
+        // Revision 0 is not cached, because the history that session tokens name can still change before the first
+        // write.
         if (text.Number != revision || revision == 0)
         {
             text = RevisionText.Of(revision, history.Current);

@@ -50,7 +50,7 @@ internal static class SlicedResponse
 
     /// <summary>
     /// Waits until the client has read what was written. A client that takes too long is disconnected once others lack
-    /// memory: a few dozen that stopped reading would block all long responses for an hour.
+    /// memory: a few dozen that stopped reading would otherwise block all long responses for an hour.
     /// </summary>
     /// <returns>Whether the response can continue.</returns>
     public static async ValueTask<bool> FlushAsync(Call call, bool holdsMemory)
@@ -65,7 +65,8 @@ internal static class SlicedResponse
             holdsMemory && !flush.IsCompleted
                 ? call.Api.Time.CreateTimer(_ => AbortIfContended(call, rejected), null, allowedTime, stall / 10)
                 : null;
-        return !(await flush).IsCompleted && !call.IsAborted && !call.Aborted.IsCancellationRequested;
+        var isClosed = (await flush).IsCompleted;
+        return !isClosed && !call.IsAborted && !call.Aborted.IsCancellationRequested;
     }
 
     private static void AbortIfContended(Call call, long rejectedBefore)

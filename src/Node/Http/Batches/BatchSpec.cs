@@ -17,8 +17,8 @@ internal static class BatchSpec
                     Optional(
                         "idempotencyKey",
                         Text.Between(1, CallerOptions.MaxIdempotencyKeyLength),
-                        "The outcome is kept under it, and returned again (replayed) when "
-                            + "the item is sent again; another item under the same key is 422."
+                        "The outcome is stored under this key, and returned again (replayed) when "
+                            + "the item is sent again; a different item with the same key gets 422."
                     )
                 )
             )
@@ -33,7 +33,7 @@ internal static class BatchSpec
     );
 
     private static readonly Schema _outcome = ObjectOf([
-            Required("status", Int, "The status that a request of its own would have had: 201 for a row that is new."),
+            Required("status", Int, "The status that the item would get as a separate request: 201 for a new row."),
             .. TransactionSpec.WriteResult,
             Optional("succeeded", Bool),
             Optional("results", ArrayOf(TransactionSpec.OneResult)),
@@ -44,20 +44,20 @@ internal static class BatchSpec
             Optional("problem", ProblemSpec.Details),
         ])
         .Described(
-            "Of an operation: revision and what the operation has in a transaction's results, without op. Of a transaction: what "
-                + "/v1/txn returns. Of what was accepted only (durability leader): accepted, index, term. Of what was rejected: problem."
+            "For an operation: revision, and its result as in a transaction, without op. For a transaction: what "
+                + "/v1/txn returns. With durability leader: accepted, index and term. For a rejected item: problem."
         );
 
     private static readonly Schema _batchResult = Named(
         "BatchResult",
-        ObjectOf(Required("revision", Long, "The latest of the items."), Required("items", ArrayOf(_outcome)))
+        ObjectOf(Required("revision", Long, "The highest revision of the items."), Required("items", ArrayOf(_outcome)))
     );
 
     public static EndpointSpec Post() =>
-        new("writeBatch", "Does many writes, each decided by itself, with a revision and an outcome of its own.")
+        new("writeBatch", "Runs many independent writes, each with its own revision and outcome.")
         {
             Description =
-                "They share the cost of one request. Not atomic: that is /v1/txn. They are proposed together, in their order. "
+                "They share the cost of one request. A batch is not atomic; use /v1/txn for that. They are proposed together, in their order. "
                 + $"At most {BatchWrite.MaximumItems:N0} items and {ByteSize.Format(RequestBody.MaxLength)}. 200 says only that each "
                 + "item has its own outcome. A malformed batch is rejected as a whole, and the response names the location: items[3].key.",
             // A fence or another home rejects single items, not the batch.

@@ -18,7 +18,7 @@ internal sealed record ClusterBody(
     [property: JsonIgnore(Condition = Never)]
         string? LeaderUnreachable,
     long Term,
-    [Described("The first entry in this node's log; earlier entries are in its rows alone.")] long FirstIndex,
+    [Described("The first entry in this node's log; earlier entries were applied and truncated.")] long FirstIndex,
     long LastIndex,
     long CommitIndex,
     long AppliedIndex,
@@ -28,18 +28,17 @@ internal sealed record ClusterBody(
     [Described("The version of the product that this node runs.")] string Version,
     [Described("When its process started.")] DateTimeOffset Started,
     [Described("Its process id, on its own machine.")] int Pid,
-    [Described("Up to which version entries are proposed in the cluster: all members can apply them.")]
-        int StateVersion,
-    [Described("Up to which version this node can apply entries.")] int OwnStateVersion,
-    [Described("Says whether this node stands for election by itself.", Words = typeof(FailoverMode))] string Failover,
+    [Described("The newest entry format that the cluster uses: all members can apply it.")] int StateVersion,
+    [Described("The newest entry format that this node can apply.")] int OwnStateVersion,
+    [Described("Whether this node starts elections automatically.", Words = typeof(FailoverMode))] string Failover,
     [Described("Whether this node avoids leadership, for maintenance.")] bool Drained,
     [Described(
-        "Why this node is being rebuilt from the others; absent when it is not. Until then it gives no vote and serves no read by itself."
+        "Why this node is being rebuilt from the others; absent when it is not. Meanwhile it neither votes nor serves reads locally."
     )]
         string? Rebuilding,
-    [Described("Of how many tables without a leader the others have yet to fill this node's replica.", Minimum = 0)]
+    [Described("The number of tables without a leader whose replica here is still being filled.", Minimum = 0)]
         int IncompleteCopies,
-    [Described("The entry by which the members are what they are; 0 while they are those the cluster began with.")]
+    [Described("The log entry that set the current members; 0 for the cluster's initial members.")]
         long ConfigurationIndex,
     DiskBody? Disk,
     ClusterMemberBody[] Members,
@@ -56,9 +55,7 @@ internal sealed record ClusterMemberBody(
     [property: JsonIgnore(Condition = Never)] long? MatchIndex,
     [property: JsonIgnore(Condition = Never)] long? Lag,
     [property: JsonIgnore(Condition = Never)] long? LastContactMs,
-    [Described(
-        "Up to which version it can apply entries, as it reported to this node; null while it has said nothing."
-    )]
+    [Described("The newest entry format that it can apply; null until it has reported that to this node.")]
     [property: JsonIgnore(Condition = Never)]
         int? StateVersion,
     [Described("Its disk space, as last reported; only the leader knows.")] RoomBody? Disk,
@@ -85,17 +82,17 @@ internal sealed record DiskBody(
     [Described("The space that is to stay free: --disk-reserve.", Minimum = 0)] long Reserve,
     [Described("The space that must be free beside the reserve, for rewriting files.", Minimum = 0)] long Working,
     [Described(
-        "Whether there is less than both, or was and has not become an eighth of the reserve more: then only writes that free space are accepted."
+        "Whether free space fell below reserve plus working, and does not yet exceed that by an eighth of the reserve: then only writes that free space are accepted."
     )]
         bool Low,
     [Described("The log, the term and the vote.", Minimum = 0)] long Log,
     [Described("The log's next file, kept ready.", Minimum = 0)] long Spare,
     [Described("The rows with their history.", Minimum = 0)] long Rows,
     [Described("The replica of the tables without a leader, with its log.", Minimum = 0)] long Copies,
-    [Described("Snapshots that are being received, and what copies that are being sent hold alone.", Minimum = 0)]
+    [Described("Snapshots that are being received, and files that only outgoing snapshots still use.", Minimum = 0)]
         long Snapshots,
-    [Described("Logs and copies that were set aside as damaged.", Minimum = 0)] long Aside,
-    [Described("The folder backups.", Minimum = 0)] long Backups,
+    [Described("Logs and stores that were set aside as damaged.", Minimum = 0)] long Aside,
+    [Described("The subfolder named backups.", Minimum = 0)] long Backups,
     [Described("All else.", Minimum = 0)] long Other
 );
 
@@ -132,10 +129,10 @@ internal sealed record BackupUploadBody(
     Name = "Load"
 )]
 internal sealed record LoadBody(
-    [Described("Those that only read; null when there were none.")]
+    [Described("Requests that only read; null when there were none.")]
     [property: JsonIgnore(Condition = Never)]
         LatencyBody? Reads,
-    [Described("Those that were to change something; null when there were none.")]
+    [Described("Requests that write; null when there were none.")]
     [property: JsonIgnore(Condition = Never)]
         LatencyBody? Writes,
     [Described("How many of both returned a status of 500 or more.", Minimum = 0)] long Failed,

@@ -30,14 +30,14 @@ internal static class ClusterSpec
                             Optional(
                                 "report",
                                 TypeSchema.Of(ResponseJson.Default.NodeBody),
-                                "With reports: what it says of itself."
+                                "With reports=true: its response to GET /v1/node."
                             ),
                             Optional(
                                 "clockOffsetMs",
                                 Number,
                                 "With a report: how far its clock is ahead of this node's."
                             ),
-                            Optional("clockDoubtMs", Number, "How far off that may be."),
+                            Optional("clockDoubtMs", Number, "The uncertainty of clockOffsetMs."),
                             Optional("failure", Text, "Why there is no view; absent when there is one.")
                         )
                     )
@@ -50,7 +50,7 @@ internal static class ClusterSpec
         new("getCluster", "How this node sees the cluster.")
         {
             Parameters = RequestHeaders.OfNode,
-            Responses = [new(200, "Its view, now.", Body.Json(ResponseJson.Default.ClusterBody))],
+            Responses = [new(200, "This node's current view.", Body.Json(ResponseJson.Default.ClusterBody))],
         };
 
     public static EndpointSpec Survey() =>
@@ -72,11 +72,11 @@ internal static class ClusterSpec
         };
 
     public static EndpointSpec Transfer() =>
-        new("transferLeadership", "The leader hands over to a chosen node.")
+        new("transferLeadership", "Transfers leadership to another node.")
         {
             Description = "Any node accepts this request.",
             Parameters = RequestHeaders.OfNode,
-            Body = Naming("to", "The node that is to lead; the one that has the most of the log when none is named."),
+            Body = Naming("to", "The new leader; by default, the node whose log is most up to date."),
             Responses = [new(200, "That node leads.", Body.Json(ResponseJson.Default.LeadershipBody))],
             Problems = [LeaderNotChanged, NoLeader],
         };
@@ -84,11 +84,11 @@ internal static class ClusterSpec
     public static EndpointSpec FailOver() =>
         new(
             "failOver",
-            "A node stands for election, when there is no leader: with --failover manual the only way to a new leader."
+            "Starts an election when there is no leader. With --failover manual, only this elects a new one."
         )
         {
             Parameters = RequestHeaders.OfNode,
-            Body = Naming("to", "The node that is to stand; the receiving node when none is named."),
+            Body = Naming("to", "The candidate; the receiving node when none is named."),
             Responses = [new(200, "That node leads.", Body.Json(ResponseJson.Default.LeadershipBody))],
             Problems = [LeaderNotChanged, NoLeader],
         };
@@ -96,7 +96,7 @@ internal static class ClusterSpec
     public static EndpointSpec Drain() =>
         new(
             "drainNode",
-            "A node avoids leadership, for maintenance: it hands over, and does not stand for election until it is undrained."
+            "Drains a node for maintenance: it transfers leadership, and starts no election until it is undrained."
         )
         {
             Description = "It votes and replicates, and stays drained over restarts.",
@@ -107,7 +107,7 @@ internal static class ClusterSpec
         };
 
     public static EndpointSpec Undrain() =>
-        new("undrainNode", "A drained node may lead again.")
+        new("undrainNode", "Lets a drained node lead again.")
         {
             Parameters = RequestHeaders.OfNode,
             Body = Naming("node", "The node; the receiving node when none is named."),

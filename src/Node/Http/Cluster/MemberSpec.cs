@@ -67,8 +67,8 @@ internal static class MemberSpec
             Body = Body.Json(_newMember),
             Responses =
             [
-                new(201, "It is a member.", Body.Json(_members)),
-                new(200, "It was one already.", Body.Json(_members)),
+                new(201, "The member was added.", Body.Json(_members)),
+                new(200, "It was already a member.", Body.Json(_members)),
             ],
             Problems =
             [
@@ -87,7 +87,7 @@ internal static class MemberSpec
         {
             Parameters = [_id, .. RequestHeaders.OfLeader],
             Body = Body.Json(_alteredMember),
-            Responses = [new(200, "It is so.", Body.Json(_members))],
+            Responses = [new(200, "The member was changed.", Body.Json(_members))],
             Problems =
             [
                 NoSuchMember,
@@ -124,7 +124,7 @@ internal static class MemberSpec
                 ),
                 .. RequestHeaders.OfLeader,
             ],
-            Responses = [new(200, "It is a member no more.", Body.Json(_members))],
+            Responses = [new(200, "The member was removed.", Body.Json(_members))],
             Problems = [NoSuchMember, ChangeInProgress, WouldLoseQuorum, NotSupported, CommitTimeout],
         };
 }

@@ -9,13 +9,13 @@ namespace RaftCluster.Node.Http;
 internal sealed record NodeBody(
     string Node,
     string Version,
-    [Described("The protocol between nodes.")] int Protocol,
+    [Described("The newest version of the protocol between nodes that it supports.")] int Protocol,
     string Runtime,
     string System,
     int Processors,
     DateTimeOffset StartedAt,
     [Described("The time on its clock.")] DateTimeOffset Now,
-    [Described("Where Linux takes its time from.")] [property: JsonIgnore(Condition = Never)] string? ClockSource,
+    [Described("The clock source that Linux uses.")] [property: JsonIgnore(Condition = Never)] string? ClockSource,
     [Described("How long the log's syncs took. Each write waits for one.")]
     [property: JsonIgnore(Condition = Never)]
         LatencyBody? Sync,
@@ -25,7 +25,7 @@ internal sealed record NodeBody(
         DateTimeOffset? FirstWriteAt,
     [Described("The time of the last write that it has applied, if any.")] DateTimeOffset? LastWriteAt,
     [Described("The replica of the tables without a leader, if there are any.")] OwnCopyBody? Copies,
-    [Described("The certificate that it shows; null without TLS.")]
+    [Described("The certificate that it presents; null without TLS.")]
     [property: JsonIgnore(Condition = Never)]
         CertificateBody? Certificate,
     decimal ElectionTimeoutMs,
@@ -34,7 +34,7 @@ internal sealed record NodeBody(
     [property: JsonIgnore(Condition = Never)] long? KeepHistoryMs,
     [property: JsonIgnore(Condition = Never)] long? KeepRevisions,
     [Described("The size of the heap, from which its budgets follow.")] long HeapBytes,
-    [Described("The roots memory and files, each followed by its pools.")] BudgetBody[] Budgets,
+    [Described("The two root budgets, memory and files, each followed by its pools.")] BudgetBody[] Budgets,
     [Described("The options that were specified at its start; values of secrets are (hidden).")]
         Dictionary<string, string> Options
 );
@@ -43,7 +43,7 @@ internal sealed record BudgetBody(
     string Name,
     [Described("What it counts: bytes or files.")] string Unit,
     long Used,
-    [Described("What it has, whatever the other pools use.")] long Guaranteed,
+    [Described("The amount that is always available to it, whatever other pools use.")] long Guaranteed,
     long Maximum,
     [Described("How many reservations it has rejected since the node's start.")] long Rejected
 );
@@ -61,13 +61,13 @@ internal sealed record OwnCopyBody(
     int Incomplete,
     double CompareEveryMs,
     CopyPeerBody[] Peers,
-    [Described("On the leader: how each placed table stands.")] PlacedBody[] Placed,
+    [Described("On the leader: the status of each placed table.")] PlacedBody[] Placed,
     [Described("The files in its data folder with rows that it has set aside.")] string[] LostFiles
 );
 
 internal sealed record PlacedBody(
     string Table,
-    [Described("The partitions that move, or wait to.")] int Unsettled,
+    [Described("The number of partitions that are moving or waiting to move.")] int Unsettled,
     bool Paused,
     string[] Warnings,
     [Described("The partitions of which the leader reaches no majority of the owners.")] int Unavailable
@@ -77,7 +77,7 @@ internal sealed record CopyPeerBody(string Node, int Hints, double ComparedAgoMs
 
 internal sealed record CertificateBody(string Subject, DateTime NotBefore, DateTime NotAfter);
 
-[Described("How long something took lately, of the last 1,024 times, in milliseconds.", Name = "Latency")]
+[Described("The latency of an operation over its last 1,024 runs, in milliseconds.", Name = "Latency")]
 internal sealed record LatencyBody(
     [Described("How often it was done since the node's start.", Minimum = 0)] long Count,
     decimal P50Ms,

@@ -31,7 +31,11 @@ internal static class NodeSpec
         {
             Parameters =
             [
-                InQuery("lines", Int.Between(1, LogRing.Capacity).Default(LogRing.Capacity), "How many at most."),
+                InQuery(
+                    "lines",
+                    Int.Between(1, LogRing.Capacity).Default(LogRing.Capacity),
+                    "The maximum number of lines."
+                ),
                 .. RequestHeaders.OfNode,
             ],
             Responses = [new(200, "The lines.", Body.Of(Text, "text/plain"))],
@@ -41,7 +45,7 @@ internal static class NodeSpec
         new("getLivez", "Whether the process works.")
         {
             Parameters = [_exclude, _verbose],
-            Responses = [new(200, "It does.", Body.Of(Text, "text/plain"))],
+            Responses = [new(200, "The process is alive.", Body.Of(Text, "text/plain"))],
         };
 
     public static EndpointSpec GetReady() =>
@@ -58,8 +62,13 @@ internal static class NodeSpec
             ],
             Responses =
             [
-                new(200, "It can.", Body.Of(Text, "text/plain")),
-                new(503, "It can't: a line for each check that fails.", Body.Of(Text, "text/plain"), RetryAfter),
+                new(200, "The node is ready.", Body.Of(Text, "text/plain")),
+                new(
+                    503,
+                    "The node is not ready. Each failed check has a line.",
+                    Body.Of(Text, "text/plain"),
+                    RetryAfter
+                ),
             ],
         };
 

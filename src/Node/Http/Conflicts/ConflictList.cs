@@ -24,11 +24,7 @@ internal static class ConflictList
         var problem =
             call.Query.TakeBound("start", out var start)
             ?? prefixProblem
-            ?? (
-                call.Query.Take("limit") is not { } text ? null
-                : Numbers.Read(text, 1, MaxRows) is { } stated && (limit = (int)stated) > 0 ? null
-                : Problem.Malformed("limit", $"limit is an integer from 1 to {MaxRows}, not '{text}'")
-            )
+            ?? ReadLimit(call, ref limit)
             ?? call.Query.RejectUnknown("table", "prefix", "start", "limit")
             ?? (
                 name.Length == 0
@@ -43,6 +39,23 @@ internal static class ConflictList
             : ConflictRequests.ListAsync(call, name, prefix ?? [], start, limit);
     }
 
+    private static Problem? ReadLimit(Call call, ref int limit)
+    {
+        if (call.Query.Take("limit") is not { } text)
+        {
+            return null;
+        }
+
+        if (Numbers.Read(text, 1, MaxRows) is not { } specified)
+        {
+            return Problem.Malformed("limit", $"limit is an integer from 1 to {MaxRows}, not '{text}'");
+        }
+
+        limit = (int)specified;
+        return null;
+    }
+
+    /// <summary>Writes a page. It may end earlier than it was read, because column defaults make rows longer.</summary>
     public static ValueTask WriteResponseAsync(Call call, Result.ConflictsListed page)
     {
         call.SetHeaders(StatusCodes.Status200OK, call.Api.Store.Applied.Revision);

@@ -25,7 +25,7 @@ internal static class ConflictSpec
                 Required(
                     "state",
                     WordsOf<VersionState>(),
-                    "current: nothing stands beside it. open: others do, until a write replaces them. lost: a later write won."
+                    "current: the only version. open: one of several, until a write replaces them. lost: a later write won."
                 )
             )
             .Described("A version of a row whose writers may not have known of each other.")

@@ -23,6 +23,8 @@ internal sealed class FeedBatch(Call call, Feed feed, FeedWriter writer, string 
         using var deadline = call.StartDeadline();
         await using var onTimeout = deadline.Token.UnsafeRegister(static state => ((Feed)state!).Wake(), feed);
         await using var onDisconnect = call.Aborted.UnsafeRegister(static state => ((Feed)state!).Wake(), feed);
+
+        // Next is the next revision to send. It is 0 while the initial rows (from=0) are being sent.
         var withRows = feed.Next == 0;
         while (!call.Aborted.IsCancellationRequested)
         {
@@ -42,6 +44,8 @@ internal sealed class FeedBatch(Call call, Feed feed, FeedWriter writer, string 
                 return;
             }
 
+            // A batch can end only between events. The initial rows are a complete batch, even if there are none; any
+            // other batch needs an event.
             var isAtEventBoundary = !feed.IsInsideTransaction && feed.Next > 0;
             var isFull =
                 withRows
@@ -54,10 +58,15 @@ internal sealed class FeedBatch(Call call, Feed feed, FeedWriter writer, string 
                 writer.EndBatch(feed.Next);
 
                 // A long batch keeps its memory reserved until the reader has read it.
-                _ = writer.Unsent > ResponseSlice.UnchargedBytes && await SendAsync();
+                if (writer.Unsent > ResponseSlice.UnchargedBytes)
+                {
+                    _ = await SendAsync();
+                }
+
                 return;
             }
 
+            // There is no event yet: wait for one until the deadline.
             if (step == FeedStep.AtEnd)
             {
                 if (deadline.IsExpired || _hub.IsStopping)
@@ -104,13 +113,14 @@ internal sealed class FeedBatch(Call call, Feed feed, FeedWriter writer, string 
             return false;
         }
 
+        // Out of memory and time with nothing written is the only case that can still be reported as an error.
         if (hasMemory || writer.Written > 0 || !deadline.IsExpired)
         {
             return true;
         }
 
         await call.RejectAsync(
-            new Problem(ProblemCode.Overloaded, "events that readers have not taken yet take all the memory for them")
+            new Problem(ProblemCode.Overloaded, "the memory for events that readers have not received yet is used up")
             {
                 Retryable = true,
             }
@@ -126,13 +136,13 @@ internal sealed class FeedBatch(Call call, Feed feed, FeedWriter writer, string 
         call.Response.Headers[HeaderNames.Next] = feed.Next.ToString(System.Globalization.CultureInfo.InvariantCulture);
     }
 
+    // Flushes what was written. Returns false if the reader has closed the connection or stalls.
     private async ValueTask<bool> SendAsync()
     {
         try
         {
-            return !(
-                await writer.FlushAsync().AsTask().WaitAsync(_hub.Limits.Stall, _hub.Time, call.Aborted)
-            ).IsCompleted;
+            var flushed = await writer.FlushAsync().AsTask().WaitAsync(_hub.Limits.Stall, _hub.Time, call.Aborted);
+            return !flushed.IsCompleted;
         }
         catch (TimeoutException)
         {

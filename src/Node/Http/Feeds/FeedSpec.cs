@@ -74,7 +74,7 @@ internal static class FeedSpec
                 ),
                 AllOf(ObjectOf(Required("event", Exactly("error"))), ProblemSpec.Details)
             )
-            .Described("An event of a feed that is no transaction.")
+            .Described("An event of a feed that is not a transaction.")
     );
 
     public static EndpointSpec Follow() =>
@@ -85,7 +85,7 @@ internal static class FeedSpec
                 InQuery(
                     "from",
                     Amount,
-                    "The first revision; one in the future is waited for. 0: every row as it is now first, then "
+                    "The first revision; one in the future is waited for. With 0, the feed sends all current rows, then "
                         + "every change after that. Without it and Last-Event-ID, the feed begins with the next change."
                 ),
                 InHeader(
@@ -99,7 +99,7 @@ internal static class FeedSpec
                 InQuery(
                     "op",
                     Text.Examples("insert,update"),
-                    "Only these kinds of changes, comma separated. The rows of from=0 come in any case."
+                    "Only these kinds of changes, comma separated. The initial rows of from=0 are always sent."
                 ),
                 InQuery(
                     "format",
@@ -121,10 +121,10 @@ internal static class FeedSpec
                     200,
                     "Every event is one transaction, complete except for the changes that the filters leave out, in the order "
                         + "of revisions, from this node's own history. Server-Sent Events: event change with the revision as "
-                        + "its id (and, from epoch 2 on, with a mark of the history behind it); progress, at least every 10 s, "
-                        + "with the revision that the feed has come to; closed, when the reader does not keep up or the node "
+                        + "its id (and, from epoch 2 on, followed by a mark that identifies the history); progress, at least every 10 s, "
+                        + "with the revision that the feed has reached; closed, when the reader does not keep up or the node "
                         + "stops, with next, the revision to continue from; error, with a problem, when what comes next was "
-                        + "compacted. Lines: the data alone; that of progress, closed and error names itself in a member event.",
+                        + "compacted. Lines carry only the data; progress, closed and error have their name in the member event.",
                     Body.Of(Text, "text/event-stream")
                         .OrLinesOf(OneOf(_changeEvent, _envelope, _notice))
                         .Or(Body.Json(_changeBatch))

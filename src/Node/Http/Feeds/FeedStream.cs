@@ -31,6 +31,7 @@ internal sealed class FeedStream(Call call, Feed feed, FeedWriter writer)
             interval
         );
         writer.Begin();
+        // Next is the next revision to send. It is 0 while the initial rows (from=0) are being sent.
         var isSendingRows = feed.Next == 0;
         var isBehind = true;
         while (!call.Aborted.IsCancellationRequested)
@@ -62,6 +63,8 @@ internal sealed class FeedStream(Call call, Feed feed, FeedWriter writer)
                 return;
             }
 
+            // The feed has fallen out of the shared buffer of events. Close it only if its own connection was the
+            // cause.
             if (step == FeedStep.LeftBehind && _hadToWait)
             {
                 _hub.ClosedSlow.Add();
@@ -70,11 +73,14 @@ internal sealed class FeedStream(Call call, Feed feed, FeedWriter writer)
             }
 
             _hadToWait &= step != FeedStep.AtEnd;
+            // A progress notice is sent periodically, after the initial rows, and when the reader first catches up; but
+            // only between events.
             var rowsAreSent = isSendingRows && feed.Next > 0;
             var hasCaughtUp = isBehind && step == FeedStep.AtEnd;
             if ((_progressIsDue || rowsAreSent || hasCaughtUp) && !feed.IsInsideTransaction && feed.Next > 0)
             {
-                _progressIsDue = isSendingRows = false;
+                isSendingRows = false;
+                _progressIsDue = false;
                 isBehind &= step != FeedStep.AtEnd;
                 WriteProgress();
             }
@@ -156,6 +162,7 @@ internal sealed class FeedStream(Call call, Feed feed, FeedWriter writer)
         var sending = writer.FlushAsync();
         if (sending.IsCompletedSuccessfully)
         {
+            // A flush result that is "completed" means that the reader has closed the connection.
             return !sending.Result.IsCompleted;
         }
 

@@ -82,6 +82,8 @@ internal sealed class Forwarder : IDisposable
             ? ForwardSpan.ForwardAsync(this, call, leader, body, deadline)
             : RelayAsync(call, leader, body, deadline);
 
+    // Sends the request, and relays the response. A short response is buffered first, so that a failure while reading
+    // it can still be retried or reported.
     internal async ValueTask<Forwarded> RelayAsync(
         Call call,
         Member leader,

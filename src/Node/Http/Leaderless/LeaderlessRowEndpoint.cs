@@ -60,6 +60,8 @@ internal static class LeaderlessRowEndpoint
 
         using (request)
         {
+            // In a table whose rows are spread over the members, a write may have to go through one that stores the
+            // row.
             if (problem is null && await OwnerForwarding.TryAsync(call, table, key, request!.Body))
             {
                 return;
@@ -100,7 +102,10 @@ internal static class LeaderlessRowEndpoint
         }
     }
 
-    /// <summary>Changes parts of a merged row. Without changes it moves the expiry of any row.</summary>
+    /// <summary>
+    /// Changes parts of a row in a table with <c>"conflicts":"merge"</c>. Without a body, or with a TTL and an empty
+    /// object, it only changes the expiry, in any table.
+    /// </summary>
     public static async ValueTask PatchAsync(Call call, Table table)
     {
         RowOptions options = default;
@@ -171,7 +176,8 @@ internal static class LeaderlessRowEndpoint
                 row.Revision,
                 row.Version,
                 call.Api.Store.Applied.Revision,
-                // Concurrent writes may have the same time, and a merge may add what is older than the last write.
+                // Never respond with 304: concurrent writes may have the same time, which is the entity tag, and a
+                // merge may add what is older than the last write.
                 mayBeUnchanged: false
             )
         )
@@ -181,6 +187,8 @@ internal static class LeaderlessRowEndpoint
 
         var value = new RowShape(table.Definition).Apply(row.Value);
         var headers = call.Response.Headers;
+        // With concurrent versions the context is withheld, because it would replace versions that the client has not
+        // read.
         if (found.Versions.Count > 1)
         {
             headers[HeaderNames.Conflicts] = (found.Versions.Count - 1).ToString(CultureInfo.InvariantCulture);
@@ -263,6 +271,7 @@ internal static class LeaderlessRowEndpoint
 
     private static void SetHeaders(Call call, int status, CopyCount replicas, bool isEnough)
     {
+        // A sloppy write that has reached fewer replicas than its quorum gets 202.
         call.SetHeaders(isEnough ? status : StatusCodes.Status202Accepted, call.Api.Store.Applied.Revision);
         call.Response.Headers[HeaderNames.Copies] = string.Create(
             CultureInfo.InvariantCulture,

@@ -23,7 +23,15 @@ internal static class ReplicaParameters
                     : Problem.Malformed(name, $"{name} is 'true' or 'false', not '{value}'");
             default:
                 var count = CountOf(value);
-                (options.W, options.R) = option == RequestOption.W ? (count, options.R) : (options.W, count);
+                if (option == RequestOption.W)
+                {
+                    options.W = count;
+                }
+                else
+                {
+                    options.R = count;
+                }
+
                 return count is null
                     ? Problem.Malformed(
                         name,
@@ -58,7 +66,8 @@ internal static class ReplicaParameters
         (string?)call.Request.Headers[HeaderNames.IdempotencyRepeat] is { } text ? Repetition.Parse(text) : null;
 
     /// <summary>
-    /// Reads the parameter <c>n</c>: the number of replicas that the client expects the table to have.
+    /// Reads the parameter <c>n</c>: the number of replicas that the client expects the table to have. An invalid value
+    /// gives 0, which matches no table.
     /// </summary>
     public static int? TakeN(Call call) => call.Query.Take("n") is { } n ? CountOf(n) ?? 0 : null;
 

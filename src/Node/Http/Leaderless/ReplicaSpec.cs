@@ -82,7 +82,7 @@ internal static class ReplicaSpec
             Description = "Running moves still finish. Resuming also ends the wait after a recovery.",
             Parameters = RequestHeaders.OfLeader,
             Body = Body.Json(ObjectOf(Required("paused", Bool)).Closed()),
-            Responses = [new(200, "It is so.", Body.Json(ResponseJson.Default.PausedBody))],
+            Responses = [new(200, "The new setting.", Body.Json(ResponseJson.Default.PausedBody))],
             Problems = [NotSupported, CommitTimeout],
         };
 }

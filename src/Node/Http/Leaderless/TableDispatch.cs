@@ -30,9 +30,14 @@ internal static class TableDispatch
                 : leader(call);
         };
         return call =>
-            FindLeaderless(call) is { } table ? leaderless(call, table)
-            : HomeRequest.TryRespond(call, local, out var response) ? response
-            : local(call);
+        {
+            if (FindLeaderless(call) is { } table)
+            {
+                return leaderless(call, table);
+            }
+
+            return HomeRequest.TryRespond(call, local, out var response) ? response : local(call);
+        };
     }
 
     /// <summary>
@@ -97,6 +102,7 @@ internal static class TableDispatch
             {
                 null => call.RejectAsync(TableChecks.Absent(name)),
                 { Definition.Leaderless: not null } table => leaderless(call, table),
+                // A shared table has conflicts too, so it accepts conflicts=true and Raft-Resolve.
                 { Definition.Sites.IsEmpty: false } shared when call.Options.Copies is null or { Resolve: not null } =>
                     SharedRow.RespondAsync(call, shared),
                 _ => call.RejectAsync(Reject(call)!),

@@ -7,8 +7,8 @@ using RaftCluster.Node.Replication.Leaderless;
 namespace RaftCluster.Node.Http.Leaderless;
 
 /// <summary>
-/// The HTTP handlers that report which members own the partitions of a placed table, pause partition moves, and load
-/// the rows of a backup.
+/// The HTTP handlers for placed tables, whose rows are split into partitions that are each stored on some of the
+/// members. They report those owners, pause partition moves, and load the rows of a backup.
 /// </summary>
 internal static class TablePlacement
 {
@@ -175,7 +175,7 @@ internal sealed record HoldersBody(
 );
 
 [Described(Name = "LoadedRows")]
-internal sealed record LoadedBody([Described("The rows that were of tables which wait for them.")] int Loaded);
+internal sealed record LoadedBody([Described("How many rows belonged to tables that await a load.")] int Loaded);
 
 [Described(Name = "Moves")]
 internal sealed record PausedBody([Described("Whether moves of partitions are paused.")] bool Paused);

@@ -86,7 +86,7 @@ internal sealed record CopyBody(
     )]
         bool? Complete,
     [Described("Equal replicas have the same hash.")] string? Hash,
-    [Described("Rows that the node which responds keeps for it.")] long Waiting,
+    [Described("Rows that the responding node has yet to deliver to it.")] long Waiting,
     [Described("Of a placed table: its records of partitions that it does not hold. It brings them to their owners.")]
         long? Strays
 );
@@ -96,7 +96,7 @@ internal sealed record ComparedBody(string Table, string Node, ComparisonBody[] 
 
 internal sealed record ComparisonBody(
     string Node,
-    [Described("Whether the comparison came to its end.")] bool Whole,
+    [Described("Whether the comparison was completed.")] bool Whole,
     long Rows,
     [Described("Rows that the node which responds lacked, or had older.")] long Fetched,
     [Described("Rows that the other lacked, or had older.")] long Sent

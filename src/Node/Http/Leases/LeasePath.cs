@@ -33,7 +33,7 @@ internal static class LeasePath
         {
             return Problem.Malformed(
                 HeaderNames.Durability,
-                "a lease or a lock that may be lost again is none: quorum or all"
+                "a change of a lease or a lock must not be lost: use quorum or all"
             );
         }
 

@@ -28,14 +28,14 @@ internal static class LeaseSpec
         ObjectOf(
             Required("revision", Long),
             Required("deleted", Exactly(true)),
-            Required("rows", Long, "How many rows went with it.")
+            Required("rows", Long, "How many rows were removed with it.")
         )
     );
 
     public static EndpointSpec Grant() =>
         new(
             "grantLease",
-            "Makes a lease: rows put on it, and locks acquired with it, last as long as a client keeps it alive."
+            "Creates a lease: rows put on it, and locks acquired with it, last as long as a client keeps it alive."
         )
         {
             Parameters = RequestHeaders.OfWrites,
@@ -63,11 +63,11 @@ internal static class LeaseSpec
         {
             Parameters =
             [
-                InQuery("start", Long, "From this lease on: next of the page before."),
+                InQuery("start", Long, "The first lease to list. Pass the value of next from the previous page."),
                 InQuery(
                     "limit",
                     Int.Between(1, LeaseListing.MaxPageSize).Default(LeaseListing.MaxPageSize),
-                    "How many at most."
+                    "The maximum number of leases."
                 ),
                 InQuery(
                     "ids",
@@ -81,7 +81,7 @@ internal static class LeaseSpec
         };
 
     public static EndpointSpec Get() =>
-        new("readLease", "Returns what is left of a lease and what is on it; the leader responds.")
+        new("readLease", "Returns a lease's remaining time, rows and locks; the leader responds.")
         {
             Parameters = [_id, .. RequestHeaders.OfLeader],
             Responses =
@@ -94,13 +94,13 @@ internal static class LeaseSpec
     public static EndpointSpec Keep() =>
         new(
             "keepLease",
-            "A keep-alive: the lease has a full TTL from before the request reached "
-                + "the leader, which proves that it leads by a round begun after that."
+            "Renews a lease for its full TTL, counted from before the request reached "
+                + "the leader. The leader first confirms its leadership with a majority."
         )
         {
-            Description = "It is not logged.",
+            Description = "A renewal is normally not written to the Raft log.",
             Parameters = [_id, .. RequestHeaders.OfLeader],
-            Responses = [new(200, "It lives on.", Body.Json(_leaseKept))],
+            Responses = [new(200, "The lease was renewed.", Body.Json(_leaseKept))],
             Problems = [LeaseAbsent, CommitTimeout, DiskFull],
         };
 

@@ -50,6 +50,8 @@ internal sealed class ApiListener : IDisposable
             return new ApiListener(await BareServer.StartAsync(options, sockets, new ApiApplication(handler), logging));
         }
 
+        // Without TLS nothing negotiates the version, so the port is shared, and each connection is dispatched by its
+        // first bytes.
         WireProtocol[] separateProtocols = protection is null
             ? [WireProtocol.Http2]
             : [WireProtocol.Http2, WireProtocol.Tls];

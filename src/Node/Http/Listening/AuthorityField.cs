@@ -42,11 +42,13 @@ internal static class AuthorityField
                 return null;
             }
 
+            // An indexed field and a size update have no text.
             if (bits is 7 or 5)
             {
                 continue;
             }
 
+            // With index 0, the field's name follows as text. Skip it.
             if (index == 0 && !TryReadText(block, ref at, out _, out _))
             {
                 return null;
@@ -69,6 +71,7 @@ internal static class AuthorityField
         return null;
     }
 
+    // Reads an HPACK integer with a prefix of the given number of bits.
     private static bool TryReadNumber(ReadOnlySpan<byte> block, ref int at, int bits, out int number)
     {
         number = 0;
@@ -125,6 +128,7 @@ internal static class AuthorityField
         {
             code = (code << 1) | ((coded[bit >> 3] >> (7 - (bit & 7))) & 1);
             length++;
+            // The code is canonical: subtract the first code of this length, and add the index of its first symbol.
             var symbol = length switch
             {
                 5 when code < 10 => code,

@@ -24,6 +24,8 @@ internal sealed class AuthorityReader(PipeReader input) : PipeReader
 
     private ReadOnlySequence<byte> _lastBuffer;
     private int _consumed;
+
+    // Whether the server has examined all buffered frames, so that its next read must wait for new ones.
     private bool _isExamined = true;
     private bool _hasPreface;
     private bool _hasScheme;
@@ -179,6 +181,7 @@ internal sealed class AuthorityReader(PipeReader input) : PipeReader
 
         Span<byte> header = stackalloc byte[HeaderLength];
         rest.Slice(0, HeaderLength).CopyTo(header);
+        // The first three bytes of a frame are the length of its payload, the fourth its type, and the fifth its flags.
         var length = HeaderLength + (BinaryPrimitives.ReadInt32BigEndian(header) >>> 8);
 
         // The server rejects a longer frame by its header. Waiting for its end could take any amount of memory.
@@ -222,6 +225,7 @@ internal sealed class AuthorityReader(PipeReader input) : PipeReader
         }
 
         var scheme = field.Value.IndexOf("://", StringComparison.Ordinal);
+        // The new value is written with a length prefix of one byte, which holds at most 126.
         if (scheme < 0 || field.Value[(scheme + 3)..].TrimEnd('/') is not { Length: <= 126 } name)
         {
             return null;

@@ -25,6 +25,7 @@ internal static class GatheredOutput
     public static ConnectionDelegate Before(ConnectionDelegate next) =>
         async connection =>
         {
+            // Skip a TLS connection that negotiated HTTP/1.1.
             if (
                 connection.Features.Get<ITlsApplicationProtocolFeature>() is { } tls
                 && !tls.ApplicationProtocol.Span.SequenceEqual("h2"u8)

@@ -23,6 +23,7 @@ internal sealed class MeteredHeads(PipeReader input, TrackedConnection connectio
     /// <inheritdoc/>
     protected override ValueTask ReserveAsync()
     {
+        // While a request runs, the incoming bytes are not its head.
         if (connection.IsBusy)
         {
             return default;

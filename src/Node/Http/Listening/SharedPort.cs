@@ -29,6 +29,8 @@ internal sealed class SharedPort(IReadOnlyCollection<WireProtocol> separateProto
     private readonly CancellationTokenSource _stop = new();
     private IConnectionListener? _sockets;
     private Task _accepting = Task.CompletedTask;
+
+    // The connections that are being dispatched, plus one for the accept loop.
     private int _pending = 1;
 
     /// <summary>Starts accepting connections.</summary>

@@ -17,7 +17,7 @@ internal static class LockSpec
     private static readonly Parameter _name = InPath(
         "name",
         Text.AtLeast(1),
-        $"1 to {FieldLimits.MaximumKeyLength:N0} bytes of UTF-8, read as a key is."
+        $"1 to {FieldLimits.MaximumKeyLength:N0} bytes of UTF-8, percent-encoded like a key."
     );
 
     private static readonly Schema _lockHeld = Named(
@@ -27,7 +27,7 @@ internal static class LockSpec
             Required("owner", Text),
             Required("fence", Long),
             Required("lease", Long),
-            Required("ttl", Period, "How long the holding lasts without a keep-alive of its lease."),
+            Required("ttl", Period, "How long the lock stays held without a keep-alive of its lease."),
             Required("since", Timestamp),
             Required("revision", Long)
         )
@@ -44,11 +44,11 @@ internal static class LockSpec
             Parameters =
             [
                 InQuery("prefix", Text, "Only names with this prefix."),
-                InQuery("start", Text, "From this name on: next of the page before."),
+                InQuery("start", Text, "The first name to list. Pass the value of next from the previous page."),
                 InQuery(
                     "limit",
                     Int.Between(1, ReadLocks.MaxPageSize).Default(ReadLocks.MaxPageSize),
-                    "How many at most."
+                    "The maximum number of locks."
                 ),
                 .. RequestHeaders.OfReads,
             ],
@@ -71,13 +71,13 @@ internal static class LockSpec
         new("acquireLock", "Acquires a lock, or waits for it in a fair queue.")
         {
             Description =
-                "fence grows with every holding: send it as Raft-Fence with what is written under the lock. The holding lasts as long as "
-                + "its lease: PUT /v1/leases/{lease} keeps it. The position in the queue is replicated: the open request keeps it, and when "
-                + "the connection or a node fails, the same owner retries and continues from there. A request that ends unserved gives it "
-                + "up: at once when its wait times out, a second later when its client has left. Requesting a lock that the same owner "
-                + "holds is a keep-alive: the holding has its full time from then on, by the ttl that it began with, which the response "
-                + "says. Under an Idempotency-Key a lock is acquired once: sent again, the request returns 200 as long as that holding "
-                + "lasts, and 409 after that, held or, when the lock is not held, conflict. A rejected request is tried again.",
+                "fence increases with every grant: send it as Raft-Fence with each write under the lock. The lock is held as long as "
+                + "its lease lives: PUT /v1/leases/{lease} renews that. The position in the queue is replicated: the open request keeps it, and when "
+                + "the connection or a node fails, the same owner retries and continues from there. A request that ends without the lock loses its "
+                + "position: at once when its wait times out, a second later when its client has left. Requesting a lock that the same owner "
+                + "holds renews its lease for the full original ttl, which the response "
+                + "reports. Under an Idempotency-Key a lock is acquired once: sent again, the request returns 200 as long as that grant "
+                + "lasts, and then 409: held, or conflict if the lock is free. A request that was rejected is run again.",
             Parameters =
             [
                 _name,
@@ -91,13 +91,13 @@ internal static class LockSpec
                     "wait",
                     Period,
                     $"How long to wait for it when another holds it, up to {Duration.Format(RequestOptions.MaxWait)}; "
-                        + "without, the response comes at once. The commit has a time limit of its own."
+                        + "if omitted, the request does not wait. The commit has a time limit of its own."
                 ),
                 InQuery(
                     "owner",
                     Text,
                     $"The owner's name: up to {LeaseRecord.MaximumOwnerLength} bytes. A request under the same name finds "
-                        + "the lock, or its position in the queue. Without, the node makes a name, or takes the Idempotency-Key."
+                        + "the lock, or its position in the queue. If omitted, it is the Idempotency-Key, or else a generated name."
                 ),
                 InQuery(
                     "guard",
@@ -113,9 +113,9 @@ internal static class LockSpec
         };
 
     public static EndpointSpec Release() =>
-        new("releaseLock", "Gives a lock back, and to the first that waits; its lease ends.")
+        new("releaseLock", "Releases a lock, ends its lease, and grants it to the first waiter.")
         {
-            Description = "One of owner, fence and force says whose holding is meant.",
+            Description = "Specify owner, fence or force to say which grant to release.",
             Parameters =
             [
                 _name,
@@ -125,7 +125,7 @@ internal static class LockSpec
                 InQuery("guard", Exactly("drop"), "drop: everybody may write the guarded rows afterwards."),
                 .. RequestHeaders.OfWrites,
             ],
-            Responses = [new(200, "It was given back.", Body.Json(_lockReleased), Replayed)],
+            Responses = [new(200, "The lock was released.", Body.Json(_lockReleased), Replayed)],
             Problems = [Absent, Held, DiskFull],
         };
 }

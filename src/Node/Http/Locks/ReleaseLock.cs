@@ -36,12 +36,12 @@ internal static class ReleaseLock
         var guard = call.Query.TakeAll("guard");
         problem ??= guard is [] or ["drop"]
             ? null
-            : Problem.Malformed("guard", "guard is 'drop' when a lock is given back");
+            : Problem.Malformed("guard", "guard is 'drop' when a lock is released");
         problem ??= owner is null ? null : LeaseChecks.CheckOwner(owner);
         problem ??= call.Query.RejectUnknown("owner", "fence", "force", "guard");
         problem ??=
             owner is null && number == 0 && !force
-                ? Problem.Malformed("owner", "whose holding is meant? owner, fence or force=true says it")
+                ? Problem.Malformed("owner", "specify owner, fence or force=true to say which grant to release")
                 : null;
         release = new Operation.ReleaseLock(name, owner, number, force, guard.Count > 0);
         return problem;

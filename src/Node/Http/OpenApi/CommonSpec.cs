@@ -12,9 +12,9 @@ namespace RaftCluster.Node.Http.OpenApi;
 internal static class CommonSpec
 {
     public const string Key64Text =
-        "The key as base64 when it is no UTF-8: only kv has such rows. key has U+FFFD for what is no text then.";
+        "The key as base64 when it is not UTF-8, which only kv allows. key then has U+FFFD for the invalid bytes.";
 
-    public const string IdText = $"The same as text, beside id, {WhenRounded}";
+    public const string IdText = $"id as a string. Present {WhenRounded}";
 
     private const string WhenRounded = "when it is above 2^53, which JavaScript rounds.";
 
@@ -25,14 +25,14 @@ internal static class CommonSpec
             "table",
             Text,
             $"A letter or _, then at most {FieldLimits.MaximumTableLength - 1} letters, digits, _, . "
-                + "or -. kv is built in; tables that begin with $ are the cluster's own, to be read alone."
+                + "or -. kv is built in; tables that begin with $ are read-only system tables."
         )
         .SharedAs("Table");
 
     public static readonly Parameter Revision = InQuery(
             "rev",
             Long.AtLeast(1),
-            "Read as of this revision. One that has not happened is 400 (linearizable) or waited for; one that was compacted is 410."
+            "Read as of this revision. A future revision gets 400 in a linearizable read, and is otherwise waited for. A compacted one gets 410."
         )
         .Causing(Compacted)
         .SharedAs("Revision");
@@ -40,7 +40,7 @@ internal static class CommonSpec
     public static readonly Parameter N = InQuery(
             "n",
             OneOf(Int.AtLeast(1), Words("all")),
-            "Of a table without a leader: how many replicas the client counts on. Any other number than that of the voters is rejected."
+            "For a table without a leader: how many replicas the client expects. Any other number than that of the voters is rejected."
         )
         .SharedAs("N");
 
@@ -49,13 +49,13 @@ internal static class CommonSpec
     public static readonly Field Created = Optional(
         "created",
         Long,
-        "Of a table without a leader: the revision that made the row."
+        "For a table without a leader: the revision that made the row."
     );
 
     public static readonly Field Expires = Optional(
         "expires",
         Timestamp,
-        "Of a table without a leader: the end of the ttl."
+        "For a table without a leader: when the row expires."
     );
 
     public static readonly Schema Written = Named(
@@ -63,12 +63,8 @@ internal static class CommonSpec
         ObjectOf(
             Required("revision", Long),
             Required("version", Long),
-            Optional("lease", Long, "The lease the row is on, when the request requested one."),
-            Optional(
-                "sums",
-                ArrayOf(Number),
-                "Of steps that add: each sum with its step, as far as the node knows it."
-            ),
+            Optional("lease", Long, "The lease the row is on, if the request specified one."),
+            Optional("sums", ArrayOf(Number), "For steps that add: each sum after its step, as this node knows it."),
             Created,
             Expires
         )
@@ -86,7 +82,7 @@ internal static class CommonSpec
             Required(
                 "deleted",
                 OneOf(Exactly(true), Exactly(false)),
-                "False when a row without a leader stays with a write that Raft-Resolve does not show."
+                "False if a row without a leader remains, because it has a write that Raft-Resolve does not cover."
             )
         )
     );
@@ -123,5 +119,5 @@ internal static class CommonSpec
 
     /// <summary>The member that repeats a large id as text.</summary>
     public static Field AsText(string name) =>
-        Optional($"{name}Text", Text, $"The same as text, beside {name}, {WhenRounded}");
+        Optional($"{name}Text", Text, $"{name} as a string. Present {WhenRounded}");
 }

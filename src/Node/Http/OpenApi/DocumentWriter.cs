@@ -29,6 +29,7 @@ internal static class DocumentWriter
         return [.. output.WrittenSpan, (byte)'\n'];
     }
 
+    // Adds every component that the value refers to, directly or indirectly.
     private static void Collect(object? value, Map components)
     {
         switch (value)

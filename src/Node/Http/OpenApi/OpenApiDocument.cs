@@ -12,15 +12,15 @@ internal static class OpenApiDocument
         "A replicated row store. Any node accepts any request: a follower forwards a write to the leader, and serves a read itself "
         + "once its local replica is fresh enough.\n\n"
         + "Every request header that begins with Raft-, and If-Match, If-None-Match and Idempotency-Key, may also be a query parameter: "
-        + "the name in lower case, without Raft-. Specified in both ways, a value that is not known, a parameter that the resource does "
+        + "the name in lower case, without Raft-. An option given in both ways, an unknown value, a parameter that the resource does "
         + "not have, or a Raft- header that is unknown: each is 400 and names the field. In query parameters + is a space.\n\n"
         + "Any request may carry traceparent and tracestate (W3C Trace Context). Traces and the audit log record User-Agent. "
         + "A body with a Content-Encoding other than identity is 415. Where no token is needed, Host, X-Forwarded-Host, Origin and the "
         + "Sec-Fetch- headers decide whether a request comes from a foreign web page, which is 403. Raft-Forwarded-By and Raft-Caller "
-        + "are for nodes alone.\n\n"
-        + "A response that the leader gave for another node carries the leader's headers, but Raft-Node and Raft-Role are of the node "
+        + "are only for nodes.\n\n"
+        + "The response to a forwarded request carries the leader's headers, but Raft-Node and Raft-Role describe the node "
         + "that the client talks to.\n\n"
-        + "A request that is no HTTP (a malformed request line or header, NUL in the path) gets 400, 414 or 431 by the server "
+        + "A request that is not valid HTTP (a malformed request line or header, NUL in the path) gets 400, 414 or 431 by the server "
         + $"underneath, without a body. An address of more than {Dispatcher.MaxUrlLength:N0} bytes is 414 too.";
 
     /// <summary>The document of these routes, as JSON.</summary>
@@ -63,14 +63,23 @@ internal static class OpenApiDocument
         {
             var spec = verb.IsHead ? ForHead(verb.Describe()) : verb.Describe();
             var inPath = Array.FindAll(spec.Parameters, parameter => parameter.IsInPath);
-            var fault =
-                !ids.Add(spec.Id) ? $"the id {spec.Id} is taken"
-                : !parts.SequenceEqual(inPath.Select(parameter => parameter.Name))
-                    ? "its InPath parameters are not those of the path"
-                : spec.Parameters.DistinctBy(parameter => $"{parameter.Location} {parameter.Name}").Count()
+            string? fault = null;
+            if (!ids.Add(spec.Id))
+            {
+                fault = $"the id {spec.Id} is taken";
+            }
+            else if (!parts.SequenceEqual(inPath.Select(parameter => parameter.Name)))
+            {
+                fault = "its InPath parameters are not those of the path";
+            }
+            else if (
+                spec.Parameters.DistinctBy(parameter => $"{parameter.Location} {parameter.Name}").Count()
                 < spec.Parameters.Length
-                    ? "a parameter is there twice"
-                : null;
+            )
+            {
+                fault = "a parameter is there twice";
+            }
+
             if (fault is not null)
             {
                 throw new InvalidOperationException($"{verb.Verb} {route.Path}: {fault}");
@@ -87,7 +96,7 @@ internal static class OpenApiDocument
         get with
         {
             Id = get.HeadId,
-            Summary = $"{get.Summary} The headers alone.",
+            Summary = $"{get.Summary} Returns only the headers.",
             Responses = Array.FindAll(get.Responses, response => !response.IsOfGetOnly),
         };
 

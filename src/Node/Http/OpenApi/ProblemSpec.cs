@@ -39,8 +39,8 @@ internal static class ProblemSpec
                 ),
                 Optional("limit", Words(CallerLimits.Names), "With rate-limited: the limit that was reached."),
                 Optional("holder", Text, "With held: the lock's holder."),
-                Optional("fence", Long, "With held: the fence of that holding."),
-                Optional("since", Timestamp, "With held: since when."),
+                Optional("fence", Long, "With held: the holder's fence."),
+                Optional("since", Timestamp, "With held: when the lock was acquired."),
                 Optional("number", Long, "With out-of-step: the number of the device's last upload here; 0 for none."),
                 Optional("hash", Hex(32).OrNull(), "With out-of-step: the first half of that upload's SHA-256."),
                 Optional(
@@ -57,7 +57,7 @@ internal static class ProblemSpec
                                 Optional(
                                     "needed",
                                     Long,
-                                    "How many bytes a write that grows needs to be free: the reserve, and what rewriting files takes."
+                                    "The free bytes that a write which adds data needs: the reserve, plus space for rewriting files."
                                 )
                             )
                         )
@@ -65,7 +65,7 @@ internal static class ProblemSpec
                 )
             )
             .Described(
-                "RFC 9457. outcome is what became of the change: the one thing a caller must know "
+                "RFC 9457. outcome says whether the change was applied: the one thing a caller must know "
                     + "after a failed write. Sending again is safe and may help when retryable is true."
             )
     );
@@ -113,7 +113,7 @@ internal static class ProblemSpec
         code switch
         {
             Malformed => "field names the part that is wrong.",
-            Unauthenticated => "The request shows none, or none that holds.",
+            Unauthenticated => "The request has no token, or an invalid one.",
             Forbidden => "The detail says which token it is, and what the request needs.",
             RateLimited => "limit names it, and Retry-After says when to send the request again.",
             Compacted => "oldestRevision says what can still be read.",
@@ -121,7 +121,7 @@ internal static class ProblemSpec
             TooLarge => "A value may have 1 MiB by default.",
             LeaseAbsent => "A lease whose end is under way counts as absent.",
             LeaseFull => $"The limit is {LeaseRecord.MaximumRows:N0}.",
-            Held => "holder, fence and since describe the holding.",
+            Held => "holder, fence and since describe the current grant.",
             Conflict => "The detail says why: for example, there is no number to add to, or no object to merge into.",
             TableConflict => "The detail says why, and names the column if one is the cause.",
             LeaderNotChanged => "The outcome is unknown when the named node did not respond.",

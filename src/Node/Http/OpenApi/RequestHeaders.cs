@@ -46,8 +46,8 @@ internal static class RequestHeaders
     public static readonly Parameter Fallback = Option(
         HeaderNames.Fallback,
         Words("leader", "fail").Default("leader"),
-        "A node that can't become fresh in time can let the leader respond (it tries by "
-            + "itself for half of the wait, at most a second, first), or return 503 not-caught-up."
+        "What a node does when it can't catch up in time: forward the read to the leader (after waiting "
+            + "for half of the timeout, at most a second), or return 503 not-caught-up."
     );
 
     public static readonly Parameter Durability = Option(
@@ -94,17 +94,17 @@ internal static class RequestHeaders
     public static readonly Parameter IdempotencyKey = Option(
         HeaderNames.IdempotencyKey,
         Text.Matching("^[ -~]+$").Between(1, CallerOptions.MaxIdempotencyKeyLength),
-        "A name for this write, of ASCII: its outcome is kept with the rows, also a rejection, and the same "
+        "An ASCII name for this write. Its outcome, even a rejection, is stored, and the same "
             + "write sent again gets that response (Raft-Replayed: true), even after a leader change (a retried "
             + "request for a lock gets the lock's present state); another write under the same name is 422. Kept "
-            + "for 24 h and for the newest 2,000,000 of them, if the node's options don't say otherwise.",
+            + "for 24 h and for the newest 2,000,000 of them, unless the node is configured otherwise.",
         IdempotencyKeyReused
     );
 
     public static readonly Parameter W = Option(
         HeaderNames.W,
         _copies,
-        "Of a table without a leader: how many disks must have a write before the response. "
+        "For a table without a leader: how many disks must have a write before the response. "
             + "A majority of the replicas when neither the request nor the table says otherwise.",
         TooFewCopies,
         CopiesTimeout
@@ -113,7 +113,7 @@ internal static class RequestHeaders
     public static readonly Parameter R = Option(
         HeaderNames.R,
         _copies,
-        "Of a table without a leader: how many replicas must respond to a read. "
+        "For a table without a leader: how many replicas must respond to a read. "
             + "A majority when neither the request nor the table says otherwise.",
         TooFewCopies
     );
@@ -121,14 +121,14 @@ internal static class RequestHeaders
     public static readonly Parameter Sloppy = Option(
         HeaderNames.Sloppy,
         Words("true", "false"),
-        "Of a table without a leader: whether fewer replicas are enough when the others "
+        "For a table without a leader: whether fewer replicas are enough when the others "
             + "are unreachable, one at least. Raft-Copies reports how many there were."
     );
 
     public static readonly Parameter Resolve = Option(
         HeaderNames.Resolve,
         Text,
-        "Of a shared table, or of one without a leader, that keeps conflicting versions: the context of a "
+        "For a shared table, or one without a leader, that keeps conflicting versions: the context of a "
             + "read. The write replaces the versions which that read showed, and nothing else. "
             + "In a merged row without a leader it changes only what differs from that read.",
         ConflictOpen,
@@ -138,8 +138,8 @@ internal static class RequestHeaders
     public static readonly Parameter Site = Option(
         HeaderNames.Site,
         WordsOf<SiteChoice>(),
-        "Of a shared table whose rows are each written at one site: whether that site responds (home), or "
-            + "the one that received the request (here). Writes go home, and reads are served here, unless it is specified.",
+        "For a shared table whose rows are each written at one site: whether that site responds (home), or "
+            + "the one that received the request (here). The default is home for writes, and here for reads.",
         NotHome
     );
 

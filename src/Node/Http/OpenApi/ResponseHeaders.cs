@@ -12,7 +12,7 @@ internal static class ResponseHeaders
         Header.Common(
             HeaderNames.Session,
             Text,
-            "A token of how far this session has seen: never older than the one that was sent."
+            "A token for the newest revision that this session has seen: never older than the one that was sent."
         ),
         Header.Common(
             HeaderNames.Revision,
@@ -74,7 +74,7 @@ internal static class ResponseHeaders
     public static readonly Header Location = Header.Common(
         "Location",
         RelativeUrl,
-        "Where the thing that was made is; of a redirect, the same request on the leader."
+        "The URL of the created resource; for a redirect, the same request on the leader."
     );
 
     public static readonly Header Replayed = Header.Common(
@@ -86,32 +86,32 @@ internal static class ResponseHeaders
     public static readonly Header Copies = Header.Common(
         HeaderNames.Copies,
         Text.Matching("^[0-9]+/[0-9]+$"),
-        "Of a table without a leader: the disks that have the write, of how many, as 2/3."
+        "For a table without a leader: how many of its replicas have the write, such as 2/3."
     );
 
     public static readonly Header StandIns = Header.Common(
         HeaderNames.StandIns,
         Int.AtLeast(1),
-        "Of a placed table: how many of the disks in Raft-Copies are stand-ins."
+        "For a placed table: how many of the disks in Raft-Copies are stand-ins."
     );
 
     public static readonly Header Context = Header.Common(
         HeaderNames.Context,
         Text,
-        "Of a table without a leader that keeps or merges conflicting versions: the context "
+        "For a table without a leader that keeps or merges conflicting versions: the context "
             + "that a write sends back as Raft-Resolve to replace the version shown."
     );
 
     public static readonly Header TimeLeft = Header.Common(
         HeaderNames.Ttl,
         Long.AtLeast(0),
-        "Of a row that expires: the milliseconds that are left. Absent when the leader does not report those of a "
+        "For a row that expires: the remaining milliseconds. Absent if the leader did not report the time of its "
             + "lease."
     );
 
     public static readonly Header OpenVersions = Header.Common(
         HeaderNames.Conflicts,
         Int.AtLeast(1),
-        "Of a shared table, or of one without a leader: how many other versions of the row are open. conflicts=true shows them."
+        "For a shared table, or one without a leader: how many other concurrent versions the row has. conflicts=true shows them."
     );
 }

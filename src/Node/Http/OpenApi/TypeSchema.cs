@@ -71,6 +71,8 @@ internal static class TypeSchema
             { Minimum: >= 0 } => plain.AtLeast(described.Minimum),
             _ => plain,
         };
+        // A member that the serializer may omit is optional. Any other is required, and may be null if its type is
+        // nullable.
         return (
             Find<JsonIgnoreAttribute>(member.AttributeProvider)?.Condition ?? member.Options.DefaultIgnoreCondition,
             member.IsGetNullable

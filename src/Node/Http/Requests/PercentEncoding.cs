@@ -84,9 +84,14 @@ internal static class PercentEncoding
         var text = new StringBuilder(bytes.Length + 16);
         foreach (var octet in bytes)
         {
-            _ = char.IsAsciiLetterOrDigit((char)octet)
-                ? text.Append((char)octet)
-                : text.Append('%').Append(Convert.ToHexString([octet]));
+            if (char.IsAsciiLetterOrDigit((char)octet))
+            {
+                text.Append((char)octet);
+            }
+            else
+            {
+                text.Append('%').Append(Convert.ToHexString([octet]));
+            }
         }
 
         return text.ToString();

@@ -28,7 +28,7 @@ internal static class RequestBody
             return (
                 new Problem(
                     ProblemCode.UnsupportedMediaType,
-                    $"the body is encoded ({encoding}), which is not kept with it: send it as it is, or encoded without saying so",
+                    $"the body is encoded ({encoding}), but the encoding is not stored: send it unencoded, or omit Content-Encoding",
                     "Content-Encoding"
                 ),
                 default
@@ -86,8 +86,7 @@ internal static class RequestBody
     private static Problem OutOfMemory() =>
         new(
             ProblemCode.Overloaded,
-            "the bodies of open requests take all the memory that the node has for them, or for this caller; "
-                + "nothing was done"
+            "the node's memory for request bodies, or this caller's share of it, is used up; " + "nothing was done"
         )
         {
             Retryable = true,

@@ -18,6 +18,8 @@ internal sealed class RequestOptions : CallerOptions
     public static readonly TimeSpan MaxWait = TimeSpan.FromHours(1);
 
     private readonly SessionHistory _history;
+
+    // One bit for each RequestOption that the request has specified.
     private uint _specified;
 
     private RequestOptions(SessionHistory history, TimeSpan wait)

@@ -8,16 +8,22 @@ namespace RaftCluster.Node.Http;
 /// <param name="Query">The part after the question mark, still percent-encoded.</param>
 internal readonly record struct RequestTarget(string Path, string Query)
 {
-    /// <summary>Reads the origin form and the absolute form.</summary>
+    /// <summary>
+    /// Splits a target such as <c>/path?query</c>, or <c>http://host/path?query</c> as a proxy may send it.
+    /// </summary>
     public static RequestTarget Of(string raw)
     {
         if (raw.Length > 0 && raw[0] != '/' && raw.IndexOf("://", StringComparison.Ordinal) is > 0 and var scheme)
         {
             var root = raw.IndexOfAny(['/', '?'], scheme + 3);
-            raw =
-                root < 0 ? "/"
-                : raw[root] == '?' ? "/" + raw[root..]
-                : raw[root..];
+            if (root < 0)
+            {
+                raw = "/";
+            }
+            else
+            {
+                raw = raw[root] == '?' ? "/" + raw[root..] : raw[root..];
+            }
         }
 
         // A fragment does not belong in a request, and is not meant as a part of the key.

@@ -92,5 +92,6 @@ internal sealed record CompactedBody(
             + "before."
     )]
         long OldestRevision,
-    [Described("The subscriptions that still need older history: it stopped there.")] IReadOnlyList<string>? HeldBy
+    [Described("The subscriptions that still need older history, and so limited the compaction.")]
+        IReadOnlyList<string>? HeldBy
 );

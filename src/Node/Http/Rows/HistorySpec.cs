@@ -11,7 +11,7 @@ internal static class HistorySpec
     public static EndpointSpec Compact() =>
         new("compact", "Drops history below a revision, on every node.")
         {
-            Description = "Never current rows.",
+            Description = "Current rows are never removed.",
             Parameters = RequestHeaders.OfWrites,
             Body = Body.Json(
                 ObjectOf(
@@ -25,14 +25,14 @@ internal static class HistorySpec
                         Optional(
                             "raise",
                             Bool.Default(false),
-                            "With a revision that has not happened yet: it happens now, without a change, and those in between never do. "
+                            "With a future revision: the cluster jumps to it without changing any row, and skips those in between. "
                                 + "Clients that kept a revision of another store, and continue from there, are then notified that it was "
                                 + "compacted."
                         ),
                         Optional(
                             "force",
                             Bool.Default(false),
-                            "Drops history that subscriptions hold too. They are lost then."
+                            "Also drops history that subscriptions hold. Those subscriptions are then lost."
                         )
                     )
                     .Closed()
@@ -55,10 +55,10 @@ internal static class HistorySpec
         new("snapshot", "A backup of this node's rows as one stream.")
         {
             Description =
-                "With all that was acknowledged before the request, unless it requests less (Raft-Consistency). It "
+                "It has every write that was acknowledged before the request, unless Raft-Consistency is weaker. It "
                 + "is never forwarded to another node: call a follower to spare the leader. "
                 + "docs/internals/formats/backup.md has the format. "
-                + "Without its end, or the digest behind it, it is incomplete.",
+                + "If its end or the trailing digest is missing, it is incomplete.",
             Parameters =
             [
                 InQuery(
@@ -76,10 +76,10 @@ internal static class HistorySpec
             [
                 new(
                     200,
-                    "The backup. Behind its end follows the trailer Content-Digest (RFC 9530) with the SHA-256 of all "
+                    "The backup. It is followed by the trailer Content-Digest (RFC 9530) with the SHA-256 of all "
                         + "of it. "
                         + "With format=3 as a parameter in Accept, the node streams tables without a leader, and needs no "
-                        + "room for them.",
+                        + "disk space for them.",
                     Body.Of(Binary, "application/vnd.raftcluster.backup"),
                     new Header("Content-Disposition", Text, "The file's name."),
                     new Header("Trailer", Text, "Content-Digest.")

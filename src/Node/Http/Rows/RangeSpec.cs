@@ -11,9 +11,9 @@ internal static class RangeSpec
 {
     private static readonly Parameter[] _selection =
     [
-        InQuery("prefix", Text, "Rows with this key prefix; excludes start and end."),
-        InQuery("start", Text, "The first key."),
-        InQuery("end", Text, "The first key that is not meant; not before start."),
+        InQuery("prefix", Text, "Only rows with this key prefix. It can't be combined with start or end."),
+        InQuery("start", Text, "The first key of the range, inclusive."),
+        InQuery("end", Text, "The end of the range, exclusive. It must not be before start."),
         InQuery(
             "limit",
             Int.Between(1, RangeParameters.MaxPageSize),
@@ -22,17 +22,21 @@ internal static class RangeSpec
         InQuery(
             "after",
             Text,
-            "The next of the page before. Shows the same revision; good only with the query it came from, limit aside."
+            "The value of next from the previous page. All pages show one revision. Only limit may differ between their queries."
         ),
-        InQuery("keys", Bool.Default(false), "true: without values and content types."),
-        InQuery("count", Bool.Default(false), "true: the number of rows alone; not with limit or after."),
-        InQuery("order", Words("asc", "desc").Default("asc"), "By the bytes of the keys."),
+        InQuery("keys", Bool.Default(false), "Omits values and content types."),
+        InQuery(
+            "count",
+            Bool.Default(false),
+            "Returns only the number of rows. It can't be combined with limit or after."
+        ),
+        InQuery("order", Words("asc", "desc").Default("asc"), "The order of the rows. Keys are compared bytewise."),
     ];
 
     private static readonly Parameter[] _removal =
     [
         InQuery("prefix", Text, "The prefix of the keys; an empty one needs all=true."),
-        InQuery("all", Bool.Default(false), "true: every row; not with a prefix."),
+        InQuery("all", Bool.Default(false), "Removes every row. It can't be combined with a prefix."),
     ];
 
     private static readonly Schema _deletedRows = Named(
@@ -56,11 +60,11 @@ internal static class RangeSpec
                 Required("revision", Long),
                 Required("created", Long),
                 Required("version", Long),
-                Optional("ttlMs", Long, "Of a row that expires: the milliseconds that are left."),
+                Optional("ttlMs", Long, "For a row that expires: the remaining milliseconds."),
                 Optional("lease", Long, "The lease that the row is on; absent for none."),
                 CommonSpec.AsText("lease")
             )
-            .Described("A value that is UTF-8 is in value, another in value64; neither is there with keys=true.")
+            .Described("A value that is UTF-8 is in value, any other in value64. Both are omitted with keys=true.")
     );
 
     private static readonly Schema _rows = Named(
@@ -77,16 +81,16 @@ internal static class RangeSpec
                 Required("revision", Long),
                 Required("created", Long),
                 Required("version", Long),
-                Optional("ttlMs", Long, "Of a row that expires: the milliseconds that are left."),
+                Optional("ttlMs", Long, "For a row that expires: the remaining milliseconds."),
                 Optional(
                     "conflicts",
                     Int.AtLeast(1),
-                    "Of a table without a leader: how many other versions of the row are open."
+                    "For a table without a leader: how many other concurrent versions the row has."
                 ),
                 Optional("lease", Long),
                 CommonSpec.AsText("lease")
             )
-            .Described("A row as its table says; without its value with keys=true.")
+            .Described("A row, formatted by its table's definition. Its value is omitted with keys=true.")
     );
 
     private static readonly Schema _jsonRows = Named(
@@ -113,7 +117,7 @@ internal static class RangeSpec
         new("getTableRows", "Reads the rows of a range, in a table.")
         {
             Description =
-                "The table kv responds as /v1/kv does: its values are no JSON objects. A table without a leader sends no Raft-Next: read its pages as JSON.",
+                "The table kv responds as /v1/kv does: its values are not JSON objects. A table without a leader sends no Raft-Next: read its pages as JSON.",
             Parameters =
             [
                 CommonSpec.TableName,
@@ -121,8 +125,8 @@ internal static class RangeSpec
                     "where",
                     ArrayOf(Text.Examples("age:gt:30")).AtMost(RangeParameters.MaxFilters),
                     "A filter on a column, column:op:value, op being eq, ne, lt, le, gt or ge; may be repeated, "
-                        + "and all must hold. The column decides what the value is: text for strings, JSON for others; null is null "
-                        + "and text in double quotes is a string everywhere; where any type may stand, what is not JSON is text."
+                        + "and all must hold. The column decides what the value is: text for a string column, and JSON for others. In any column, null means null "
+                        + "and text in double quotes is a string. Where any type is allowed, a value that is not JSON counts as text."
                 ),
                 .. _selection,
                 CommonSpec.Revision,
@@ -146,8 +150,8 @@ internal static class RangeSpec
     private static Response Page(Schema rows, Schema item) =>
         new(
             200,
-            "The rows, all of one revision. Accept: application/x-ndjson makes it one item a line; with a limit, the "
-                + "header Raft-Next then holds the next page's token. A response that ends early ends without its last chunk.",
+            "The rows, all of one revision. Accept: application/x-ndjson returns one item per line; with a limit, the "
+                + "header Raft-Next then holds the next page's token. An incomplete response lacks its final HTTP chunk.",
             Body.Json(OneOf(rows, _count)).OrLinesOf(item),
             Next
         );

@@ -112,6 +112,7 @@ internal sealed class ReadRange(RangeQuery rangeQuery) : RowsRead
         using var rows = new RangeWriter(call.Response.BodyWriter, lines, rangeQuery.KeysOnly, scan.Form, share);
         rows.Begin(revision);
         var slice = scan.First;
+        // Write slice by slice. Each has its own view at the same revision, so that a slow client keeps no view open.
         while (true)
         {
             using (view)

@@ -45,6 +45,7 @@ internal sealed class ReadRow(string table, byte[] key) : RowsRead
                 return rejection;
             }
 
+            // Neither a row nor an error: the table has no leader, so its replicas must be queried.
             if (row is null)
             {
                 return Leaderless.LeaderlessRowEndpoint.GetAsync(call, found!);

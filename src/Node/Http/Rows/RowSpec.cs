@@ -14,8 +14,8 @@ internal static class RowSpec
     private static readonly Parameter _key = InPath(
             "key",
             Text.AtLeast(1),
-            $"1 to {FieldLimits.MaximumKeyLength:N0} bytes of UTF-8, of kv any bytes that the address has space "
-                + "for: the percent-decoded rest of the path, taken from the request as it was sent. It may hold "
+            $"1 to {FieldLimits.MaximumKeyLength:N0} bytes of UTF-8; in kv, any bytes that fit into the "
+                + "URL. The key is the percent-decoded rest of the path, taken from the request as it was sent. It may hold "
                 + "slashes (%2F and / mean the same key) and dot segments (nothing is normalised); NUL can't be sent."
         )
         .SharedAs("Key");
@@ -23,14 +23,14 @@ internal static class RowSpec
     private static readonly Parameter _ttl = InQuery(
         "ttl",
         Period,
-        "Puts the row on a lease made for it, of 100ms to 365d, whose id the response contains: without PUT "
-            + "/v1/leases/{id} the row goes when that time has passed. It also goes, as a lease, with its last row."
+        "Attaches the row to a new lease of 100ms to 365d, whose id is in the response. Unless PUT "
+            + "/v1/leases/{id} renews it, the row is removed after that time. The lease also ends with its last row."
     );
 
     private static readonly Parameter _onLease = InQuery(
             "lease",
             Long,
-            "Puts the row on a lease that is there: it goes when the lease ends. 404 lease-absent when "
+            "Attaches the row to an existing lease, so it is removed when the lease ends. 404 lease-absent when "
                 + $"there is no such lease; 409 lease-full when it has {LeaseRecord.MaximumRows:N0} rows already."
         )
         .Causing(LeaseAbsent, LeaseFull);
@@ -65,7 +65,7 @@ internal static class RowSpec
         "RowStep",
         ObjectOf(
                 Required("op", Words(Api.RowSteps.Names)),
-                Optional("column", Text, "Of add a sum column; of addElement and removeElement a set column."),
+                Optional("column", Text, "For add, a sum column; for addElement and removeElement, a set column."),
                 Optional("by", Number, "The amount of add; 1 when absent."),
                 Optional("value", Any, "The element, or the object that patch merges into the row.")
             )
@@ -80,7 +80,7 @@ internal static class RowSpec
             [
                 new(
                     200,
-                    "The value, as it came, with the content type it came with (application/octet-stream when it came without). "
+                    "The value and its content type, as they were written (application/octet-stream if it had no type). "
                         + "Cross-site scripting is kept out by Content-Security-Policy: sandbox and X-Content-Type-Options: nosniff.",
                     Body.Of(Any, "*/*"),
                     ETag,
@@ -125,7 +125,10 @@ internal static class RowSpec
         };
 
     public static EndpointSpec GetInTable() =>
-        new("getTableRow", "Reads one row, as its table says; of kv, its value as it came.")
+        new(
+            "getTableRow",
+            "Reads one row, formatted by its table's definition. A value of kv is returned as it was written."
+        )
         {
             Parameters =
             [
@@ -139,7 +142,7 @@ internal static class RowSpec
                 InQuery(
                     "conflicts",
                     Bool,
-                    "Of a shared table, or of one without a leader: shows all versions of the "
+                    "For a shared table, or one without a leader: shows all versions of the "
                         + "row, the newest first, with the context of a write that replaces them."
                 ),
                 RequestHeaders.Site,
@@ -164,7 +167,7 @@ internal static class RowSpec
         };
 
     public static EndpointSpec PostInTable() =>
-        new("postTableRow", "Makes a row and its key.")
+        new("postTableRow", "Inserts a row under a generated key.")
         {
             Parameters =
             [
@@ -197,9 +200,9 @@ internal static class RowSpec
         };
 
     public static EndpointSpec PutInTable() =>
-        new("putTableRow", "Writes one row: every column, defaults settled by the leader.")
+        new("putTableRow", "Writes a complete row. The leader fills in the defaults.")
         {
-            Description = "A column that is wrong, unknown or missing is 400 and named.",
+            Description = "A column that is wrong, unknown or missing gets 400, and the error names it.",
             Parameters =
             [
                 CommonSpec.TableName,
@@ -252,7 +255,7 @@ internal static class RowSpec
                 InQuery(
                     "ttl",
                     Text,
-                    "Of a table without a leader: how long the row lives from now on, up to 365d, or never."
+                    "For a table without a leader: how long the row lives from now on, up to 365d, or never."
                 ),
                 RequestHeaders.W,
                 RequestHeaders.Sloppy,
@@ -262,7 +265,7 @@ internal static class RowSpec
             Responses =
             [
                 new(200, "The row was changed.", Body.Json(CommonSpec.Written), ETag, WriteCount, Replayed, Copies),
-                new(201, "The steps made the row.", Body.Json(CommonSpec.Written), ETag, WriteCount, Copies),
+                new(201, "The steps created the row.", Body.Json(CommonSpec.Written), ETag, WriteCount, Copies),
                 AcceptedOr(CommonSpec.Written),
             ],
             Problems = [TableAbsent, Absent, Conflict, ConflictOpen, DiskFull, QuotaExceeded, NotSupported],

@@ -108,6 +108,7 @@ internal static class WriteRow
         }
 
         var type = call.Request.ContentType;
+        // These puts are encoded later or differently, so they need their own copy of the value.
         if (lease != default || type == UntypedPut.Form)
         {
             var copy = value.ToArray();

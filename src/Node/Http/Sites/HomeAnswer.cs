@@ -90,10 +90,12 @@ internal sealed record HomeAnswer(int Status, byte[] Body, HomeOutcome Outcome, 
         return this with
         {
             Json = json,
+            // In a transaction or a batch, only a result with a version or a deletion has written something.
             WrittenRevision = parts.Max(one =>
                 isSingleRow || one.Part.ContainsKey("version") || (bool?)one.Part["deleted"] == true ? one.Revision : 0
             ),
             GeneratedKey = isSingleRow && (string?)json["key"] is { } key ? Encoding.UTF8.GetBytes(key) : null,
+            // A replayed rejection for not being the home does not count: that site never decided the write.
             IsReplayed =
                 IsReplayed
                 || parts.Exists(static one =>

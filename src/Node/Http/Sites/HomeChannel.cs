@@ -20,8 +20,8 @@ namespace RaftCluster.Node.Http.Sites;
 internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<ValueTask> serveLocally) : IHomeChannel
 {
     /// <summary>
-    /// The path is built from the key that was checked, because the client's text could name another row once it is
-    /// normalized.
+    /// The path to request at the other site. It is built from the key that was checked, because the client's text
+    /// could name another row once it is normalized.
     /// </summary>
     private string Path =>
         row switch
@@ -65,6 +65,7 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
     {
         var response = (HomeAnswer)reply;
         var json = response.Json!;
+        // The home's revisions mean nothing here, so each is replaced by the local one.
         foreach (
             var (part, _) in HomeAnswer.ObjectsOf(json).Where(static one => one.Part.ContainsKey("revision")).ToList()
         )
@@ -99,6 +100,8 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
                 or RequestOption.R
                 or RequestOption.Sloppy;
 
+    // Sends a request to the site's nodes in turn, until one responds. A write whose body was started is not sent
+    // again, because it may have been applied.
     private async ValueTask<HomeReply> ExchangeAsync(
         SiteRow site,
         string method,
@@ -213,6 +216,8 @@ internal sealed class HomeChannel(Call call, HomeRoute? row, byte[] body, Func<V
         return headers;
     }
 
+    // The client's query string without the options that apply only here, and with the home's lease id instead of the
+    // local one.
     private string Query(long lease)
     {
         var forwarded = call

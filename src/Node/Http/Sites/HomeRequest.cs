@@ -21,16 +21,23 @@ internal static class HomeRequest
     {
         response = default;
         byte[] key = [];
-        if (
-            !RequestRouter.MayRouteToHome(call)
-            || TablePath.Read(call, out var table) is not null
-            || (call.KeyText.Length > 0 && Routes.ReadKey(call, out key) is not null)
-            || (call.KeyText.Length == 0 && !HttpMethods.IsPost(call.Method))
-            // A revision only has a meaning in this cluster.
-            || (!call.IsWrite && call.Query.Has("rev"))
-            || RequestRouter.HomeOf(call, table, key) is not { } route
-            || (route.IsLocal && !HomeKeys.WasSent(call))
-        )
+        if (!RequestRouter.MayRouteToHome(call) || TablePath.Read(call, out var table) is not null)
+        {
+            return false;
+        }
+
+        // The request must be for one row: it has a valid key, or is a POST, which generates one.
+        var isForOneRow =
+            call.KeyText.Length > 0 ? Routes.ReadKey(call, out key) is null : HttpMethods.IsPost(call.Method);
+
+        // A revision only has a meaning in this cluster.
+        if (!isForOneRow || (!call.IsWrite && call.Query.Has("rev")))
+        {
+            return false;
+        }
+
+        // If this site is the home, only the retry of a write that was sent to a former home needs more.
+        if (RequestRouter.HomeOf(call, table, key) is not { } route || (route.IsLocal && !HomeKeys.WasSent(call)))
         {
             return false;
         }
@@ -84,6 +91,7 @@ internal static class HomeRequest
             call,
             StateMachine.TouchedKeys.Row(route.Table, route.Key, call.MayChange)
         );
+        // Only a PUT that names a valid lease can have it translated to the home's lease.
         if (
             problem is null
             && route.Site is { } site

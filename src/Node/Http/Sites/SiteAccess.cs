@@ -4,7 +4,7 @@ namespace RaftCluster.Node.Http.Sites;
 
 /// <summary>
 /// Extracts the site or table from the path of another site's request, so that <see cref="SiteRights"/> can decide on
-/// access.
+/// access. Each method returns the caller with the rights that apply to the request, or null if it gets none.
 /// </summary>
 internal static class SiteAccess
 {

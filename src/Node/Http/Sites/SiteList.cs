@@ -65,6 +65,8 @@ internal static class SiteList
             Comparison: new SiteComparisonBody(
                 row.Round,
                 link.RemoteRound,
+                // The rows that differ at either site. Those that a running comparison has repaired count until it
+                // ends.
                 Differing: (link.Comparing?.Repaired ?? 0)
                     + Math.Max(link.Comparing?.Left ?? 0, row.Compared?.Left ?? 0)
                     + (link.RemoteComparison?.Left ?? 0),
@@ -110,7 +112,7 @@ internal sealed record SiteBody(
     string Name,
     IReadOnlyList<string> Urls,
     [Described("The tables that are shared with it.")] IReadOnlyList<string> Tables,
-    [Described("Those of them that it knows of, and does not share.")] IReadOnlyList<string> Refused,
+    [Described("The tables among those that it knows of but does not share.")] IReadOnlyList<string> Refused,
     [Described("The id of that cluster; null until the first contact.")]
     [property: JsonIgnore(Condition = Never)]
         string? Id,
@@ -122,12 +124,14 @@ internal sealed record SiteBody(
     [Described("The version of its program; absent until the first contact.")] string? Version,
     [Described("The newest format of changes that it takes; 1 until the first contact.")] int Format,
     [Described("How many of its revisions are not here yet.")] long Behind,
-    [Described("For how long something of it has been missing here.")] long LagMs,
+    [Described("For how long changes from it have been missing here.")] long LagMs,
     [Described("How many revisions of this cluster it has not confirmed.")] long Backlog,
     [Described("The age of the oldest of them.")] long BacklogMs,
     [Described("The table that is being copied from it.")] [property: JsonIgnore(Condition = Never)] string? Copying,
-    [Described("Why nothing comes; null while it does.")] [property: JsonIgnore(Condition = Never)] string? Waits,
-    [Described("The same in a word.", Words = typeof(LinkReason))]
+    [Described("Why the link is stalled; null while it works.")]
+    [property: JsonIgnore(Condition = Never)]
+        string? Waits,
+    [Described("Why the link is stalled, as a code.", Words = typeof(LinkReason))]
     [property: JsonIgnore(Condition = Never)]
         string? Reason,
     SiteComparisonBody Comparison
@@ -135,7 +139,7 @@ internal sealed record SiteBody(
 
 internal sealed record SiteComparisonBody(
     [Described("The number of the last comparison that has begun here; 0 for none.")] long Round,
-    [Described("The same at the other site.")] long RoundThere,
+    [Described("The number of the last one that has begun at the other site.")] long RoundThere,
     [Described("How many rows were found to differ, at either site, and are not known to be repaired.")] long Differing,
     [Described("Whether the other site's version compares, too.")] bool IsMutual,
     [Described("What this site lacked in its last comparison.")]

@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Http.Sites;
 /// <summary>The paths of the requests about sites.</summary>
 internal static class SitePath
 {
-    /// <summary>What their paths begin with.</summary>
+    /// <summary>The prefix of all paths that name a site.</summary>
     public const string Root = "/v1/sites/";
 
     /// <summary>The suffix of the path from which another site pulls changes.</summary>

@@ -6,7 +6,9 @@ using static RaftCluster.Node.Http.OpenApi.Schema;
 
 namespace RaftCluster.Node.Http.Sites;
 
-/// <summary>Describes <c>/v1/sites</c>.</summary>
+/// <summary>
+/// The OpenAPI description of <c>/v1/sites</c>. A site is a cluster that shares tables with this one.
+/// </summary>
 internal static class SiteSpec
 {
     private static readonly Parameter _name = InPath("name", Identifier, "The name of the other cluster.");
@@ -16,8 +18,16 @@ internal static class SiteSpec
         OneOf(
             ObjectOf(Required("urls", ArrayOf(Url).Between(1, SitePut.MaxUrls), "The HTTP APIs of its nodes."))
                 .Closed(),
-            ObjectOf(Required("own", Exactly(true), "This cluster is called so.")).Closed(),
-            ObjectOf(Required("join", Text, "This table of this cluster may join that of the other sites.")).Closed()
+            ObjectOf(Required("own", Exactly(true), "Makes the name in the path this cluster's own site name."))
+                .Closed(),
+            ObjectOf(
+                    Required(
+                        "join",
+                        Text,
+                        "Permits this local table to be merged with the other sites' table of that name."
+                    )
+                )
+                .Closed()
         )
     );
 
@@ -30,34 +40,39 @@ internal static class SiteSpec
         };
 
     public static EndpointSpec Put() =>
-        new("putSite", "Says where another cluster is, or what this one is called among them.")
+        new("putSite", "Sets another site's addresses, or this cluster's own site name.")
         {
             Parameters = [_name, .. RequestHeaders.OfWrites],
             Body = Body.Json(_newSite),
             Responses =
             [
-                new(201, "The name is new.", Body.Json(CommonSpec.Written), ETag, WriteCount, Replayed),
-                new(200, "It is as the request says.", Body.Json(CommonSpec.Written), ETag, WriteCount, Replayed),
+                new(201, "The site was added.", Body.Json(CommonSpec.Written), ETag, WriteCount, Replayed),
+                new(200, "The site was updated.", Body.Json(CommonSpec.Written), ETag, WriteCount, Replayed),
                 CommonSpec.Accepted,
             ],
             Problems = [Conflict, NotSupported, DiskFull],
         };
 
     public static EndpointSpec Delete() =>
-        new("deleteSite", "Forgets another cluster: nothing more comes from there.")
+        new("deleteSite", "Removes another site, and stops replicating from it.")
         {
             Description = "The tables stay as they are.",
             Parameters = [_name, .. RequestHeaders.OfWrites],
-            Responses = [new(200, "It is forgotten.", Body.Json(CommonSpec.DeletedRow), Replayed), CommonSpec.Accepted],
+            Responses =
+            [
+                new(200, "The site was removed.", Body.Json(CommonSpec.DeletedRow), Replayed),
+                CommonSpec.Accepted,
+            ],
             Problems = [Absent, NotSupported, DiskFull],
         };
 
     public static EndpointSpec Compare() =>
-        new("compareSite", "Has this cluster and another one compare their shared rows, and repair them.")
+        new("compareSite", "Starts a comparison of the rows shared with a site, which repairs differences.")
         {
-            Description = "The response comes at once. The comparison has ended when both sites show its round.",
+            Description =
+                "It does not wait. The comparison has ended when both sites report a result for its round number.",
             Parameters = [_name, RequestHeaders.Wait, RequestHeaders.Forward, RequestHeaders.Session],
-            Responses = [new(200, "The sites, with the round that begins.", Body.Json(ResponseJson.Default.SitesBody))],
+            Responses = [new(200, "The sites, with the new round number.", Body.Json(ResponseJson.Default.SitesBody))],
             Problems = [Absent],
         };
 

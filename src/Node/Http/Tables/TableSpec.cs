@@ -21,9 +21,9 @@ internal static class TableSpec
             Optional(
                 "default",
                 Any,
-                "The value for a new row that states none: now (the leader's time, RFC 3339 in microseconds), "
-                    + "uuid (version 7), or any other constant; an object with constant alone stands for the "
-                    + "constant in it, were it one of those words. Settled once, before it is replicated."
+                "The value for a new row that omits the column: now (the leader's time, RFC 3339 in microseconds), "
+                    + "uuid (version 7), or any other constant; to use one of those words literally, wrap it in an object whose only member is "
+                    + "constant. The value is computed once, before the row is replicated."
             ),
             Optional(
                 "merge",
@@ -36,11 +36,11 @@ internal static class TableSpec
     private static readonly Schema _definition = Named(
         "Definition",
         ObjectOf(
-            Optional("name", Text, "That in the path."),
+            Optional("name", Text, "The table's name. It must match the one in the path."),
             Optional(
                 "columns",
                 ArrayOf(_column).AtMost(TableDefinition.MaxColumns),
-                "Without it rows are any JSON objects."
+                "If omitted, a row may be any JSON object."
             ),
             Optional(
                 "key",
@@ -50,12 +50,12 @@ internal static class TableSpec
             Optional(
                 "maxRows",
                 Amount.OrNull(),
-                "The maximum number of rows it may hold; a write that would make more is 507 quota-exceeded. Null or absent for any number."
+                "The maximum number of rows it may hold; a write that would exceed it gets 507 quota-exceeded. Null or absent for any number."
             ),
             Optional(
                 "maxBytes",
                 Amount.OrNull(),
-                "The maximum number of bytes that the keys and values of its rows may take, as they are kept. Null or absent for any."
+                "The maximum number of bytes that the keys and values of its rows may take, as stored. Null or absent means no limit."
             ),
             Optional(
                 "leaderless",
@@ -63,8 +63,8 @@ internal static class TableSpec
                         Optional(
                             "n",
                             OneOf(Int.AtLeast(1), Words("all")),
-                            "A number places a new table: each row is on so many members. Otherwise every voter has all rows. "
-                                + "So has a table whose n is the number of voters and that states no partitions, in a cluster with "
+                            "With a number, a new table is placed: each row is stored on that many members. Otherwise every voter has all rows. "
+                                + "That also applies if n is the number of voters and partitions is omitted, in a cluster with "
                                 + "read replicas or below state version 5."
                         ),
                         Optional(
@@ -86,21 +86,21 @@ internal static class TableSpec
                         Optional(
                             "ttl",
                             Text.OrNull(),
-                            "How long a row lives whose writer states no ttl: 100ms to 365d. For ever when absent."
+                            "The default ttl of a row: 100ms to 365d. If omitted, rows don't expire."
                         ),
-                        Optional("sloppy", Bool, "Whether fewer are enough when the others are unreachable.")
+                        Optional("sloppy", Bool, "Whether fewer replicas are enough when the others are unreachable.")
                     )
                     .Closed()
                     .Described(
                         "The table has no leader: any node reads and writes its rows through their replicas, also while "
-                            + "there is no leader. It has no transactions, conditions, history or quotas. It can't be added to or removed from a table."
+                            + "there is no leader. It has no transactions, conditions, history or quotas. This member can't be added to or removed from an existing table."
                     )
             ),
             Optional(
                 "conflicts",
                 Words(ConflictRules.Names),
                 "The rule for writes that did not know of each other, in a table without a leader or one that clusters "
-                    + "share: the latest wins; all stay, and the newest is shown; all stay, and a write must say which it "
+                    + "share. In the order of the values: the latest wins; all stay, and the newest is shown; all stay, and a write must say which it "
                     + "replaces; each row of a shared table is written at one site alone; or each column is merged by itself."
             ),
             Optional(
@@ -113,8 +113,8 @@ internal static class TableSpec
                 "sites",
                 ArrayOf(Text).Between(0, SitesDefinition.MaxSites),
                 "The clusters that share the table: each writes it, and has what the "
-                    + "others write. It names two or more. An empty list ends the sharing. So does a definition without "
-                    + "it that has a revision in If-Match; any other definition without it keeps the sharing."
+                    + "others write. It names two or more. An empty list ends the sharing. So does omitting "
+                    + "sites when If-Match names a revision; otherwise omitting it keeps the sharing."
             )
         )
     );
@@ -132,12 +132,12 @@ internal static class TableSpec
                 Optional(
                     "rows",
                     Long,
-                    "How many rows it holds; in a list of the newest revision, and of a built-in table."
+                    "How many rows it holds. Present in a list at the newest revision, and for a built-in table."
                 ),
                 Optional(
                     "bytes",
                     Long,
-                    "The bytes of their keys and values; in a list of the newest revision, and of a built-in table."
+                    "The bytes of their keys and values. Present in a list at the newest revision, and for a built-in table."
                 )
             )
         )
@@ -164,7 +164,7 @@ internal static class TableSpec
         ObjectOf(
             Required("revision", Long),
             Required("deleted", Exactly(true)),
-            Required("rows", Long, "How many rows went with it.")
+            Required("rows", Long, "How many rows were removed with it.")
         )
     );
 
@@ -189,8 +189,8 @@ internal static class TableSpec
             [
                 new(
                     200,
-                    "The definition, in the form that can be put again. Of a built-in table also what "
-                        + "it holds; such a response has no entity tag, and revision is what If-Match takes.",
+                    "The definition, in the form that PUT accepts. For a built-in table it includes the size "
+                        + "and has no entity tag; use its revision for If-Match.",
                     Body.Json(_table),
                     ETag,
                     WriteCount
@@ -201,12 +201,12 @@ internal static class TableSpec
         };
 
     public static EndpointSpec Put() =>
-        new("putTable", "Makes a table, or redefines it.")
+        new("putTable", "Creates a table, or changes its definition.")
         {
             Description =
-                "Rows that are there stay as they are and are shown as the new definition says: a new column must "
-                + "be nullable or have a constant default, which they show; a column that is gone no longer shows; "
-                + "a type can only become any, and a column can't stop to be nullable. Of kv only maxRows and "
+                "Existing rows are not rewritten, but are returned according to the new definition: a new column must "
+                + "be nullable or have a constant default, which they get; a removed column is hidden; "
+                + "a type can only become any, and a nullable column must stay nullable. For kv only maxRows and "
                 + "maxBytes can be defined: anything else is a 400 that names it, and {} removes its quota.",
             Parameters =
             [
@@ -216,7 +216,7 @@ internal static class TableSpec
                 InQuery(
                     "force",
                     Bool,
-                    "Takes rows from the site that writes them, which must be lost for good: its later writes come into conflict."
+                    "Moves rows away from their home site, which must be permanently lost: its later writes would conflict."
                 ),
             ],
             Body = Body.Json(_definition),
@@ -225,7 +225,7 @@ internal static class TableSpec
                 new(201, "The table is new.", Body.Json(_defined), ETag, WriteCount, Replayed),
                 new(
                     200,
-                    "The table was redefined; for kv always, as it was there.",
+                    "The table was redefined; kv always gets this status, because it is built in.",
                     Body.Json(_defined),
                     ETag,
                     WriteCount,

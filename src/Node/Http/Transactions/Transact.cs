@@ -122,6 +122,8 @@ internal static class Transact
                 : SendAsync(call, response, rowBytes);
         }
 
+        // The stored rows are short, so try to fit the response into one slice. Escapes and defaults may still make it
+        // longer.
         var first = new ArrayBufferWriter<byte>(response.Frame.Length + (int)rowBytes + 256);
         if (response.WriteSlice(first, SliceBytes))
         {

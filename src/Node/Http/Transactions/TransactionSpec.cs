@@ -35,8 +35,8 @@ internal static class TransactionSpec
             )
             .Described(
                 "Checks one property of one row: revision, version, created (0 without a row), exists, value or "
-                    + "value64 (of kv: with text its bytes, with a JSON number the number that it is, 0 without a "
-                    + "row; a whole row of a table with columns, eq alone), or a column, compared with value."
+                    + "value64, or a column, which is compared with value. In kv, text is compared bytewise, and a JSON number numerically (0 without a "
+                    + "row). In a table with columns, value without column is a complete row, and op must be eq."
             )
     );
 
@@ -53,11 +53,11 @@ internal static class TransactionSpec
                 Optional("ttl", Text),
                 Optional("lease", OneOf(Long, Text), "A lease's id: a number, or the same as text."),
                 Optional("prefix", Text),
-                Optional("prefix64", Base64, "Of rows of kv: prefix as base64."),
+                Optional("prefix64", Base64, "Only for kv: prefix as base64."),
                 Optional("start", Text),
-                Optional("start64", Base64, "Of rows of kv: start as base64."),
+                Optional("start64", Base64, "Only for kv: start as base64."),
                 Optional("end", Text),
-                Optional("end64", Base64, "Of rows of kv: end as base64."),
+                Optional("end64", Base64, "Only for kv: end as base64."),
                 Optional("all", Bool),
                 Optional("limit", Int.Between(1, Operation.Range.MaximumLimit).Default(Operation.Range.MaximumLimit)),
                 Optional("keys", Bool),
@@ -106,16 +106,20 @@ internal static class TransactionSpec
                 Optional("more", Bool),
             ])
             .Described(
-                "An operation's result: put, patch, add and append a revision and a version (put a "
-                    + "key that was made, add the new value, patch found); delete deleted (true or false), "
-                    + "deleteRange deleted (how many); get row (or null); range items, count, more."
+                "An operation's result. put, patch, add and append return revision and version (put also a "
+                    + "generated key, add the new value, patch found); delete returns deleted (true or false); "
+                    + "deleteRange returns deleted (a count); get returns row (or null); range returns items, count and more."
             )
     );
 
     private static readonly Schema _transacted = Named(
         "Transacted",
         ObjectOf(
-            Required("succeeded", Bool, "Whether the conditions were true, and then was done; else was otherwise."),
+            Required(
+                "succeeded",
+                Bool,
+                "True if all conditions held and the then branch ran; false if the else branch ran."
+            ),
             Required("revision", Long),
             Required("results", ArrayOf(OneResult))
         )
@@ -124,7 +128,7 @@ internal static class TransactionSpec
     public static EndpointSpec Post() =>
         new(
             "transact",
-            "Does operations together or not at all, in one revision, on any tables: those of then when all "
+            "Applies operations atomically, in one revision, on any tables: those of then when all "
                 + "conditions are true, those of else otherwise, in order, each seeing what those before it did."
         )
         {
@@ -151,13 +155,13 @@ internal static class TransactionSpec
     private static string MembersOf(OperationForm form) =>
         form.Name switch
         {
-            "put" => "key (left out where the cluster makes it), value or value64, contentType, ttl or lease",
+            "put" => "key (omit it to have one generated), value or value64, contentType, ttl or lease",
             "delete" or "get" => "key",
             "deleteRange" => "prefix, or start and end, or all for all rows",
             "range" => "prefix, or start and end; limit, keys, count, order",
             "patch" => "key, value (RFC 7396)",
             "add" => "key, by (1), column",
-            "append" => "key (of kv only), value or value64, contentType of a row that it makes",
+            "append" => "key (of kv only), value or value64, contentType for a new row",
             _ => throw new InvalidOperationException(
                 $"{nameof(TransactionSpec)} does not describe the operation {form.Name}"
             ),

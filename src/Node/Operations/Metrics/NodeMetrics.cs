@@ -73,7 +73,7 @@ internal sealed class NodeMetrics
             ? PrometheusConstants.OpenMetricsContentTypeWithVersionAndEncoding
             : PrometheusConstants.TextContentTypeWithVersionAndEncoding;
 
-    /// <summary>Writes all that there is to tell now. Calls must not overlap, because they share a writer.</summary>
+    /// <summary>Collects all metrics and writes them. Calls must not overlap, because they share a writer.</summary>
     /// <param name="to">The output.</param>
     /// <param name="isOpenMetrics">
     /// Whether to write OpenMetrics, which supports exemplars, rather than Prometheus's text format.

@@ -14,6 +14,7 @@ internal static class Series
     /// </summary>
     public const int Members = 16;
 
+    // The number of read consistency levels.
     private const int Levels = 4;
 
     /// <summary>The pools of each kind of budget, with their root.</summary>

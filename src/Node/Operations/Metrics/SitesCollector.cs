@@ -36,6 +36,7 @@ internal sealed class SitesCollector(
                     writer.Set(ReplicationSeries.SiteWaiting, 1, site.Name, LinkException.NameOf(fault.Reason));
                 }
 
+                // Reset each kind of warning; the active ones are set below.
                 foreach (var kind in SiteWarnings.KindsOfOthers)
                 {
                     writer.Set(ReplicationSeries.SiteWarning, 0, site.Name, kind);

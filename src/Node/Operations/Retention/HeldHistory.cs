@@ -56,6 +56,7 @@ internal sealed record HeldHistory(long Floor, IReadOnlyList<string> By)
 
         return new HeldHistory(lowest, holders);
 
+        // The floor for one reader: low enough for what it needs, but no older than its age limit allows.
         long Keep(long needed, TimeSpan limit) =>
             needed < floor ? Math.Clamp(FloorOf(rows, new RetentionPolicy(limit, null), now), needed, floor) : floor;
     }

@@ -55,11 +55,17 @@ public sealed partial class HistoryRetention : IAsyncDisposable
     private readonly Task _running;
     private readonly Func<Room>? _readSpace;
     private readonly DiskBudget _budget;
+
+    // The floor up to which old versions were removed.
     private long _swept = -1;
+
+    // The state at the last complete attempt to reclaim space.
     private (long Revision, long Floor) _reclaimed;
     private long _reclaimedAt;
     private TimeSpan _pause = LowDiskReclaimInterval;
     private bool _hasWarnedIncomplete;
+
+    // Whether the rows of a large range delete are being moved into history, which the store calls settling.
     private volatile bool _isSettling;
 
     /// <summary>Starts the background tasks.</summary>
@@ -198,6 +204,8 @@ public sealed partial class HistoryRetention : IAsyncDisposable
         return floor > view.OldestRevision ? floor : null;
     }
 
+    // One step of the cleanup, in order of priority: settle range deletes, remove versions below the floor, and, when
+    // nothing is left to remove, reclaim disk space. Returns the delay until the next step.
     private async ValueTask<TimeSpan> SweepAsync()
     {
         long floor,
@@ -237,6 +245,7 @@ public sealed partial class HistoryRetention : IAsyncDisposable
         }
 
         var removed = await Task.Run(() => _store.SweepHistory(max, _stopping.Token));
+        // A step that removed less than it may has removed everything.
         if (removed < max && !_stopping.IsCancellationRequested)
         {
             Volatile.Write(ref _swept, floor);
@@ -275,6 +284,7 @@ public sealed partial class HistoryRetention : IAsyncDisposable
         }
 
         var isLow = room().IsLow;
+        // On a low disk, try again soon after any write. Otherwise try rarely, and only after the floor has moved.
         if (
             _time.GetElapsedTime(_reclaimedAt) < (isLow ? _pause : ReclaimInterval)
             || (isLow ? _reclaimed == (revision, floor) : _reclaimed.Floor == floor)

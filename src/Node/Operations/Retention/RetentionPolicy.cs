@@ -1,7 +1,7 @@
 namespace RaftCluster.Node.Operations.Retention;
 
 /// <summary>How much history is kept: a revision stays readable while both bounds allow it.</summary>
-/// <param name="Age">How long a revision stays readable after the next one; null no limit.</param>
+/// <param name="Age">How long a revision stays readable after the next one; null for no limit.</param>
 /// <param name="Revisions">How many revisions stay readable before the newest; null for all.</param>
 public sealed record RetentionPolicy(TimeSpan? Age, long? Revisions)
 {
@@ -34,7 +34,14 @@ public sealed record RetentionPolicy(TimeSpan? Age, long? Revisions)
         while (low < high)
         {
             var middle = low + ((high - low + 1) / 2);
-            (low, high) = timeOf(middle) <= moment ? (middle, high) : (low, middle - 1);
+            if (timeOf(middle) <= moment)
+            {
+                low = middle;
+            }
+            else
+            {
+                high = middle - 1;
+            }
         }
 
         return low;

@@ -82,18 +82,23 @@ internal sealed class Health(
                     ? "no leader is known"
                     : status.LeaderUnreachable ?? WhyNotForward(status.Leader.Id)
             ),
-            new(
-                "rebuilt",
-                status.RebuildReason is { } lost ? $"this node is being rebuilt from the others: {lost}"
-                    : status.IsNew ? "this node is new, and has yet to catch up with the others"
-                    : null
-            ),
+            new("rebuilt", WhyNotRebuilt(status)),
             new("drained", status.IsDrained ? "this node is drained for maintenance" : null),
             new("applied", WhyBehind(behind, snapshot?.Index > applied ? snapshot : null)),
             new("store", probesDisk ? ProbeDisk() : null),
             // This must come after "rebuilt", because only a node that has caught up knows all tables.
             .. IncompleteReplicas() is { } incomplete ? [new("copies", WhyUnfilled(incomplete))] : Array.Empty<Check>(),
         ];
+    }
+
+    private static string? WhyNotRebuilt(ConsensusStatus status)
+    {
+        if (status.RebuildReason is { } reason)
+        {
+            return $"this node is being rebuilt from the others: {reason}";
+        }
+
+        return status.IsNew ? "this node is new, and has yet to catch up with the others" : null;
     }
 
     private static string? WhyBehind(long entries, SnapshotProgress? awaited) =>
@@ -129,7 +134,8 @@ internal sealed class Health(
             if (_probe is null || (_probe.IsCompleted && time.GetElapsedTime(_probedAt) >= _probeCacheTime))
             {
                 _probedAt = time.GetTimestamp();
-                _probe = started = Task.Run(checkWritable);
+                started = Task.Run(checkWritable);
+                _probe = started;
             }
         }
 

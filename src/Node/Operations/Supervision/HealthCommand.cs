@@ -12,13 +12,13 @@ internal static class HealthCommand
 {
     /// <summary>What <c>--help</c> prints.</summary>
     public const string Help = """
-        raftcluster-node health: asks the running node that has these options how it is
+        raftcluster-node health: checks the health of the running node that has these options
 
         Usage: raftcluster-node health [--ready] [the node's options]
 
         The options are the node's own, from the command line, the environment and the file; --node, --http or --members, and
         --listen tell where it is. Without --ready it asks whether the process works (/livez), with it whether the node can
-        serve (/readyz): don't restart a node that can't; what it lacks may be the other nodes.
+        serve (/readyz): don't restart a node that is not ready, because the cause may be the other nodes.
         Exit codes: 0 it is healthy, 1 it is not, or does not respond within 5 s, 2 usage.
         """;
 

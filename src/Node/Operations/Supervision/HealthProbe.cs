@@ -78,10 +78,15 @@ internal sealed class HealthProbe : IDisposable
     internal static Uri UrlOf(IPEndPoint listens)
     {
         var address = listens.Address;
-        address =
-            address.Equals(IPAddress.Any) ? IPAddress.Loopback
-            : address.Equals(IPAddress.IPv6Any) ? IPAddress.IPv6Loopback
-            : address;
+        if (address.Equals(IPAddress.Any))
+        {
+            address = IPAddress.Loopback;
+        }
+        else if (address.Equals(IPAddress.IPv6Any))
+        {
+            address = IPAddress.IPv6Loopback;
+        }
+
         return new Uri($"http://{new IPEndPoint(address, listens.Port)}");
     }
 }

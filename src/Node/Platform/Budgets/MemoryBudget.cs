@@ -213,6 +213,8 @@ internal sealed class MemoryBudget
             _ => 1,
         };
 
+    // Decides whether a reservation may grow from its current size to the amount: first by its owner's share, then by
+    // the pool.
     private Verdict CheckAdmission(string? owner, long current, long amount, Admission admission)
     {
         if (admission == Admission.Always || amount <= current)
@@ -235,6 +237,8 @@ internal sealed class MemoryBudget
             }
         }
 
+        // A large reservation must leave the reserve for small ones. One that may go alone can overdraw a pool that has
+        // no other large one.
         var fits = remaining >= (amount > MaxSmallSize ? SmallReserve : 0);
         return fits || (mayGoAlone && _used - current <= SmallReserve) ? Verdict.Fits : Verdict.BeyondPool;
     }

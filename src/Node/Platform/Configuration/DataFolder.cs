@@ -35,7 +35,7 @@ public sealed class DataFolder : IDisposable
     public bool IsNew => _identity is null;
 
     /// <summary>
-    /// Whether every user of the machine can enter it. That is left so if another user owns the folder.
+    /// Whether every user of the machine can enter it. The node can't change that if another user owns the folder.
     /// </summary>
     public bool IsOpenToOthers { get; private init; }
 
@@ -61,6 +61,7 @@ public sealed class DataFolder : IDisposable
             {
                 PrivateFolder.RestrictToOwner(path);
             }
+            // Change the permissions only of a folder that is a node's, or is empty.
             else if (
                 File.Exists(System.IO.Path.Combine(path, IdentityName))
                 || !Directory.EnumerateFileSystemEntries(path).Any()
@@ -214,13 +215,17 @@ public sealed class DataFolder : IDisposable
     /// Whether an exception means that another process holds the lock. Other errors, such as a read-only file system,
     /// are reported as they are.
     /// </summary>
-    private static bool IsLockedByOther(IOException failed) =>
-        failed.HResult
-        == (
-            OperatingSystem.IsWindows() ? unchecked((int)0x80070020)
-            : OperatingSystem.IsLinux() ? 11
-            : 35
-        );
+    private static bool IsLockedByOther(IOException failed)
+    {
+        if (OperatingSystem.IsWindows())
+        {
+            // ERROR_SHARING_VIOLATION
+            return failed.HResult == unchecked((int)0x80070020);
+        }
+
+        // EWOULDBLOCK, on Linux and on macOS.
+        return failed.HResult == (OperatingSystem.IsLinux() ? 11 : 35);
+    }
 
     private static string DescribeLockHolder(string path)
     {

@@ -45,11 +45,16 @@ internal static partial class DurableFile
         FileSync.Sync(handle, folder);
     }
 
-    private static readonly int OpenDirectory = OperatingSystem.IsLinux()
-        ? RuntimeInformation.ProcessArchitecture is Architecture.Arm64 or Architecture.Arm
-            ? 0x4000
-            : 0x10000
-        : 0x100000;
+    // O_DIRECTORY and O_CLOEXEC, whose values depend on the system and the processor.
+    private static readonly int OpenDirectory = (
+        OperatingSystem.IsLinux(),
+        RuntimeInformation.ProcessArchitecture
+    ) switch
+    {
+        (false, _) => 0x100000,
+        (true, Architecture.Arm64 or Architecture.Arm) => 0x4000,
+        _ => 0x10000,
+    };
 
     private static readonly int OpenCloseOnExec = OperatingSystem.IsLinux() ? 0x80000 : 0x1000000;
 

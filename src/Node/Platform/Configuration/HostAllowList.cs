@@ -150,6 +150,7 @@ public sealed class HostAllowList
         var host = (hasScheme ? entry[(entry.IndexOf('/', StringComparison.Ordinal) + 2)..] : entry).TrimEnd('/');
         var colon = host.LastIndexOf(':');
         var port = 0;
+        // The last colon starts a port, unless it is part of an IPv6 address without brackets.
         if (colon > 0 && (host[colon - 1] == ']' || host.IndexOf(':', StringComparison.Ordinal) == colon))
         {
             var isNumber = int.TryParse(host[(colon + 1)..], NumberStyles.None, CultureInfo.InvariantCulture, out port);

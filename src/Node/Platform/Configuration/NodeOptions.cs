@@ -61,7 +61,8 @@ public sealed partial record NodeOptions
     public static Version DefaultEtcdVersion { get; } = new(3, 5, 24);
 
     /// <summary>
-    /// The burst size: how many bytes of snapshots are sent before that rate applies, and again after an idle period.
+    /// How many bytes of snapshots are sent before <see cref="SnapshotRate"/> applies, at first and again after an idle
+    /// period.
     /// </summary>
     public int SnapshotBurst { get; init; } = 64 << 20;
 

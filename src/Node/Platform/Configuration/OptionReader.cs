@@ -67,6 +67,7 @@ public sealed partial class OptionReader
         var http = ReadUrl(self, tls);
         var peer = ReadPeer(self);
         var join = ReadJoin();
+        // A node that joins has no initial members. Without --members and --join, it forms a cluster by itself.
         if (join is not null && self is null)
         {
             members = [];

@@ -83,6 +83,7 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan maxStall)
     /// </summary>
     public bool TryReserveToParse(HttpContext http, string? owner, ReadOnlySpan<byte> json)
     {
+        // Estimate the number of JSON values and names by their separators.
         var tokens = json.Length <= Block ? 0L : json.Count((byte)',') + json.Count((byte)':') + json.Count((byte)'[');
         var copies = CountsReplicas && json.Length > MemoryBudget.MaxSmallSize ? 2L * json.Length : 0;
         return TryReserveExtra(
@@ -151,6 +152,7 @@ internal sealed class BodyReceiver(MemoryBudget pool, TimeSpan maxStall)
                 }
 
                 reader.AdvanceTo(read.Buffer.Start, read.Buffer.End);
+                // The timer cancels the next read if no more bytes come in time.
                 if (length > Block)
                 {
                     stall ??= new Timer(

@@ -86,6 +86,7 @@ internal sealed partial class ConnectionSlots(string port, int max, TimeProvider
             }
 
             var hasUnused = CloseIdleConnections();
+            // Nothing is being closed, so no slot is about to become free.
             if (Volatile.Read(ref _closing) == 0)
             {
                 if (TryReserve(memory))
@@ -150,6 +151,7 @@ internal sealed partial class ConnectionSlots(string port, int max, TimeProvider
             .OrderBy(tracked => tracked.IdleSince)
             .ToList();
         var unused = idle.FindAll(tracked => !tracked.WasUsed);
+        // First the unused connections except for the newest, then those that have been idle long enough.
         var newest = max / 8;
         var longIdle = idle.Where(tracked => time.GetElapsedTime(tracked.IdleSince) >= _minIdleTime);
         var closing = unused
@@ -172,7 +174,7 @@ internal sealed partial class ConnectionSlots(string port, int max, TimeProvider
             }
 
             Interlocked.Increment(ref _closed);
-            tracked.Abort(new ConnectionAbortedException("closed while idle, to make room for others"));
+            tracked.Abort(new ConnectionAbortedException("closed while idle, to free its slot"));
         }
 
         return unused.Count > 0;

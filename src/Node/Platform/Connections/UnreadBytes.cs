@@ -98,6 +98,7 @@ internal sealed class UnreadBytes(Reservation memory)
         }
     }
 
+    // The unread bytes beyond the free allowance, rounded up to a step.
     private long Needed() => Math.Max(0, _total - UnchargedBytes + Step - 1) / Step * Step;
 
     private void Set(int stream, Counts before, Counts after)

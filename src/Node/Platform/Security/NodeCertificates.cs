@@ -191,6 +191,7 @@ internal sealed partial class NodeCertificates : IPeerProtection
     private bool AcceptsClient(ClientAuthorities clients, X509Certificate2? shown, X509Chain? chain)
     {
         var error = shown is null ? "it shows no certificate" : clients.Identify(shown, chain).Error;
+        // The last term logs the rejection, and is then always false.
         return error is null
             || !clients.IsRequired
             || IsNodeCertificate(shown, chain)
@@ -200,9 +201,14 @@ internal sealed partial class NodeCertificates : IPeerProtection
     private bool IsNodeCertificate(X509Certificate2? shown, X509Chain? sent)
     {
         var set = _files.Current;
-        if (shown is null || set.Validate(shown, sent) is null)
+        if (shown is null)
         {
-            return shown is not null;
+            return false;
+        }
+
+        if (set.Validate(shown, sent) is null)
+        {
+            return true;
         }
 
         // Nodes send no intermediates here, so try this node's own, which are usually the same.
@@ -250,6 +256,7 @@ internal sealed partial class NodeCertificates : IPeerProtection
         return newProblems.Count == 0 ? null : string.Join("; ", newProblems);
     }
 
+    // Whether a certificate names the node's id, or the host of one of its addresses.
     internal static bool BelongsTo(X509Certificate2 certificate, string id, Member? member) =>
         MatchesHost(certificate, id)
         || (

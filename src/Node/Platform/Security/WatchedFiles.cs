@@ -127,6 +127,7 @@ internal sealed partial class WatchedFiles<T>
             }
 
             var reason = OneLine.Of(unusable);
+            // Create the fallback, which logs a warning, only when the reason is new.
             _current = _isInFallback && _lastReason == reason ? _current : Fallback(reason);
             _lastReason = reason;
             _isInFallback = true;

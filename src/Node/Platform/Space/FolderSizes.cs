@@ -37,6 +37,7 @@ internal static class FolderSizes
                 {
                     Snapshots = usage.Snapshots + files.Where(file => !rowFiles.Contains(file)).Sum(file => file.Bytes),
                 },
+                // Another folder of rows than the current one is a snapshot that is being received.
                 _ when name.StartsWith(StorePointer.First.Folder, StringComparison.Ordinal) => usage with
                 {
                     Snapshots = usage.Snapshots + bytes,

@@ -6,21 +6,21 @@ using RaftCluster.Node.Consensus.Transport;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// The cluster-wide state that every frame between replicas carries: the members, and how far
-/// <see cref="TombstoneSweep"/> has got in forgetting tombstones. Each value only rises, so a node keeps the greatest
-/// that it has received.
+/// The state that replicas of tables without a leader exchange in every frame (a batch of requests or responses): the
+/// members, and the progress of <see cref="TombstoneSweep"/>, which removes the tombstones of deleted rows. Each value
+/// only rises, so a node keeps the greatest that it has received.
 /// </summary>
 /// <param name="Members">The newest committed configuration of members.</param>
 /// <param name="Generation">
-/// The sweep generation. It rises once all members have a set of tombstones, so a record that is read afterwards is not
-/// older than those.
+/// The sweep generation: a counter that a sweep raises once all members have its tombstones. A record that is read
+/// afterwards is not older than those tombstones.
 /// </param>
 /// <param name="MinGeneration">
 /// Replicas reject a record that was read in an earlier generation, because a tombstone that covers it may be
 /// forgotten.
 /// </param>
 /// <param name="TimestampFloor">
-/// The latest time of a forgotten tombstone. New stamps are later, whatever the clock says.
+/// The latest time of a forgotten tombstone. New writes get later timestamps, whatever the clock says.
 /// </param>
 internal sealed record CopyFacts(
     CopyHolders Members,
@@ -30,8 +30,8 @@ internal sealed record CopyFacts(
 )
 {
     /// <summary>
-    /// A recovery or an accepted loss has left disks behind that may return. Until the minimum generation reaches this
-    /// value, they may have rows that no replica knows.
+    /// After a recovery or <c>--accept-loss</c>, the cluster runs without some disks that may return with rows that no
+    /// replica knows. That is possible until <see cref="MinGeneration"/> reaches this value.
     /// </summary>
     public long LossUntilGeneration { get; init; }
 
@@ -41,7 +41,7 @@ internal sealed record CopyFacts(
     /// </summary>
     public ImmutableArray<AcceptedLoss> Losses { get; init; } = [];
 
-    /// <summary>Whether such a disk may still bring its rows.</summary>
+    /// <summary>Whether an abandoned disk may still return with rows that no replica knows.</summary>
     public bool MayRowsReturn => MinGeneration < LossUntilGeneration;
 
     /// <summary>Returns the maximum of each value; this same object if the other adds nothing.</summary>
@@ -56,6 +56,7 @@ internal sealed record CopyFacts(
         {
             LossUntilGeneration = Math.Max(LossUntilGeneration, other.LossUntilGeneration),
         };
+        // The list of losses is dropped once no abandoned disk can return unnoticed.
         if (merged.MayRowsReturn)
         {
             merged = merged with { Losses = AcceptedLoss.Union(Losses, other.Losses) };
@@ -64,14 +65,14 @@ internal sealed record CopyFacts(
         return merged == this ? this : merged;
     }
 
-    /// <summary>Whether no value is lower than in another state.</summary>
+    /// <summary>Whether each value of this state is at least as high as that of <paramref name="other"/>.</summary>
     public bool Covers(CopyFacts other) =>
         Members.Configuration >= other.Members.Configuration
         && Generation >= other.Generation
         && MinGeneration >= other.MinGeneration
         && TimestampFloor >= other.TimestampFloor;
 
-    /// <summary>Encodes it, as docs/internals/formats/copies.md describes.</summary>
+    /// <summary>Encodes the state, as docs/internals/formats/copies.md describes.</summary>
     public byte[] Encode()
     {
         using var bytes = new MemoryStream();
@@ -95,7 +96,9 @@ internal sealed record CopyFacts(
         return bytes.ToArray();
     }
 
-    /// <summary>Decodes it for the node <paramref name="self"/>.</summary>
+    /// <summary>
+    /// Decodes a state. <paramref name="self"/> is this node's name, whose index among the voters is looked up.
+    /// </summary>
     /// <exception cref="InvalidDataException">The bytes end too early.</exception>
     public static CopyFacts Read(ReadOnlySpan<byte> bytes, string self)
     {
@@ -108,6 +111,7 @@ internal sealed record CopyFacts(
         var members = new CopyHolders(configuration, voters, voters.IndexOf(self)) { Learners = ReadNames(ref reader) };
         return new CopyFacts(members, generation, minGeneration, floor)
         {
+            // Nodes before 0.4.0 send neither of these fields.
             LossUntilGeneration = reader.Remaining == 0 ? 0 : reader.Int64(),
             Losses = reader.Remaining == 0 ? [] : AcceptedLoss.Read(ref reader),
         };

@@ -28,7 +28,7 @@ internal sealed record CopyParts(
     ILogger Logger
 )
 {
-    /// <summary>The counters.</summary>
+    /// <summary>The counters of requests and repairs.</summary>
     public ReplicaMetrics Metrics { get; } = new();
 
     /// <summary>Assigns timestamps to writes.</summary>
@@ -43,25 +43,33 @@ internal sealed record CopyParts(
     /// <summary>The rate limit of partition moves.</summary>
     public TokenBucket MoveRateLimit { get; } = TokenBucket.PerSecond(Options.MoveRate, capacity: 0, Time);
 
-    /// <summary>The members that remember how far this replica has written.</summary>
+    /// <summary>Detects a rollback of this node's folder, with the help of other members.</summary>
     public Witnesses Witnesses { get; } = new(Options.Node, Local, Gossip, Peers, Time);
 
-    /// <summary>The rows of this disk that a table has continued without.</summary>
+    /// <summary>
+    /// Blocks and sets aside this node's rows of a table that has continued without its disk (<c>--accept-loss</c>).
+    /// </summary>
     public AbandonedRows Abandoned { get; } = new(Options, Tables, Local, Gossip, Layouts);
 
-    /// <summary>The acknowledged writes that reached no majority.</summary>
+    /// <summary>
+    /// Tracks acknowledged writes that reached no majority, so that their rows are saved if the table turns out to be
+    /// dropped.
+    /// </summary>
     public IsolatedWrites Isolated { get; } = new(Local, Logger);
 
     /// <summary>Opens this node's replica of a table for a client's request.</summary>
     public async ValueTask<LocalReplica> OpenAsync(Table table, CancellationToken cancellation)
     {
+        // Another member must first have had the chance to detect that this node's folder was rolled back.
         await Witnesses.WaitForGreetingAsync(cancellation).ConfigureAwait(false);
         var replica = await Local.OpenAsync(table.Created).ConfigureAwait(false);
         await Gossip.PersistHistoryAsync().ConfigureAwait(false);
         return replica;
     }
 
-    /// <summary>The nodes that store a partition.</summary>
+    /// <summary>
+    /// The nodes that store a partition: the owners in its layout for a placed table, and otherwise all voters.
+    /// </summary>
     public HolderSet ReplicasOf(long partition) =>
         StorageKeys.IsPlaced(partition) ? Layouts.ReplicasOf(partition) : Gossip.Voters;
 
@@ -71,6 +79,7 @@ internal sealed record CopyParts(
     /// </summary>
     public RowOutcome? Check(Table table, RowOptions options)
     {
+        // The folder is from before a recovery, and it is not known yet which of its tables belong to this cluster.
         if (Gossip.FormerHistory is not null)
         {
             return new RowOutcome.FormerHistory();
@@ -81,11 +90,13 @@ internal sealed record CopyParts(
             return new RowOutcome.GivenUp();
         }
 
+        // A table that is not placed has one replica on each voter.
         if (table.Definition.Leaderless is not { Partitions: > 0, N: { } n })
         {
             return options.Check(Gossip.Voters.Replicas);
         }
 
+        // A placed table has n replicas. It rejects requests while a restore has yet to load its rows.
         return Layouts.Of(table.Created) is { IsLoading: true } ? new RowOutcome.NotLoaded() : options.Check(n);
     }
 

@@ -7,22 +7,22 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// </summary>
 internal enum ReplicaRequestKind : byte
 {
-    /// <summary>Returns the record of a row.</summary>
+    /// <summary>Returns the record of a row: all of its versions, as they are stored.</summary>
     Read = 1,
 
     /// <summary>Merges a record into its own, and responds when the result is on disk.</summary>
     Write = 2,
 
-    /// <summary>Compares the hash of its rows in a key range.</summary>
+    /// <summary>Compares the sender's hash of a key range with that of its own rows.</summary>
     Compare = 3,
 
     /// <summary>Counts one page of a table's rows, starting at a key.</summary>
     State = 4,
 
-    /// <summary>Reports whether it has compared its rows since the members last changed.</summary>
+    /// <summary>Reports whether it has compared its rows with a majority since the members last changed.</summary>
     Settled = 5,
 
-    /// <summary>As <see cref="Compare"/>, beginning at the end.</summary>
+    /// <summary>Like <see cref="Compare"/>, but scans the range in descending order.</summary>
     CompareBack = 6,
 
     /// <summary>Finishes its pending writes, and returns its time.</summary>
@@ -31,10 +31,12 @@ internal enum ReplicaRequestKind : byte
     /// <summary>Prepares for gaining or losing its vote, and reports whether it is ready.</summary>
     Prepare = 8,
 
-    /// <summary>Removes a row if its record has the given hash.</summary>
+    /// <summary>Removes a row's tombstone if its record still has the given hash.</summary>
     Forget = 9,
 
-    /// <summary>Marks its replica of the table as complete.</summary>
+    /// <summary>
+    /// Marks its replica of the table as complete, because an operator has accepted the loss of rows.
+    /// </summary>
     AcceptLoss = 10,
 
     /// <summary>Lists the first keys, from a given one on, whose rows have several versions.</summary>
@@ -46,7 +48,10 @@ internal enum ReplicaRequestKind : byte
     /// </summary>
     Layout = 12,
 
-    /// <summary>Stores a placed table's layout on disk, and finishes its pending writes.</summary>
+    /// <summary>
+    /// Stores a placed table's layout on disk, and finishes its pending writes. This fences off writes under older
+    /// layouts: their senders now learn of the new one.
+    /// </summary>
     Fence = 13,
 
     /// <summary>Fetches a partition from its owners, and reports whether it has finished.</summary>
@@ -55,7 +60,9 @@ internal enum ReplicaRequestKind : byte
     /// <summary>Compares a partition with its other owners now, and reports whether it has finished.</summary>
     Repair = 15,
 
-    /// <summary>Returns the last generation in which it had rows of a partition.</summary>
+    /// <summary>
+    /// Returns the last sweep generation in which it had hinted rows of a partition, which it does not own.
+    /// </summary>
     Strays = 16,
 
     /// <summary>Returns the first rows of a range across several partitions, ordered by key.</summary>
@@ -64,7 +71,9 @@ internal enum ReplicaRequestKind : byte
     /// <summary>Returns its disk id, zone and weight.</summary>
     Disk = 18,
 
-    /// <summary>Rejects the earlier attempts of a write from now on, and returns what it knows of them.</summary>
+    /// <summary>
+    /// Rejects the earlier attempts of a retried write from now on, and returns what it knows of them.
+    /// </summary>
     Repeat = 19,
 }
 
@@ -72,9 +81,12 @@ internal enum ReplicaRequestKind : byte
 /// <param name="Kind">The kind of request.</param>
 /// <param name="StorageKey">The row's storage key: its partition's id, followed by its key.</param>
 /// <param name="Known">
-/// Usually the hash of what the sender already has. For a write, the sweep generation in which its record was read.
+/// A number whose meaning depends on the kind. For a read or a comparison, it is the hash of what the sender already
+/// has. For a write, it is the sweep generation in which its record was read (see <see cref="TombstoneSweep"/>).
 /// </param>
-/// <param name="Record">The record to merge, or the end of the range to compare; otherwise empty.</param>
+/// <param name="Record">
+/// The record to merge, the end of the range to compare, or another payload of the kind; may be empty.
+/// </param>
 internal readonly record struct CopyRequest(
     ReplicaRequestKind Kind,
     byte[] StorageKey,
@@ -83,8 +95,8 @@ internal readonly record struct CopyRequest(
 )
 {
     /// <summary>
-    /// A flag in <see cref="Known"/>. Nodes before 0.4.0 treat a generation with this bit as outdated, and reject the
-    /// write.
+    /// The bit of <see cref="Known"/> that stores <see cref="IsAwaitedByRead"/>. Nodes before 0.4.0 treat a generation
+    /// with this bit as outdated, and reject the write.
     /// </summary>
     private const ulong AwaitedByReadFlag = 1ul << 63;
 
@@ -97,7 +109,7 @@ internal readonly record struct CopyRequest(
     /// <summary>Its approximate length in a frame.</summary>
     public int Length => 1 + 2 + StorageKey.Length + 8 + 4 + Record.Length;
 
-    /// <summary>Requests a row's record, unless it equals <paramref name="known"/>.</summary>
+    /// <summary>Requests a row's record. The replica does not send it if it equals <paramref name="known"/>.</summary>
     public static CopyRequest Read(byte[] storageKey, ReadOnlyMemory<byte> known) =>
         new(ReplicaRequestKind.Read, storageKey, ReplicaRecord.HashOf(known.Span), default);
 
@@ -107,10 +119,10 @@ internal readonly record struct CopyRequest(
     public static CopyRequest Write(byte[] storageKey, ReadOnlyMemory<byte> record, long generation) =>
         new(ReplicaRequestKind.Write, storageKey, (ulong)generation, record);
 
-    /// <summary>The same write, with <see cref="IsAwaitedByRead"/>.</summary>
+    /// <summary>Returns a copy of this write with <see cref="IsAwaitedByRead"/> set.</summary>
     public CopyRequest AwaitedByRead() => this with { Known = Known | AwaitedByReadFlag };
 
-    /// <summary>A request about a complete table or partition.</summary>
+    /// <summary>Creates a request that refers to a table or a partition, and to no row.</summary>
     public static CopyRequest ForTable(ReplicaRequestKind kind, long table) =>
         new(kind, StorageKeys.Of(table, []), 0, default);
 }
@@ -121,26 +133,28 @@ internal enum ReplicaResponseKind : byte
     /// <summary>The request is rejected. The record holds the reason, as a <see cref="ReplicaRejection"/>.</summary>
     Refused = 0,
 
-    /// <summary>Its record is the one whose hash the request had.</summary>
+    /// <summary>
+    /// The replica's record has the hash that the request carried, so it is not sent. For a query, it means yes.
+    /// </summary>
     Same = 1,
 
-    /// <summary>Its record follows; empty for a row that it does not have.</summary>
+    /// <summary>The payload follows. For a read, it is empty if the replica lacks the row.</summary>
     Record = 2,
 
-    /// <summary>The write is on its disk.</summary>
+    /// <summary>The write is on the replica's disk.</summary>
     Kept = 3,
 }
 
 /// <summary>Why a replica rejects a request.</summary>
 internal enum ReplicaRejection : byte
 {
-    /// <summary>It has yet to finish comparisons.</summary>
+    /// <summary>The replica is not ready: it has yet to finish comparisons, or to set abandoned rows aside.</summary>
     NotYet = 1,
 
     /// <summary>The table was dropped.</summary>
     TableGone = 2,
 
-    /// <summary>Its disk is low.</summary>
+    /// <summary>The replica's disk is below its reserve.</summary>
     DiskLow = 3,
 
     /// <summary>The record may be older than a tombstone that is forgotten.</summary>
@@ -161,7 +175,7 @@ internal readonly record struct CopyAnswer(ReplicaResponseKind Kind, ReadOnlyMem
     /// <summary>Whether the replica performed the request.</summary>
     public bool IsDone => Kind != ReplicaResponseKind.Refused;
 
-    /// <summary>The completeness of the replica's table when it was read.</summary>
+    /// <summary>How far reads can trust the replica's rows of the table, as of just before it read them.</summary>
     public Completeness Completeness { get; init; }
 
     /// <summary>For a placed table, the id of the responding disk; otherwise 0.</summary>
@@ -172,7 +186,7 @@ internal readonly record struct CopyAnswer(ReplicaResponseKind Kind, ReadOnlyMem
 
     /// <summary>Whether this is a rejection for the given reason.</summary>
     public bool IsRejected(ReplicaRejection why) =>
-        Kind == ReplicaResponseKind.Refused && Record.Span is [var reason] && reason == (byte)why;
+        Kind == ReplicaResponseKind.Refused && Record.Span is [var code] && code == (byte)why;
 
     /// <summary>Creates a rejection.</summary>
     public static CopyAnswer Reject(ReplicaRejection why) => new(ReplicaResponseKind.Refused, new[] { (byte)why });

@@ -15,7 +15,9 @@ internal sealed class DropBarrier(CopyParts services)
     /// applied the drop.
     /// </summary>
     /// <param name="table">The table's id: the revision that created it.</param>
-    /// <param name="layout">Its last layout; null for a table that all voters store.</param>
+    /// <param name="layout">
+    /// Its last layout (the owners of each partition); null for a table that all voters store.
+    /// </param>
     /// <param name="timeoutForAll">How long to wait for all members.</param>
     /// <param name="cancellation">Cancels the wait.</param>
     /// <returns>Whether a majority rejects the table.</returns>
@@ -26,6 +28,7 @@ internal sealed class DropBarrier(CopyParts services)
         CancellationToken cancellation
     )
     {
+        // Each partition has its own set of owners. A table without a layout has one set: the voters.
         var sets =
             layout?.Partitions.Select(one => one.Owners.Select(disk => disk.Node).ToArray()).ToList()
             ??
@@ -37,10 +40,12 @@ internal sealed class DropBarrier(CopyParts services)
             node => node,
             node => WaitForRejectionAsync(node, table, polling.Token)
         );
+        // First wait for all members, but only for a limited time.
         Task members = Task.WhenAll(rejections.Values);
         await members
             .WaitAsync(timeoutForAll, services.Time, cancellation)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        // Then wait as long as it takes for a majority of each set.
         await foreach (var _ in Task.WhenEach(rejections.Values))
         {
             if (sets.TrueForAll(MajorityRejects))
@@ -59,6 +64,7 @@ internal sealed class DropBarrier(CopyParts services)
             rejections.GetValueOrDefault(node) is null or { IsCompletedSuccessfully: true, Result: true };
     }
 
+    /// <summary>Polls a member until it rejects the table as dropped; false if the wait is cancelled.</summary>
     private async Task<bool> WaitForRejectionAsync(string node, long table, CancellationToken cancellation)
     {
         try

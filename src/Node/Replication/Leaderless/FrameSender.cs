@@ -7,8 +7,10 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// A high-water mark: how far a replica has written. Other nodes remember it, so a folder that is behind a mark which
 /// it once reported knows that it was rolled back.
 /// </summary>
-/// <param name="Disk">The replica's id.</param>
-/// <param name="Run">The id that it generated when it was opened. Later runs have higher ones.</param>
+/// <param name="Disk">The id of the replica's disk.</param>
+/// <param name="Run">
+/// The id of the run. Each opening of the folder starts a run, and later runs have higher ids.
+/// </param>
 /// <param name="Position">The last entry of its log that changed rows in that run; 0 for none.</param>
 internal readonly record struct FolderMark(ulong Disk, ulong Run, long Position)
 {
@@ -18,7 +20,7 @@ internal readonly record struct FolderMark(ulong Disk, ulong Run, long Position)
     /// <summary>Reads what <see cref="Write"/> wrote.</summary>
     public static FolderMark Read(ref FrameReader reader) => new(reader.UInt64(), reader.UInt64(), reader.Int64());
 
-    /// <summary>Writes it.</summary>
+    /// <summary>Writes the mark in <see cref="Length"/> bytes.</summary>
     public void Write(BinaryWriter writer)
     {
         writer.Write(Disk);
@@ -28,14 +30,15 @@ internal readonly record struct FolderMark(ulong Disk, ulong Run, long Position)
 }
 
 /// <summary>
-/// What a frame between replicas reports about its sender, after the gossip state. <see cref="FolderGuard"/> checks it.
-/// Nodes before 0.4.0 neither send nor read it.
+/// The part of a frame (a batch of requests or responses between replicas) that identifies its sender. It follows the
+/// gossip state. <see cref="FolderGuard"/> uses it to detect a folder that was rolled back or is from before a
+/// recovery. Nodes before 0.4.0 neither send nor read it.
 /// </summary>
 /// <param name="Node">The sender's name.</param>
-/// <param name="History">The id of its cluster's history.</param>
+/// <param name="History">The id of its cluster's history. A restore or a recovery starts a new history.</param>
 /// <param name="SenderMark">The sender's own mark.</param>
 /// <param name="ReceiverMark">The highest mark that it remembers of the receiver.</param>
-/// <param name="Lineage">The ancestors of the history; null when it knows none.</param>
+/// <param name="Lineage">The histories from which the cluster was recovered; null when the sender knows none.</param>
 internal sealed record FrameSender(
     string Node,
     ulong History,
@@ -44,7 +47,7 @@ internal sealed record FrameSender(
     CopyLineage? Lineage
 )
 {
-    /// <summary>Reads it; null for no bytes.</summary>
+    /// <summary>Decodes the sender of a frame; null for no bytes, as from a node before 0.4.0.</summary>
     /// <exception cref="InvalidDataException">The bytes end too early.</exception>
     public static FrameSender? Read(ReadOnlySpan<byte> bytes)
     {
@@ -71,7 +74,7 @@ internal sealed record FrameSender(
         writer.Write(bytes);
     }
 
-    /// <summary>Encodes a gossip state followed by this.</summary>
+    /// <summary>Returns the encoded gossip state, followed by the encoding of this sender.</summary>
     public byte[] EncodeAfter(byte[] gossipState)
     {
         using var bytes = new MemoryStream(gossipState.Length + (4 * FolderMark.Length));

@@ -7,8 +7,10 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
 /// Holds the newest <see cref="CopyFacts"/> (the members and the progress of tombstone sweeps), merged from this node's
-/// Raft log, its disk and the frames of other replicas. The majorities before and after a change of members overlap. So
-/// a node whose log is behind learns of the change from a response, and repeats its request. Thread-safe.
+/// Raft log, its disk and the frames of other replicas, and stores it in the replica's folder. The majorities before
+/// and after a change of members overlap. So a node whose log is behind learns of the change from a response, and
+/// repeats its request. The state of a folder from another history (before a recovery or a restore) is held back until
+/// <see cref="Adopt"/>. Thread-safe.
 /// </summary>
 internal sealed class Gossip(
     LeaderlessOptions options,
@@ -32,14 +34,27 @@ internal sealed class Gossip(
     public byte[] Encoded => Newest().Encoded;
 
     /// <summary>The state and its encoding, read atomically.</summary>
-    public (CopyFacts Facts, byte[] Encoded) Current =>
-        Newest() is var snapshot ? (snapshot.State, snapshot.Encoded) : default;
+    public (CopyFacts State, byte[] Encoded) Current
+    {
+        get
+        {
+            var snapshot = Newest();
+            return (snapshot.State, snapshot.Encoded);
+        }
+    }
 
     /// <summary>
     /// The folder's metadata, while the history that it names may not be the cluster's; otherwise null. Until
     /// <see cref="Adopt"/>, neither its rows nor its stored state are used.
     /// </summary>
-    public FolderNote? FormerHistory => Newest() is not null ? _former : null;
+    public FolderNote? FormerHistory
+    {
+        get
+        {
+            EnsureLoaded();
+            return _former;
+        }
+    }
 
     /// <summary>The current voters and learners.</summary>
     public CopyHolders Membership => State.Members;
@@ -51,14 +66,25 @@ internal sealed class Gossip(
     public HolderSet Voters => Newest().Voters;
 
     /// <summary>Whether the replica existed before this process started.</summary>
-    public bool WasStored => Newest() is not null && _wasStored;
+    public bool WasStored
+    {
+        get
+        {
+            EnsureLoaded();
+            return _wasStored;
+        }
+    }
 
     /// <summary>
-    /// Whether the replica existed before this process, and no other replica's frame has arrived since the start.
+    /// Whether the folder may have been rolled back unnoticed: it existed before this process, and no other replica's
+    /// frame has arrived since the start.
     /// </summary>
     public bool IsUnconfirmed => !_hasReceived && WasStored;
 
-    /// <summary>Whether a record that was read in a generation may be older than a forgotten tombstone.</summary>
+    /// <summary>
+    /// Whether a record that was read in a sweep generation must be rejected, because it may be older than a forgotten
+    /// tombstone.
+    /// </summary>
     public bool IsOutdated(long generation)
     {
 #if CHAOS
@@ -83,9 +109,9 @@ internal sealed class Gossip(
     }
 
     /// <summary>
-    /// Whether this replica has missed deletes for good. A generation becomes the minimum only when every member has it
-    /// on disk, so a folder that lacks it may have rows whose tombstones are forgotten. A new folder lacks it too, but
-    /// is neither complete nor has it received rows from others.
+    /// Whether another replica's state proves that this folder has missed deletes for good. A generation becomes the
+    /// minimum only when every member has it on disk. So a folder that lacks it was rolled back, and may have rows
+    /// whose tombstones are forgotten.
     /// </summary>
     public bool HasMissedDeletes(CopyFacts received)
     {
@@ -95,13 +121,16 @@ internal sealed class Gossip(
             return false;
         }
 
+        // A new folder lacks that generation too. But it has no complete table, and no rows from other replicas.
         var replica = local.Open();
         return replica.Tables.States.ContainsValue(Completeness.Complete)
-            || (!replica.HasNeverMetPeer && replica.Read([], [], 1, 1).Count > 0);
+            || (!replica.HasNeverMetPeer && replica.Read([], [], max: 1, maxBytes: 1).Count > 0);
     }
 
-    /// <summary>Accepts the folder as belonging to this history.</summary>
-    /// <param name="keepsState">Whether it has tables left, to which its generation applies.</param>
+    /// <summary>Accepts the folder of <see cref="FormerHistory"/> as belonging to the cluster's history.</summary>
+    /// <param name="keepsState">
+    /// Whether the folder has tables left, so that its stored sweep progress still applies.
+    /// </param>
     public void Adopt(bool keepsState)
     {
         lock (_gate)
@@ -109,6 +138,7 @@ internal sealed class Gossip(
             var former = _former!;
             if (keepsState)
             {
+                // The members of another history don't apply to this cluster, so only the sweep progress is taken over.
                 Merge(
                     former.History == nodes.HistoryId
                         ? former.GossipState
@@ -122,6 +152,7 @@ internal sealed class Gossip(
 
             if (keepsState && former.History != nodes.HistoryId)
             {
+                // The cluster was recovered without its other disks, which may join later with their rows.
                 ExpectReturningRows();
             }
 
@@ -129,8 +160,13 @@ internal sealed class Gossip(
         }
     }
 
-    /// <summary>Records that the cluster continues without disks that may return.</summary>
-    /// <remarks>It waits two generations, because a sweep may already have sent those disks the next one.</remarks>
+    /// <summary>
+    /// Records that the cluster continues without some disks, which may return with rows that no replica knows.
+    /// </summary>
+    /// <remarks>
+    /// Rows are expected for two more sweep generations, because a sweep may already have sent those disks the next
+    /// one.
+    /// </remarks>
     public void ExpectReturningRows(params IEnumerable<AcceptedLoss> losses) =>
         Merge(State with { LossUntilGeneration = State.Generation + 2, Losses = [.. losses] });
 
@@ -140,9 +176,11 @@ internal sealed class Gossip(
         lock (_gate)
         {
             var merged = (_current?.State ?? LoadStored(state.Members)).Merge(state);
-            Invariant.Holds(_current is null || merged.Covers(_current.State), "the facts of a replica only rise");
+            Invariant.Holds(_current is null || merged.Covers(_current.State), "a replica's gossip state only rises");
             if (_current is not null && merged.Members.Configuration != _current.State.Members.Configuration)
             {
+                // Earlier attempts of a retried write may have read other replicas, so what is known of them no longer
+                // counts.
                 local.Attempts.ResetHorizon();
             }
 
@@ -157,6 +195,7 @@ internal sealed class Gossip(
     public async ValueTask PersistAsync()
     {
         var snapshot = Newest();
+        // The stored state of a former history must stay as it is until the folder is adopted.
         if (_former is not null)
         {
             return;
@@ -175,6 +214,7 @@ internal sealed class Gossip(
             _persistedHistory = history;
         }
 
+        // The stored state now includes that of another replica, so the folder no longer counts as new.
         if (_hasReceived && local.Open().HasNeverMetPeer && ReferenceEquals(snapshot, _current))
         {
             await local.Open().RecordPeerMetAsync().ConfigureAwait(false);
@@ -188,6 +228,15 @@ internal sealed class Gossip(
     public ValueTask PersistHistoryAsync() =>
         _persisted is not null && _persistedHistory == nodes.HistoryId ? ValueTask.CompletedTask : PersistAsync();
 
+    /// <summary>
+    /// Makes sure that the folder's stored state has been read, which sets the fields that describe the folder.
+    /// </summary>
+    private void EnsureLoaded() => _ = Newest();
+
+    /// <summary>
+    /// Returns the current state, after merging any newer members from the Raft log. The first call also reads the
+    /// folder's stored state.
+    /// </summary>
     private Known Newest()
     {
         var logged = nodes.Current;
@@ -199,6 +248,10 @@ internal sealed class Gossip(
         return _current!;
     }
 
+    /// <summary>
+    /// Returns the state that the folder has stored. If it has none, or that of another history, the state starts with
+    /// the members from the log.
+    /// </summary>
     private CopyFacts LoadStored(CopyHolders logged)
     {
         if (FolderNote.Of(local.Open(), options.Node) is not { } metadata)
@@ -217,7 +270,8 @@ internal sealed class Gossip(
     }
 
     /// <summary>
-    /// Continues from an earlier process. The folder may know of dropped tables that the log has not delivered yet.
+    /// Continues with a folder from an earlier process. It may know of dropped tables that the log has not delivered
+    /// yet.
     /// </summary>
     private void Resume()
     {
@@ -225,6 +279,7 @@ internal sealed class Gossip(
         Array.ForEach(local.Open().Dropped, tables.RecordDropped);
     }
 
+    /// <summary>One state, with the values that are derived from it.</summary>
     private sealed record Known(CopyFacts State, byte[] Encoded)
     {
         public HolderSet Voters { get; } = HolderSet.Of(State.Members);

@@ -101,7 +101,10 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
     /// <summary>Reclaims disk space.</summary>
     public SpaceReclaimer Reclaimer { get; }
 
-    /// <summary>The time since this replica was last compared with each other one.</summary>
+    /// <summary>
+    /// For each node that shares a table or a partition with this one, the time since their replicas were last
+    /// compared.
+    /// </summary>
     public IEnumerable<(string Node, TimeSpan Age)> ComparisonAges
     {
         get
@@ -110,9 +113,9 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
             var sharing = members
                 .Nodes.Concat(members.Learners)
                 .Where(node => node != _services.Options.Node && _entropy.PartitionsSharedWith(node).Any());
-            return (Tables.FullyReplicated.Count > 0 && members.LocalIndex >= 0 ? members.Others : [])
-                .Union(sharing)
-                .Select(node => (node, _entropy.AgeOf(node)));
+            IEnumerable<string> otherVoters =
+                Tables.FullyReplicated.Count > 0 && members.LocalIndex >= 0 ? members.Others : [];
+            return otherVoters.Union(sharing).Select(node => (node, _entropy.AgeOf(node)));
         }
     }
 
@@ -137,20 +140,26 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
     /// <summary>The memory budget for large records.</summary>
     public MemoryBudget Memory => _services.Memory;
 
-    /// <summary>The counters.</summary>
+    /// <summary>The counters of requests and repairs.</summary>
     public ReplicaMetrics Metrics => _services.Metrics;
 
-    /// <summary>How many tables of this node's replica may lack rows that it acknowledged.</summary>
+    /// <summary>
+    /// How many tables of this node's replica may lack rows that it acknowledged. That is all of them while its folder
+    /// is from before a recovery, and not adopted yet.
+    /// </summary>
     public int IncompleteTables =>
         Tables.Leaderless.Count > 0 && _local.Current is not null && _services.Gossip.FormerHistory is not null
             ? Tables.Leaderless.Count
             : UnfilledTables;
 
+    /// <summary>How many tables wait for the other replicas to refill this one.</summary>
     private int UnfilledTables =>
         (_nodes.Current.LocalIndex >= 0 ? Tables.FullyReplicated.Count(table => _local.IsIncomplete(table.Created)) : 0)
         + Tables.Placed.Count(Placement.NeedsRefill);
 
-    /// <summary>The files in its data folder with rows that it has set aside.</summary>
+    /// <summary>
+    /// The files in the data folder to which this node has saved rows that the cluster no longer has.
+    /// </summary>
     public string[] LostFiles => _local.Lost.Files;
 
     /// <summary>How many rows of this node's replica have several versions.</summary>
@@ -164,7 +173,7 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
                 .Sum(table => replica.Conflicts.FoundIn(table.Created))
             : 0;
 
-    /// <summary>The number of pending hints for each node.</summary>
+    /// <summary>For each node, how many rows it has missed that this node has yet to send it.</summary>
     public IReadOnlyDictionary<string, int> PendingHints => _handOff.Waiting;
 
     /// <inheritdoc/>
@@ -196,20 +205,16 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
         _nodes.ReplicaHandler = null;
         await _maintenance.DisposeAsync();
         await _jobs.DisposeAsync();
+        // Let the queued writes reach the other nodes: a ping on the same channel returns only after them.
         if (_local.Current?.Tables.States.Keys.FirstOrDefault() is > 0 and var table)
         {
+            IEnumerable<string> receivers =
+                Tables.Placed.Count > 0
+                    ? _services.Gossip.Members.Remove(_services.Options.Node)
+                    : _services.Gossip.Membership.Others;
+            var ping = CopyRequest.ForTable(ReplicaRequestKind.Ping, table);
             Task sent = Task.WhenAll(
-                (
-                    Tables.Placed.Count > 0
-                        ? _services.Gossip.Members.Remove(_services.Options.Node)
-                        : _services.Gossip.Membership.Others
-                ).Select(node =>
-                    _services.Peers.RequestAsync(
-                        node,
-                        CopyRequest.ForTable(ReplicaRequestKind.Ping, table),
-                        PeerChannel.CopyWrites
-                    )
-                )
+                receivers.Select(node => _services.Peers.RequestAsync(node, ping, PeerChannel.CopyWrites))
             );
             await sent.WaitAsync(_shutdownTimeout, _services.Time)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -231,6 +236,7 @@ internal sealed class LeaderlessNode : IReplicaHandler, IAsyncDisposable
     {
         if (Tables.Leaderless.Count > 0 || _local.Exists)
         {
+            // A table's quorums may have changed, so what is known of the earlier attempts of writes no longer counts.
             _local.Attempts.ResetHorizon();
             _local.RecordLostTables();
             _maintenance.Wake();

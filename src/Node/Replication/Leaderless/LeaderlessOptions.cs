@@ -9,19 +9,22 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <param name="Data">Its data folder.</param>
 internal sealed record LeaderlessOptions(string Node, string Data)
 {
-    /// <summary>The most of the disk reserve that read repairs must leave free, for deletes and the log.</summary>
+    /// <summary>
+    /// Read repairs on a low disk must leave half of its reserve free for deletes and the log, but never more than
+    /// this.
+    /// </summary>
     private const long MaxProtectedReserve = 256 << 20;
 
     /// <summary>The cluster's id. A recovered cluster has a new one, and other members.</summary>
     public ulong ClusterId { get; init; }
 
-    /// <summary>The epoch of the cluster's history.</summary>
+    /// <summary>The number of the cluster's history. A restore or a recovery starts the next one.</summary>
     public int Epoch { get; init; } = 1;
 
-    /// <summary>This node's zone, until the log has one; null for a zone of its own.</summary>
+    /// <summary>This node's failure domain, until the Raft log has one for it; null for a zone of its own.</summary>
     public string? Zone { get; init; }
 
-    /// <summary>This node's weight, until the log has one.</summary>
+    /// <summary>This node's relative share of the partitions, until the Raft log has one for it.</summary>
     public int Weight { get; init; } = MemberPlace.DefaultWeight;
 
     /// <summary>How many bytes per second this node transfers when partitions move.</summary>
@@ -62,13 +65,13 @@ internal sealed record LeaderlessOptions(string Node, string Data)
     /// <summary>How many bytes the disk has left.</summary>
     public Func<long> FreeBytes { get; init; } = static () => long.MaxValue;
 
-    /// <summary>The stores that share the disk.</summary>
+    /// <summary>Divides the disk's free space among the stores that share it.</summary>
     public DiskBudget Budget { get; init; } = new();
 
     /// <summary>The source of random ids, threads and storage, which a simulation replaces.</summary>
     public CopyMachine Machine { get; init; } = CopyMachine.Real;
 
-    /// <summary>Builds them from a node's options.</summary>
+    /// <summary>Builds the settings from a node's options, its data folder and the monitor of its disk space.</summary>
     public static LeaderlessOptions Of(NodeOptions options, string data, NodeSpace? space) =>
         new(options.Node, data)
         {

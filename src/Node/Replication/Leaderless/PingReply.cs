@@ -4,7 +4,9 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// A replica's response to <see cref="ReplicaRequestKind.Ping"/>: <c>time:i64, [1 if it has undelivered rows]</c>.
 /// </summary>
 /// <param name="Time">Its clock, in microseconds since 1970.</param>
-/// <param name="HasUndeliveredRows">Whether it is a learner that has yet to deliver its rows.</param>
+/// <param name="HasUndeliveredRows">
+/// Whether it is a learner with rows that a majority of the voters may still lack.
+/// </param>
 internal readonly record struct PingReply(long Time, bool HasUndeliveredRows)
 {
     /// <summary>Reads a response.</summary>

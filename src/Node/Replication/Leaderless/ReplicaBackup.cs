@@ -24,7 +24,10 @@ internal sealed class ReplicaBackup : IReplicaRows
     private readonly Table[] _tables;
     private readonly bool _isLocal;
 
-    /// <summary>Each voter's responses to a ping for each table.</summary>
+    /// <summary>
+    /// Each voter's responses to one ping for each table. They tell its clock, and how complete its replica of each
+    /// table is.
+    /// </summary>
     private readonly Task<CopyAnswer[]?>[] _pings;
 
     private ReplicaBackup(CopyParts services, RowPages pages, ReplicaServer server, Table[] tables, bool isLocal)
@@ -79,7 +82,11 @@ internal sealed class ReplicaBackup : IReplicaRows
         {
             if (Partitions.ArePlaced(tables[at]))
             {
-                var emptyRange = PlaceRange.Of(tables[at].Created) with { To = StorageKeys.Of(tables[at].Created, []) };
+                // Reading an empty range checks that enough owners of each partition respond.
+                var emptyRange = PlaceRange.Of(tables[at].Created) with
+                {
+                    To = StorageKeys.Of(tables[at].Created, []),
+                };
                 await backup
                     .ReadPlacedAsync(tables[at], emptyRange, new RowOptions(Sloppy: isLocal), stop)
                     .ConfigureAwait(false);
@@ -173,10 +180,13 @@ internal sealed class ReplicaBackup : IReplicaRows
         }
     }
 
-    /// <summary>A record that can't be read goes into the backup as it is.</summary>
+    /// <summary>
+    /// Whether a record goes into the backup: it has a live version, or it can't be read and is kept as it is.
+    /// </summary>
     private static bool BelongsInBackup(byte[] record, long now) =>
         ReplicaRecord.TryRead(record) is not { } row || !Tombstones.IsDead(row, now);
 
+    /// <summary>Reads a page of a table that all voters store, merged from all replicas that respond.</summary>
     private async Task<CopyPage> ReadPageAsync(
         Table table,
         PlaceRange range,
@@ -184,15 +194,15 @@ internal sealed class ReplicaBackup : IReplicaRows
         CancellationToken stop
     )
     {
+        // Query every usable replica, so that the backup also has the rows that only one of them has.
         var options = new RowOptions(
             R: Math.Clamp(usableReplicas, 1, _services.Gossip.Membership.Nodes.Length),
             Sloppy: true
         );
-        var pages =
-            (
-                await _pages.ReadFromQuorumAsync(table, range, options, reservation: null, stop).ConfigureAwait(false)
-            ).Pages
-            ?? [];
+        var (replicaPages, _) = await _pages
+            .ReadFromQuorumAsync(table, range, options, reservation: null, stop)
+            .ConfigureAwait(false);
+        var pages = replicaPages ?? [];
         stop.ThrowIfCancellationRequested();
         Require(table, pages.Count);
         var replica = _services.Local.Open();
@@ -209,6 +219,9 @@ internal sealed class ReplicaBackup : IReplicaRows
         return _services.Tables.IsDropped(table.Created) ? throw Dropped(table) : RowPages.Merge(pages);
     }
 
+    /// <summary>
+    /// Reads a page of a placed table. Unless the backup is local, it needs a majority of each partition's owners.
+    /// </summary>
     private async Task<CopyPage> ReadPlacedAsync(
         Table table,
         PlaceRange range,
@@ -242,6 +255,10 @@ internal sealed class ReplicaBackup : IReplicaRows
     private static IOException Dropped(Table table) =>
         new($"{table.Name} was dropped while the backup was made: make it again");
 
+    /// <summary>
+    /// How many voters have responded so far with a replica that counts for reads, of the table with this index in
+    /// <see cref="_tables"/>.
+    /// </summary>
     private int CountUsableReplicas(int table) =>
         _pings.Count(ping =>
             ping is { IsCompletedSuccessfully: true, Result: { } replies }

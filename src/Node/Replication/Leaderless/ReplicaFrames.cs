@@ -5,12 +5,16 @@ using RaftCluster.Node.Consensus.Transport;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// Encodes and decodes the frames that replicas exchange. A frame has a checksum, the sender's <see cref="CopyFacts"/>,
-/// and a batch of requests or responses. docs/internals/formats/peer.md has the format.
+/// Encodes and decodes the frames that replicas exchange. After the header of all peer frames, the body is
+/// <c>checksum:u64, length:i32, the sender's gossip state, count:i32</c>, and that many requests or responses.
+/// docs/internals/formats/peer.md has the format.
 /// </summary>
 internal static class ReplicaFrames
 {
+    /// <summary>A request is <c>kind:u8, key length:u16, key, argument:u64, length:i32, record</c>.</summary>
     private const int MinRequestLength = 1 + 2 + 8 + 4;
+
+    /// <summary>A response is <c>kind:u8, completeness:u8, length:i32, record</c>.</summary>
     private const int MinResponseLength = 1 + 1 + 4;
 
     /// <summary>Writes a frame of requests.</summary>
@@ -46,10 +50,11 @@ internal static class ReplicaFrames
 
     /// <summary>Reads requests; their records are slices of <paramref name="body"/>, which they keep alive.</summary>
     /// <exception cref="InvalidDataException">The frame is corrupted or malformed.</exception>
-    public static (ReadOnlyMemory<byte> Facts, CopyRequest[] Requests) DecodeRequests(ReadOnlyMemory<byte> body)
+    public static (ReadOnlyMemory<byte> State, CopyRequest[] Requests) DecodeRequests(ReadOnlyMemory<byte> body)
     {
         var reader = VerifyChecksum(body.Span);
-        var gossipState = body.Slice(reader.Position + 4, reader.Bytes(reader.Length()).Length);
+        var stateLength = reader.Length();
+        var gossipState = body.Slice(reader.Position, reader.Bytes(stateLength).Length);
         var requests = new CopyRequest[reader.Count(MinRequestLength)];
         for (var at = 0; at < requests.Length; at++)
         {
@@ -92,7 +97,7 @@ internal static class ReplicaFrames
 
     /// <summary>Reads the responses to some requests; nothing of <paramref name="body"/> is kept.</summary>
     /// <exception cref="InvalidDataException">The frame is corrupted or malformed.</exception>
-    public static (byte[] Facts, CopyAnswer[] Answers) DecodeResponses(ReadOnlyMemory<byte> body, int count)
+    public static (byte[] State, CopyAnswer[] Answers) DecodeResponses(ReadOnlyMemory<byte> body, int count)
     {
         var reader = VerifyChecksum(body.Span);
         var gossipState = reader.Bytes(reader.Length()).ToArray();
@@ -115,6 +120,9 @@ internal static class ReplicaFrames
         return (gossipState, responses);
     }
 
+    /// <summary>
+    /// Writes the gossip state and the count, after the space for the checksum, and returns the rest of the body.
+    /// </summary>
     private static Span<byte> WritePrefix(Span<byte> body, ReadOnlySpan<byte> gossipState, int count)
     {
         BinaryPrimitives.WriteInt32LittleEndian(body[8..], gossipState.Length);
@@ -131,6 +139,6 @@ internal static class ReplicaFrames
         var reader = new FrameReader(body);
         return reader.UInt64() == XxHash3.HashToUInt64(body[8..])
             ? reader
-            : throw new InvalidDataException("what one replica told another was changed on its way");
+            : throw new InvalidDataException("a frame between replicas has a wrong checksum");
     }
 }

@@ -46,7 +46,9 @@ internal sealed class ReplicaMetrics
     /// <summary>Receives the time between a write's first and last acknowledgement.</summary>
     public Action<TimeSpan>? OnWriteReplicated { get; set; }
 
-    /// <summary>Reads a record; null for one that can't be read, which it counts.</summary>
+    /// <summary>
+    /// Decodes a record. If it can't be read, this counts it in <see cref="Unreadable"/> and returns null.
+    /// </summary>
     public RowVersions? Read(ReadOnlyMemory<byte> record)
     {
         var row = ReplicaRecord.TryRead(record);

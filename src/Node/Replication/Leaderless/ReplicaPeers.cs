@@ -81,12 +81,21 @@ internal sealed class ReplicaPeers(
         for (var step = 1; step <= order.Length; step++)
         {
             var at = (replicaSet.LocalIndex + step) % replicaSet.Nodes.Length;
-            order[QueueTo(replicaSet.Nodes[at], channel).IsHealthy ? first++ : --last] = at;
+            // Healthy replicas fill the order from the front, and the others from the back.
+            if (QueueTo(replicaSet.Nodes[at], channel).IsHealthy)
+            {
+                order[first++] = at;
+            }
+            else
+            {
+                order[--last] = at;
+            }
         }
 
         return order;
     }
 
+    /// <summary>Completes its task with the response to one request.</summary>
     private sealed class Waiter(bool keepsRecord)
         : TaskCompletionSource<CopyAnswer?>(TaskCreationOptions.RunContinuationsAsynchronously),
             IReplicaWaiter

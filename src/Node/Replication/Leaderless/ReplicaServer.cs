@@ -32,7 +32,9 @@ internal sealed class ReplicaServer(
     public async ValueTask<byte[]> RespondAsync(ReadOnlyMemory<byte> body)
     {
         var (gossipState, requests) = ReplicaFrames.DecodeRequests(body);
+        // Check the sender's history, and that this node's folder was not rolled back, before anything is served.
         var sender = await services.Guard.ReceiveAsync(gossipState).ConfigureAwait(false);
+        // A sender whose disk was abandoned may not know that yet, and its rows must stay out of those tables.
         var abandonedTables =
             sender is null || services.Gossip.State.Losses.IsEmpty
                 ? []
@@ -41,6 +43,7 @@ internal sealed class ReplicaServer(
         // Send the gossip state from after the writes: a comparison under newer members may have scanned past these
         // rows before they were written.
         var frame = ReplicaFrames.EncodeResponses(services.Guard.EncodeFor(sender?.Node), responses);
+        // Only now, because the response had to carry the sender's previous mark for it to detect a rollback.
         services.Guard.RememberMark(sender);
         return frame;
     }
@@ -62,6 +65,7 @@ internal sealed class ReplicaServer(
                 .ConfigureAwait(false);
         }
 
+        // A folder from before a recovery serves nothing until it is adopted.
         if (services.Gossip.FormerHistory is not null)
         {
             return null;
@@ -74,17 +78,20 @@ internal sealed class ReplicaServer(
     }
 
     /// <summary>
-    /// Whether rows that must be set aside block a request. Any such table blocks a ping: otherwise a sweep would
-    /// advance, and the loss would be forgotten.
+    /// Whether a request must wait until this node has set aside its rows of a table that abandoned its disk. Any such
+    /// table blocks a ping: otherwise a tombstone sweep would advance, and the loss would be forgotten.
     /// </summary>
     private bool IsBlocked(ReplicaRequestKind kind, long table) =>
         kind == ReplicaRequestKind.Ping ? services.Abandoned.BlocksAny : services.Abandoned.Blocks(table);
 
     /// <summary>
-    /// Serves requests. <paramref name="abandonedTables"/> lists the tables that have abandoned the sender's disk.
+    /// Serves requests in three steps: it responds to queries and collects the writes, applies those with one sync, and
+    /// finally serves the layout and disk requests. <paramref name="abandonedTables"/> lists the tables that have
+    /// abandoned the sender's disk.
     /// </summary>
     private async ValueTask<CopyAnswer[]> RespondAsync(CopyRequest[] requests, long[] abandonedTables)
     {
+        // The sender may rely on this node keeping the gossip state that it has sent.
         await services.Gossip.PersistAsync().ConfigureAwait(false);
         var responses = new CopyAnswer[requests.Length];
         var writes = new List<CopyWrite>();
@@ -191,6 +198,10 @@ internal sealed class ReplicaServer(
         }
     }
 
+    /// <summary>
+    /// Returns a row's record, unless the sender has the same. A read for a write also names that write's attempt, and
+    /// is rejected if a retry was announced.
+    /// </summary>
     private CopyAnswer Read(LocalReplica replica, in CopyRequest request)
     {
         var record = replica.Find(request.StorageKey);
@@ -205,6 +216,7 @@ internal sealed class ReplicaServer(
         return ReplicaRecord.HashOf(record.Span) == request.Known ? CopyAnswer.Same : CopyAnswer.WithRecord(record);
     }
 
+    /// <summary>Builds the change that removes a tombstone, unless its record no longer has the given hash.</summary>
     private CopyWrite Forget(byte[] storageKey, ulong hash) =>
         new(
             storageKey,
@@ -220,6 +232,10 @@ internal sealed class ReplicaServer(
             }
         );
 
+    /// <summary>
+    /// Serves a request that is neither a read nor a write of one row. <see cref="ReplicaRequestKind"/> describes each
+    /// kind.
+    /// </summary>
     private async ValueTask<CopyAnswer> ServeQueryAsync(LocalReplica replica, long table, CopyRequest request)
     {
         var partition = StorageKeys.PartitionOf(request.StorageKey);
@@ -260,17 +276,19 @@ internal sealed class ReplicaServer(
                 return CopyAnswer.Kept;
             case ReplicaRequestKind.Settled or ReplicaRequestKind.Prepare:
                 // The request names the newest table, which this node may not know yet.
-                var isDone =
-                    services.Tables.Leaderless.Any(known => known.Created == table)
-                    && (
+                var isDone = false;
+                if (services.Tables.Leaderless.Any(known => known.Created == table))
+                {
+                    isDone =
                         request.Kind == ReplicaRequestKind.Settled
                             ? entropy.IsCaughtUp(services.Gossip.Membership)
-                            : transition.Prepare(services.Gossip.Membership)
-                    );
+                            : transition.Prepare(services.Gossip.Membership);
+                }
+
                 wakeMaintenance();
                 return isDone ? CopyAnswer.Same : CopyAnswer.Reject(ReplicaRejection.NotYet);
             default:
-                throw new InvalidDataException($"no replica is asked question {request.Kind}");
+                throw new InvalidDataException($"a replica received a request of the unknown kind {request.Kind}");
         }
     }
 }

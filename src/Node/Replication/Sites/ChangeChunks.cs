@@ -6,8 +6,10 @@ using RaftCluster.StateMachine.Sites;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Splits the changes from another site into chunks of a bounded size, each of which is applied as one log entry. The
-/// rows that they replace count toward the size, because a short page of tombstones may remove gigabytes.
+/// Buffers the changes from another site, and applies them in chunks of a bounded size, each as one log entry. The rows
+/// that they replace count toward the size, because a short page of tombstones may remove gigabytes. A chunk that grows
+/// too long for memory is staged: its start is written to the store, and takes effect only with its end. A chunk's
+/// weight estimates the disk space that applying it needs.
 /// </summary>
 /// <param name="maxBytes">A chunk ends at the first <see cref="EndChunkIfFull"/> beyond this size.</param>
 internal sealed class ChangeChunks(long maxBytes)
@@ -22,15 +24,17 @@ internal sealed class ChangeChunks(long maxBytes)
     /// <summary>The changes after the full chunks, except for those that are staged.</summary>
     public ReadOnlyMemory<byte> Rest => _open.WrittenMemory;
 
-    /// <summary>How many bytes of changes it holds.</summary>
+    /// <summary>The bytes of changes that are buffered in memory.</summary>
     public long Bytes => _open.WrittenCount + _full.Sum(static chunk => (long)chunk.Changes.Length);
 
-    /// <summary>Adds a change of a row.</summary>
+    /// <summary>Adds a change of a row, and counts the size of the local row that it replaces.</summary>
     public void Add(IRowReader rows, SiteChange change, SharedRecord record)
     {
+        // A table that is smaller than one chunk can't add much, so its rows are not read.
         if (!_isSmall.TryGetValue(change.Table, out var isSmall))
         {
-            _isSmall[change.Table] = isSmall = rows.SizeOf(change.Table).Bytes < maxBytes;
+            isSmall = rows.SizeOf(change.Table).Bytes < maxBytes;
+            _isSmall[change.Table] = isSmall;
         }
 
         Add(change);
@@ -81,10 +85,12 @@ internal sealed class ChangeChunks(long maxBytes)
         CancellationToken stop
     )
     {
-        for (; _full.TryPeek(out var chunk); _full.Dequeue())
+        // A chunk leaves the queue only after it was applied, so that a failed attempt can be retried.
+        while (_full.TryPeek(out var chunk))
         {
             site = await local.ApplyAsync(site, _staged with { Weight = chunk.Weight }, chunk.Changes, tables, stop);
             _staged = default;
+            _full.Dequeue();
         }
 
         return site;
@@ -101,6 +107,8 @@ internal sealed class ChangeChunks(long maxBytes)
     {
         site = await ApplyFullAsync(local, site, tables, stop);
         (site, _staged, var unstaged) = await local.StageAsync(site, _staged with { Weight = _weight }, Rest, stop);
+        // Keep only the bytes that were not staged. They are a slice of the buffer, so they are copied before it is
+        // reset.
         if (unstaged.Length < _open.WrittenCount)
         {
             var copy = unstaged.ToArray();

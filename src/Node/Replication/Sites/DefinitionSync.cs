@@ -11,14 +11,18 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <param name="Advertised">Everything that the other site advertised about it.</param>
 internal sealed record LinkedTable(Table Local, TableDefinition RemoteDefinition, ToldTable Advertised)
 {
-    /// <summary>The record that marks it as copied.</summary>
+    /// <summary>
+    /// The entry in the other site's <see cref="SiteRow.Copied"/> that says that the table's initial copy is complete.
+    /// </summary>
     public CopiedTable Copy => new(Local.Name, Local.Definition.Sharing.Base, RemoteDefinition.Sharing.Base);
 }
 
 /// <summary>
-/// Reconciles the local table definitions with those that another site advertises in each page. It creates missing
-/// tables, and adopts definitions with a higher edition. Only a table's owner, the first of its sites, normally changes
-/// the definition. If two definitions are incompatible, the table is not replicated.
+/// Reconciles the local table definitions with those that another site advertises in each page of changes. It creates
+/// missing tables, and adopts definitions with a higher edition (a counter of the definition's changes). Only a table's
+/// owner, the first of its sites, normally changes the definition. If two definitions are incompatible, the table is
+/// not replicated. A table is followed once its initial copy is complete, and <see cref="TableSharing.Base"/> is the id
+/// of one period in which a site shares it.
 /// </summary>
 /// <param name="local">This cluster.</param>
 internal sealed class DefinitionSync(LocalSite local)
@@ -71,12 +75,13 @@ internal sealed class DefinitionSync(LocalSite local)
     public async Task AdoptHomesAsync(LinkedTable table, string self, string remoteSite, CancellationToken stop)
     {
         var mine = table.Local.Definition;
-        if (
-            !mine.Homes.IsEmpty
-            && HomeDefinition.Merge(mine.Homes, table.RemoteDefinition.Homes, self, remoteSite, mine.Sites)
-                is var merged
-            && !merged.SequenceEqual(mine.Homes)
-        )
+        if (mine.Homes.IsEmpty)
+        {
+            return;
+        }
+
+        var merged = HomeDefinition.Merge(mine.Homes, table.RemoteDefinition.Homes, self, remoteSite, mine.Sites);
+        if (!merged.SequenceEqual(mine.Homes))
         {
             _ = await local.DefineAsync(table.Local.Name, table.Local, mine with { Homes = merged }, stop);
         }
@@ -102,18 +107,24 @@ internal sealed class DefinitionSync(LocalSite local)
         CancellationToken stop
     )
     {
-        var known = TableNames.IsValid(advertised.Name)
-            ? local.FindTable(advertised.Name)
-            : throw new LinkException(
+        if (!TableNames.IsValid(advertised.Name))
+        {
+            throw new LinkException(
                 LinkReason.Malformed,
                 $"it shares '{advertised.Name}', which is not a valid table name"
             );
+        }
+
+        var known = local.FindTable(advertised.Name);
+
+        // The table is followed if its initial copy was made under the current sharing at both sites.
         var isFollowed = copy is { Here: not 0 } && copy.Here == known?.Definition.Sharing.Base;
         try
         {
             var theirs = Read(advertised, self, site);
             isFollowed &= copy?.There == theirs.Sharing.Base;
-            if (known?.Definition.Sites.IsEmpty != false && copy?.There == theirs.Sharing.Base)
+            var isSharedHere = known is { Definition.Sites.IsEmpty: false };
+            if (!isSharedHere && copy?.There == theirs.Sharing.Base)
             {
                 // This site has ended the sharing, and the other one has yet to learn that.
                 return default;
@@ -125,6 +136,7 @@ internal sealed class DefinitionSync(LocalSite local)
                 return default;
             }
 
+            // Before the first copy, check that the two tables have more in common than their name.
             var (mismatch, joins) = isFollowed
                 ? default
                 : _lineages.Check(advertised, theirs, known?.Definition, copy, site, self.Name);
@@ -145,13 +157,17 @@ internal sealed class DefinitionSync(LocalSite local)
             }
 
             var linked = new LinkedTable(known, theirs, advertised);
-            return (
-                self.Rules is null ? linked : await _lineages.RecordMergeAsync(linked, isFollowed, self.Name, stop),
-                null
-            );
+            if (self.Rules is null)
+            {
+                // Under the first version of the merge rules, a site stores no lineages.
+                return (linked, null);
+            }
+
+            return (await _lineages.RecordMergeAsync(linked, isFollowed, self.Name, stop), null);
         }
         catch (LinkException fault) when (fault.Reason is LinkReason.Definition or LinkReason.Version && !isFollowed)
         {
+            // No changes of this table are applied yet, so the link can continue with the others.
             return (null, fault);
         }
     }
@@ -179,13 +195,18 @@ internal sealed class DefinitionSync(LocalSite local)
             );
     }
 
+    // Whether the two definitions were already compared, and neither has changed since.
     private bool IsAgreed(Table? known, TableDefinition theirs) =>
         known is not null
         && _agreed.TryGetValue(known.Name, out var agreed)
         && agreed.Revision == known.Revision
         && ReferenceEquals(agreed.Theirs, theirs);
 
-    /// <summary>The definition to store locally; null if the current one stays.</summary>
+    /// <summary>
+    /// Compares the local definition with the other site's, and returns the one to store here; null if the current one
+    /// stays. <paramref name="joins"/> says that the local table is newly shared, and joins one that other sites
+    /// already share.
+    /// </summary>
     private TableDefinition? Decide(
         string table,
         Table? known,
@@ -220,42 +241,45 @@ internal sealed class DefinitionSync(LocalSite local)
             throw new LinkException(LinkReason.Definition, ShareAdvice.OfUnshared(table, theirs, remoteSite));
         }
 
+        // Positive if the other site's definition is the newer one.
         var editionOrder = theirs.Sharing.Edition.CompareTo(mine.Sharing.Edition);
         var isSame = SitesDefinition.IsSameShape(mine, theirs);
-        var isContested =
-            mine.Sites[0] != theirs.Sites[0]
-            && (joins || (editionOrder > 0 ? mine.Sites[0] == self : theirs.Sites[0] == remoteSite));
-        var (older, newer) = editionOrder > 0 ? (mine, theirs) : (theirs, mine);
-        if (
-            !isSame
-            && (
-                editionOrder == 0
-                || isContested
-                || !CanFollow(older, newer, editionOrder > 0 ? HasJoined(known) : IsFollowed(known, remoteSite))
-            )
-        )
+        // The sites disagree on the owner, and the one that would have to yield is joining, or claims to be the owner.
+        var olderClaimsOwnership = editionOrder > 0 ? mine.Sites[0] == self : theirs.Sites[0] == remoteSite;
+        var isContested = mine.Sites[0] != theirs.Sites[0] && (joins || olderClaimsOwnership);
+        var older = editionOrder > 0 ? mine : theirs;
+        var newer = editionOrder > 0 ? theirs : mine;
+
+        // Two definitions may differ only if one is an undisputed, later edition of the other.
+        var isCompatible = isSame;
+        if (!isSame && editionOrder != 0 && !isContested)
+        {
+            var olderHasJoined = editionOrder > 0 ? HasJoined(known) : IsFollowed(known, remoteSite);
+            isCompatible = CanFollow(older, newer, olderHasJoined);
+        }
+
+        if (!isCompatible)
         {
             throw new LinkException(LinkReason.Definition, ShareAdvice.OfDifferent(table, mine, theirs, remoteSite));
         }
 
-        if (
-            editionOrder > 0
-            && head.Without is null
-            && !theirs.Sites.Contains(mine.Sites[0])
-            && IsFollowed(known, mine.Sites[0])
-        )
+        var runsOldestVersion = head.Without is null;
+        var dropsOwner = editionOrder > 0 && !theirs.Sites.Contains(mine.Sites[0]);
+        if (runsOldestVersion && dropsOwner && IsFollowed(known, mine.Sites[0]))
         {
-            // A site of 0.2.0 that the owner has removed believes that the owner has left.
+            // A site of version 0.2.0 that the owner has removed believes that the owner has left. Ignore its
+            // definition, because the owner still shares the table with this site.
             return null;
         }
 
-        // A site that joins a table which others already share accepts their owner.
+        // Adopt a newer edition. And a site that joins a table which others already share accepts their owner.
         if (editionOrder > 0 || (joins && mine.Sites[0] != theirs.Sites[0]))
         {
             return Adopt(theirs.Sites, theirs.Sharing.Edition);
         }
 
-        // Two sites that started sharing at the same time each named itself as the owner, and must agree on one.
+        // Two sites that started sharing at the same time each named itself as the owner, and must agree on one: the
+        // lower name wins.
         if (
             editionOrder == 0
             && string.CompareOrdinal(theirs.Sites[0], mine.Sites[0]) < 0
@@ -279,6 +303,7 @@ internal sealed class DefinitionSync(LocalSite local)
             };
     }
 
+    // Parses and validates an advertised definition. The result is cached until its text changes.
     private TableDefinition Read(ToldTable advertised, OwnSite self, SiteRow site)
     {
         if (_read.TryGetValue(advertised.Name, out var read) && read.Text == advertised.Definition)
@@ -288,6 +313,7 @@ internal sealed class DefinitionSync(LocalSite local)
 
         var text = Encoding.UTF8.GetBytes(advertised.Definition);
         var definition = StoredDefinition.Read(text);
+        // If writing it back gives another text, it has members that this version ignored.
         if (!DefinitionWriter.Stored(definition).AsSpan().SequenceEqual(text))
         {
             throw new LinkException(
@@ -305,24 +331,27 @@ internal sealed class DefinitionSync(LocalSite local)
                 }
             )
         );
-        var fault =
-            DefinitionReader.Read(advertised.Name, json.RootElement, out _)
-            ?? (
-                definition.Sites.Contains(self.Name) && definition.Sites.Contains(site.Name)
-                    ? null
-                    : new Fault("sites", "does not name both sites")
-            );
-        _read[advertised.Name] = fault is null
-            ? (advertised.Definition, definition)
-            : throw new LinkException(
+        var fault = DefinitionReader.Read(advertised.Name, json.RootElement, out _);
+        if (fault is null && !(definition.Sites.Contains(self.Name) && definition.Sites.Contains(site.Name)))
+        {
+            fault = new Fault("sites", "does not name both sites");
+        }
+
+        if (fault is not null)
+        {
+            throw new LinkException(
                 LinkReason.Definition,
                 $"its table {advertised.Name} can't be made here: {fault.Path} {fault.Detail}"
             );
+        }
+
+        _read[advertised.Name] = (advertised.Definition, definition);
         return definition;
     }
 
     /// <summary>
-    /// Whether the rows here were only ever written under the definitions that all sites of the table follow.
+    /// Whether the rows here were only ever written under the definitions that all sites of the table follow: the table
+    /// is empty, or its initial copy from some site is complete.
     /// </summary>
     private bool HasJoined(Table table)
     {
@@ -333,6 +362,7 @@ internal sealed class DefinitionSync(LocalSite local)
                 .Others.Any(site => site.Copied.Any(copy => copy.Here == table.Definition.Sharing.Base));
     }
 
+    // Whether the table's initial copy from a site is complete under its current sharing.
     private bool IsFollowed(Table table, string site)
     {
         using var rows = local.Store.Read();

@@ -4,9 +4,10 @@ using RaftCluster.Node.Core.Tables;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Handles a shared table that another site no longer advertises. Either that site has left the table, or this site was
-/// removed from it. Confusing the two would remove the wrong site, so a definition changes only on what the other site
-/// states explicitly.
+/// Handles a shared table that another site no longer advertises in the heads of its pages. Either that site has left
+/// the table, or this site was removed from it. Confusing the two would remove the wrong site, so a definition changes
+/// only on what the other site states explicitly. Until then, that site is marked as silent about the table. A sharing
+/// is one period in which a site shares a table, and its id is called its base.
 /// </summary>
 /// <param name="local">This cluster.</param>
 internal sealed class Departures(LocalSite local)
@@ -50,6 +51,7 @@ internal sealed class Departures(LocalSite local)
                 }
             }
 
+            // While the reason is unknown, stop following the table, but keep its entry, marked as silent.
             copied = isUndecided
                 ? copied.Replace(copy, copy with { Here = 0, Silent = copy.Here | copy.Silent })
                 : copied.Remove(copy);
@@ -64,7 +66,10 @@ internal sealed class Departures(LocalSite local)
         return true;
     }
 
-    /// <summary>Computes <see cref="PageHead.Left"/> for a site.</summary>
+    /// <summary>
+    /// Lists the tables that this site has copied from another site and no longer shares, for
+    /// <see cref="PageHead.Left"/>; null for none.
+    /// </summary>
     /// <param name="site">The requesting site.</param>
     /// <param name="shared">The names of all tables that this site shares.</param>
     public static ImmutableArray<LeftTable>? FindLeft(SiteRow site, HashSet<string> shared)
@@ -110,10 +115,11 @@ internal sealed class Departures(LocalSite local)
         bool areOthersSilent
     )
     {
+        // The head's list Without has the tables that the other site still shares, but not with this one.
         if (head.Without is not { } without)
         {
-            // A site of 0.2.0 gives no reason. But only the table's owner removes sites, so the owner knows that the
-            // other one has left.
+            // A site of version 0.2.0 sends no such list. But only the table's owner (the first of its sites) removes
+            // sites, so the owner knows that the other one has left.
             if (mine.Sites[0] == self)
             {
                 return SitesDefinition.Without(mine, remoteSite, self);
@@ -121,13 +127,16 @@ internal sealed class Departures(LocalSite local)
         }
         else if (without.FirstOrDefault(sharing => sharing.Base == there) is not { } continued)
         {
+            // The other site no longer shares the table with any site: it has left.
             return SitesDefinition.Without(mine, remoteSite, self);
         }
         else if (continued.Edition > mine.Sharing.Edition)
         {
+            // It still shares the table, under a newer definition that omits this site: this site was removed.
             return SitesDefinition.Unshared(mine);
         }
 
+        // No reason is stated. If all other sites are silent too, no site is left to share with.
         return areOthersSilent ? SitesDefinition.Unshared(mine) : null;
     }
 
@@ -151,7 +160,8 @@ internal sealed class Departures(LocalSite local)
                 continue;
             }
 
-            // A definition that the site has not received yet may have added it again.
+            // The site must have confirmed the current definition, because a later definition than it knows may have
+            // added it again.
             var mine = table.Definition;
             if (mine.Sharing.Base == left.Base && mine.Sites.Contains(site.Name) && head.Confirmed >= table.Revision)
             {
@@ -167,6 +177,7 @@ internal sealed class Departures(LocalSite local)
         return SharingChange.KeepRules(rows, table.Definition, after);
     }
 
+    // Whether all third sites of the table have stopped advertising it too.
     private bool AreOthersSilent(Table table, OwnSite self, SiteRow site)
     {
         using var rows = local.Store.Read();

@@ -10,7 +10,9 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <param name="Time">Its time, in microseconds since 1970.</param>
 internal sealed record HistoryMark(long Revision, long Time)
 {
-    /// <summary>Finds a revision; null when the history does not have it.</summary>
+    /// <summary>
+    /// Returns the mark of the transaction at a revision; null when the history does not have that revision.
+    /// </summary>
     public static HistoryMark? Of(IRowReader rows, long revision)
     {
         if (revision < Math.Max(1, rows.OldestRevision) || revision > rows.Position.Revision)

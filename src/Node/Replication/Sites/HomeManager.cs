@@ -5,13 +5,14 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Decides, on the leader, when this site may write the rows whose home it is, if other sites may have newer versions:
-/// after a restore, as a new cluster, or when it takes over from a home that has left. In each case it must first catch
-/// up with all other sites of the table.
+/// A row's home is the one site that may write it. This class blocks and unblocks those writes, on the leader, when
+/// other sites may have newer versions: after a restore, or in a new cluster. It also lets a table's owner (the first
+/// of its sites) take over the rows of a home that has left. In each case this site must first catch up with all other
+/// sites of the table.
 /// </summary>
 /// <param name="local">This cluster.</param>
 /// <param name="caughtUpHead">
-/// The last head from a site up to which all its changes have arrived; null for none.
+/// Returns the head of a site's last page, if all its changes up to there have arrived; otherwise null.
 /// </param>
 internal sealed class HomeManager(LocalSite local, Func<string, PageHead?> caughtUpHead)
 {
@@ -51,11 +52,17 @@ internal sealed class HomeManager(LocalSite local, Func<string, PageHead?> caugh
             Sharing = definition.Sharing with { IsHeld = isHeld },
         };
 
+    // The definition that unblocks writes or takes over homes; null if nothing is due, or this site has not caught up.
     private TableDefinition? Decide(Table table)
     {
         var mine = table.Definition;
         var departed = mine.Homes.Where(home => !mine.Sites.Contains(home.Site)).ToList();
-        if ((!mine.Sharing.IsHeld && departed.Count == 0) || FindRemoteDefinitions(table) is not var (self, theirs))
+        if (!mine.Sharing.IsHeld && departed.Count == 0)
+        {
+            return null;
+        }
+
+        if (FindRemoteDefinitions(table) is not var (self, theirs))
         {
             return null;
         }
@@ -69,6 +76,7 @@ internal sealed class HomeManager(LocalSite local, Func<string, PageHead?> caugh
         departed.RemoveAll(home =>
             theirs.Exists(other => other.Sites.Contains(home.Site) || !other.Homes.Contains(home))
         );
+        // Only the owner takes over. The higher turn makes the other sites adopt the new home.
         return mine.Sites[0] != self || departed.Count == 0
             ? null
             : mine with

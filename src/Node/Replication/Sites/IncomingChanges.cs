@@ -15,10 +15,13 @@ internal static class IncomingChanges
     /// <summary>How far another site's times may be ahead. Its writes would win all conflicts for that long.</summary>
     public static readonly TimeSpan MaxClockLead = TimeSpan.FromSeconds(60);
 
-    /// <summary>A time in the year 2250. Sums number their parts by the time and ten further bits.</summary>
+    /// <summary>
+    /// The latest time that is ever accepted, in the year 2250. Sum columns shift a time left by ten bits, so it must
+    /// not be much larger.
+    /// </summary>
     private const long MaximumTime = 8_836_000_000_000_000;
 
-    /// <summary>Splits a list of changes.</summary>
+    /// <summary>Parses the changes of a page.</summary>
     /// <exception cref="LinkException">The list is malformed.</exception>
     public static List<SiteChange> ListOf(ReadOnlyMemory<byte> changes) =>
         Parse(changes, static list => SiteChange.ReadAll(list).ToList());
@@ -34,21 +37,20 @@ internal static class IncomingChanges
     {
         var record = Parse(change.Record, SharedRecord.Read);
         var row = record.Versions;
-        if (
+        var isKindThatSitesSend =
             change.Kind
-                is not (
-                    SiteChangeKind.Row
-                    or SiteChangeKind.Lost
-                    or SiteChangeKind.CopiedLost
-                    or SiteChangeKind.Replaced
-                )
-            || record.Key.Length is 0 or > FieldLimits.MaximumKeyLength
-            || row.Versions.Length is 0 or > byte.MaxValue
-            || row.Seen.Has(Stamp.At(1, SharedRecord.Unstamped))
-            || record.IsResolution
-            || !record.Agreed.IsEmpty
-            || (row.Merged is not null && table.Definition.Conflicts != ConflictRule.Merge)
-        )
+            is SiteChangeKind.Row
+                or SiteChangeKind.Lost
+                or SiteChangeKind.CopiedLost
+                or SiteChangeKind.Replaced;
+        var hasBadSize =
+            record.Key.Length is 0 or > FieldLimits.MaximumKeyLength || row.Versions.Length is 0 or > byte.MaxValue;
+
+        // Writes without a stamp, and the list of agreed versions, never leave the cluster that has them.
+        var hasLocalParts =
+            row.Seen.Has(Stamp.At(1, SharedRecord.Unstamped)) || record.IsResolution || !record.Agreed.IsEmpty;
+        var hasWrongForm = row.Merged is not null && table.Definition.Conflicts != ConflictRule.Merge;
+        if (!isKindThatSitesSend || hasBadSize || hasLocalParts || hasWrongForm)
         {
             throw new LinkException(LinkReason.Malformed, $"it sends a row of {change.Table} that can't be one");
         }
@@ -56,7 +58,8 @@ internal static class IncomingChanges
         var latest = SharedRows.LatestIn(row.Seen);
         var ahead = (latest - now) / 1_000_000;
 
-        // Once the sender's clock is corrected, waiting would only delay the same result.
+        // A write from the future is accepted if all sites can take it: once the sender's clock is corrected, waiting
+        // would only delay the same result.
         if (ahead > MaxClockLead.TotalSeconds && (latest > MaximumTime || !PageFormats.AcceptsFutureTimes(rows)))
         {
             var remedy =
@@ -69,16 +72,17 @@ internal static class IncomingChanges
             );
         }
 
+        // Read each value to its end, which throws if it is no JSON.
         foreach (var version in row.Versions)
         {
             var json = new Utf8JsonReader(version.Content.Span);
             while (!version.IsDelete && json.Read())
             {
                 // Merging by columns reads the names, and must not fail then.
-                _ =
-                    table.Definition.Conflicts == ConflictRule.Merge && json.TokenType == JsonTokenType.PropertyName
-                        ? json.GetString()
-                        : null;
+                if (table.Definition.Conflicts == ConflictRule.Merge && json.TokenType == JsonTokenType.PropertyName)
+                {
+                    _ = json.GetString();
+                }
             }
         }
 
@@ -95,8 +99,9 @@ internal static class IncomingChanges
             );
 
     /// <summary>
-    /// The change that adopts the version vector of a table's forgotten tombstones; null if it adds nothing. It must be
-    /// applied after all rows of the copy, or those would count as deleted.
+    /// A site forgets the tombstones that all sites have, and keeps one version vector in their place. This returns the
+    /// change that adopts the other site's vector; null if it adds nothing or is unusable. It must be applied after all
+    /// rows of the copy, or those would count as deleted.
     /// </summary>
     public static SiteChange? ForgottenOf(LocalSite local, Table table, PageHead first)
     {
@@ -109,12 +114,13 @@ internal static class IncomingChanges
         var seen = Parse(encoded, SharedRecord.Read).Versions.Seen;
         // Adopting times from the future would push later local writes beyond them.
         var isAhead = TimeSpan.FromMicroseconds(SharedRows.LatestIn(seen) - local.Now) > MaxClockLead;
-        return
-            isAhead
-            || seen.Has(Stamp.At(1, SharedRecord.Unstamped))
-            || SharedRows.Forgotten(rows, table.Name, rows.Position.Revision).Covers(seen)
-            ? null
-            : new SiteChange(SiteChangeKind.Forgotten, table.Name, encoded);
+        if (isAhead || seen.Has(Stamp.At(1, SharedRecord.Unstamped)))
+        {
+            return null;
+        }
+
+        var isKnown = SharedRows.Forgotten(rows, table.Name, rows.Position.Revision).Covers(seen);
+        return isKnown ? null : new SiteChange(SiteChangeKind.Forgotten, table.Name, encoded);
     }
 
     /// <summary>
@@ -127,7 +133,8 @@ internal static class IncomingChanges
         var stamp = theirs.Versions.Newest!.Stamp;
         if (kind != SiteChangeKind.Row)
         {
-            // An earlier change of the same page may bring the version that is replaced.
+            // A change that drops a lost version always counts, because an earlier change of the same page may bring
+            // that version. A lost version is new if it is not stored, or names more writes that it lost to.
             return kind == SiteChangeKind.Replaced
                 || rows.Get(SystemTables.Conflicts, SharedRows.LostKey(table.Name, theirs.Key.Span, stamp), revision)
                     is not { } stored
@@ -136,6 +143,7 @@ internal static class IncomingChanges
         }
 
         var mine = SharedRows.Read(rows, table.Name, theirs.Key, revision, table.Definition.Sharing.Base);
+        // A tombstone that this site has already forgotten must not be stored again.
         var isForgotten =
             mine.Versions.Newest is null
             && theirs.IsTombstone

@@ -37,10 +37,13 @@ internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTab
     /// </summary>
     public bool IsAwaited { get; private set; }
 
-    /// <summary>Whether the changes of a table are applied.</summary>
+    /// <summary>Whether the link follows a table, so that its changes are applied.</summary>
     public bool Follows(string table) => _tables.ContainsKey(table);
 
-    /// <summary>Processes the next changes.</summary>
+    /// <summary>
+    /// Validates and buffers the next changes of the page. It first renews the local leases of rows that the other site
+    /// has expired too early.
+    /// </summary>
     public Task AddAsync(ReadOnlyMemory<byte> changes, CancellationToken stop) =>
         SharedLeases.RenewAsync(local, Add(changes), stop);
 
@@ -62,8 +65,11 @@ internal sealed class IncomingPage(LocalSite local, OwnSite self, List<LinkedTab
             {
                 var record = IncomingChanges.Check(change, table, now, rows);
                 IsAwaited |= !table.Definition.Homes.IsEmpty;
+                // With two sites no change arrives twice, so the check for duplicates is skipped.
                 if (table.Definition.Sites.Length == 2 || IncomingChanges.IsNew(rows, table, change.Kind, record))
                 {
+                    // From version 2 of the merge rules on (Rules is not null), a lost version is marked as coming from
+                    // the log, so that it is skipped if this site has already moved past it.
                     var isJustLost = change.Kind == SiteChangeKind.Lost && self.Rules is not null;
                     Chunks.Add(rows, isJustLost ? change with { Kind = SiteChangeKind.JustLost } : change, record);
                     _written[table.Name] = table;

@@ -4,14 +4,17 @@ namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
 /// Prevents another site's table from being merged with the local one if the two only have their name in common. It
-/// compares their <see cref="TableLineage"/>s, and records each merge in the local one.
+/// compares their <see cref="TableLineage"/>s, which list the sharings (periods in which a site shared the table) whose
+/// rows a table has merged, and records each merge in the local one. A lineage is new while it has merged with nothing.
 /// </summary>
 /// <param name="local">This cluster.</param>
 internal sealed class LineageTracker(LocalSite local)
 {
     private readonly TableAdmission _admission = new(local);
 
-    /// <summary>Skips unchanged tables: every page lists all tables, and most are as they were.</summary>
+    /// <summary>
+    /// The state in which each table was last recorded. Every page lists all tables, and unchanged ones are skipped.
+    /// </summary>
     private readonly Dictionary<string, (long Revision, ToldTable Told)> _recorded = new(StringComparer.Ordinal);
 
     /// <summary>Makes the next page check all tables again.</summary>
@@ -49,11 +52,16 @@ internal sealed class LineageTracker(LocalSite local)
             return (blocked, false);
         }
 
-        // A new table chooses the one that it joins. If two others chose it instead, it would connect them.
+        // A new table must choose the one table that it joins, so wait until the other site has done that. If two
+        // unrelated tables chose it instead, it would connect them.
         var isAwaited = there.IsNew && !here.IsNew && !here.IsSameTable(there) && site.Format >= PageFormats.Second;
-        return isAwaited
-            ? (ShareAdvice.OfNewcomer(advertised.Name, site.Name), false)
-            : (null, here.IsNew && there.Merged.Any(one => one != here.Base && one != there.Base));
+        if (isAwaited)
+        {
+            return (ShareAdvice.OfNewcomer(advertised.Name, site.Name), false);
+        }
+
+        var joinsOthers = here.IsNew && there.Merged.Any(one => one != here.Base && one != there.Base);
+        return (null, joinsOthers);
     }
 
     /// <summary>
@@ -90,6 +98,7 @@ internal sealed class LineageTracker(LocalSite local)
 
         var mine = table.Local.Definition;
         var merged = here.With(there);
+        // This site owns the table, and a site that had left it has returned.
         if (mine.Sites[0] == self && here.SeesReturnIn(merged))
         {
             // A site that was away may have mistaken the old departure for a new one. A new edition restates the list
@@ -110,6 +119,8 @@ internal sealed class LineageTracker(LocalSite local)
         return table;
     }
 
+    // Why two tables must stay apart; null if they may merge. The last argument is the id of the other site's sharing
+    // that this site has copied; 0 for none.
     private static string? Reject(ToldTable advertised, TableLineage here, TableLineage there, ulong followed)
     {
         if (here.IsSameTable(there))

@@ -1,6 +1,6 @@
 namespace RaftCluster.Node.Replication.Sites;
 
-/// <summary>Why a link to another site is stalled, as a code for metrics and programs.</summary>
+/// <summary>Why the link (the replication from another site) is stalled, as a code for metrics and programs.</summary>
 internal enum LinkReason
 {
     /// <summary>The site was not contacted yet.</summary>

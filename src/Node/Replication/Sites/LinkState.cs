@@ -57,7 +57,10 @@ internal sealed record LinkState(LinkException? Fault, long CaughtUpAt)
     /// <summary>What the site's own last comparison found; null for none.</summary>
     public ComparedRows? RemoteComparison { get; init; }
 
-    /// <summary>The tables that the site knows of but does not share, so that its rows differ.</summary>
+    /// <summary>
+    /// The tables that the site does not advertise, although it has confirmed the revision of their definition here.
+    /// Their rows are not replicated.
+    /// </summary>
     /// <param name="shared">The tables that this site shares with it.</param>
     public List<string> FindRejected(IEnumerable<Table> shared) =>
         [

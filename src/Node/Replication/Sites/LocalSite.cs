@@ -9,8 +9,9 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// The access that links to other sites have to this cluster: it reads rows and definitions, and proposes their changes
-/// to the Raft log.
+/// This cluster, as the links to other sites and the background jobs of shared tables use it: it reads rows and
+/// definitions, and proposes changes to the Raft log. Changes that are too long for one entry are staged: written to
+/// the store in chunks, and applied with the last one. Their weight estimates the disk space that they need.
 /// </summary>
 /// <param name="Consensus">Proposes the received changes.</param>
 /// <param name="Store">The rows.</param>
@@ -84,7 +85,10 @@ internal sealed record LocalSite(
         CancellationToken stop
     ) => ApplyAsync(site, default, changes, tables, stop);
 
-    /// <summary>Applies changes whose first chunks are already staged.</summary>
+    /// <summary>
+    /// Applies changes and writes the site's row like the other overload, after the chunks in
+    /// <paramref name="staged"/>, which are already in the store.
+    /// </summary>
     public async Task<SiteRow> ApplyAsync(
         SiteRow site,
         StagedParts staged,
@@ -97,6 +101,7 @@ internal sealed record LocalSite(
         (site, staged, changes) = await StageAsync(site, staged, changes, stop);
         (site, var puts) = site.ToPuts(MayStoreCopiedSeparately(site));
         var prefix = staged.Count > 0 ? StagedParts.PrefixOf(site.Name) : [];
+        // One transaction: if the tables and the site's row are unchanged, merge the changes and write the row.
         var merge = new Transaction(
             [.. tables.Take(Transaction.MaximumRequirements).Select(static table => table.Requirement!.Value)],
             [site.Unchanged()],
@@ -121,15 +126,14 @@ internal sealed record LocalSite(
         CancellationToken stop
     )
     {
-        for (; changes.Length > StagedParts.MaxChunkBytes; changes = changes[StagedParts.MaxChunkBytes..])
+        while (changes.Length > StagedParts.MaxChunkBytes)
         {
             var next = staged.ToNext(site, changes[..StagedParts.MaxChunkBytes]);
             staged = staged with { Count = staged.Count + 1 };
-            var needed = _maxTriedWeight[site.Name] = Math.Max(
-                staged.Weight,
-                _maxTriedWeight.GetValueOrDefault(site.Name)
-            );
+            var needed = Math.Max(staged.Weight, _maxTriedWeight.GetValueOrDefault(site.Name));
+            _maxTriedWeight[site.Name] = needed;
             site = site with { Revision = await ProposeAsync(next, EntryFormats.OfLeaderless, stop, needed) };
+            changes = changes[StagedParts.MaxChunkBytes..];
         }
 
         return (site, staged, changes);
@@ -168,7 +172,10 @@ internal sealed record LocalSite(
     public Task<long> ProposeAsync(Transaction transaction, CancellationToken stop) =>
         ProposeAsync(transaction, EntryFormats.OfLeaderless, stop);
 
-    /// <summary>Writes this site's row with another <see cref="OwnSite.Origin"/>.</summary>
+    /// <summary>
+    /// Proposes a transaction that changes this site's <see cref="OwnSite.Origin"/>, in the entry format that this
+    /// requires.
+    /// </summary>
     public Task WriteOriginAsync(Transaction transaction, CancellationToken stop) =>
         ProposeAsync(transaction, EntryFormats.OfSpareOrigin, stop);
 
@@ -185,11 +192,13 @@ internal sealed record LocalSite(
 
     private async Task<long> ProposeAsync(Transaction transaction, byte format, CancellationToken stop, long weight = 0)
     {
+        // Once the site uses later merge rules, every entry has a format that older nodes don't apply.
         var encoded = EntryCodec.EncodeTransactionWithFormat(
             Rules is null ? format : Math.Max(format, EntryFormats.OfSharedExpiry),
             transaction
         );
-        // Positions and names need almost no space, and storing a confirmation lets history be compacted.
+        // Only changes of rows are checked against the free space. Positions and names need almost none, and storing a
+        // confirmation lets history be compacted.
         if (
             (weight > 0 || transaction.Then is [Operation.MergeChanges { Changes.IsEmpty: false }, ..])
             && CheckDiskSpace(encoded, weight) is { } full

@@ -38,7 +38,7 @@ internal sealed class LostVersionRetention(IProposer consensus, IStateMachine st
     /// <summary>The maximum number of lost versions for each table.</summary>
     public long MaxVersions { get; init; } = 100_000;
 
-    /// <summary>How long they are kept.</summary>
+    /// <summary>How long a lost version is retained.</summary>
     public TimeSpan MaxAge { get; init; } = TimeSpan.FromDays(30);
 
     /// <summary>
@@ -48,6 +48,7 @@ internal sealed class LostVersionRetention(IProposer consensus, IStateMachine st
     {
         var isDue = _checkedAt is not { } last || time.GetElapsedTime(last) >= _period;
         _lowChecks = IsDiskLow() ? _lowChecks + 1 : 0;
+        // While the disk stays low, the versions up to the oldest retained revision are removed too; 0 otherwise.
         var upTo = _lowChecks >= ChecksWhileLow ? OldestRevision() : 0;
         var isComplete = true;
         foreach (var (table, count) in store.Conflicts.Lost)
@@ -59,6 +60,7 @@ internal sealed class LostVersionRetention(IProposer consensus, IStateMachine st
         }
 
         _checkedAt = isDue ? time.GetTimestamp() : _checkedAt;
+        // After an incomplete removal, the next run tries again.
         _forgottenUpTo = isComplete ? upTo : 0;
     }
 
@@ -112,6 +114,7 @@ internal sealed class LostVersionRetention(IProposer consensus, IStateMachine st
         }
     }
 
+    // The keys and sizes of a table's lost versions that are too old, too many, or not newer than the given revision.
     private List<(byte[] Key, int Length)> Find(string table, long upTo)
     {
         using var rows = store.Read();

@@ -6,9 +6,10 @@ using RaftCluster.StateMachine.Sites;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Expires orphaned rows, on the leader. A shared row on a client's lease at another site is on a local proxy lease,
-/// and ends when that site reports the lease's end. It is an orphan if no such report will come: that site has left the
-/// table, or it is this site and the client's lease ended before the row arrived.
+/// Expires orphaned rows, on the leader. When a shared row is on a lease that a client holds at some site, the other
+/// sites put it on a local proxy lease, and remove it when that site reports the lease's end. The row is an orphan if
+/// no such report will come: that site has left the table, or it is this site and the client's lease ended before the
+/// row arrived.
 /// </summary>
 /// <param name="local">This cluster.</param>
 /// <param name="log">Warned before rows of another site's clients expire.</param>
@@ -16,7 +17,10 @@ internal sealed partial class OrphanedRows(LocalSite local, ILogger log)
 {
     private const int RowsPerBatch = 100;
 
-    /// <summary>A search uses at most 1/50 of the leader's time.</summary>
+    /// <summary>
+    /// The pause between two searches is this many times as long as the last search, which limits their share of the
+    /// leader's time.
+    /// </summary>
     private const int TimeShare = 50;
 
     /// <summary>When this leader first found orphaned rows on each lease.</summary>
@@ -67,6 +71,7 @@ internal sealed partial class OrphanedRows(LocalSite local, ILogger log)
         HashSet<Expiry>? localLeases = null;
         foreach (var (id, created, expiry) in ExpiryLeases.Proxies(rows))
         {
+            // The client's lease is this site's own. If it no longer exists, the rows are due at once.
             if (self is not null && expiry.LeaseSite == SiteNames.HashOf(self))
             {
                 localLeases ??=
@@ -92,6 +97,8 @@ internal sealed partial class OrphanedRows(LocalSite local, ILogger log)
         List<RowName> ending;
         using (var rows = local.Store.Read())
         {
+            // If the lease is known to have ended, all its rows expire. Otherwise only those of tables that its site
+            // has left.
             var holder = orphans.Grace == TimeSpan.Zero ? (ulong?)null : orphans.Holder;
             ending = [.. RowsWithoutHolder(rows, orphans.Lease, holder)];
         }
@@ -103,7 +110,10 @@ internal sealed partial class OrphanedRows(LocalSite local, ILogger log)
         }
     }
 
-    /// <summary>The rows of a lease whose tables are not shared with a site; all of them for null.</summary>
+    /// <summary>
+    /// The rows on a lease whose tables are not shared with the site whose name has the given hash; all of its rows for
+    /// null.
+    /// </summary>
     private IEnumerable<RowName> RowsWithoutHolder(IRowReader rows, long lease, ulong? holder) =>
         rows.RowsOfLease(lease)
             .Where(static row => row.Table != SystemTables.Locks)

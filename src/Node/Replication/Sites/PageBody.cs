@@ -38,6 +38,7 @@ internal sealed class PageBody(int maxBytes, TimeProvider time) : IDisposable
         _bytes = new((int)Math.Min(response.Content.Headers.ContentLength ?? maxBytes, 4 << 20) + 1);
         _body = await response.Content.ReadAsStreamAsync(stop);
         await FillAsync(maxBytes, stop);
+        // The head may be longer than one chunk, and must be complete before it is parsed.
         await FillAsync(SitePage.StartOfChanges(_bytes.WrittenSpan), stop);
         var page = SitePage.Read(_bytes.WrittenMemory, format);
         return IsAtEnd ? page : page with { Changes = _joiner.Add(page.Changes.Span, isLast: false) };
@@ -58,6 +59,7 @@ internal sealed class PageBody(int maxBytes, TimeProvider time) : IDisposable
         _response?.Dispose();
     }
 
+    // Reads until the buffer has this length or the body ends. Each read restarts the idle timeout.
     private async Task FillAsync(long length, CancellationToken stop)
     {
         using var limit = new TimeLimit(_idleTimeout, time, stop);

@@ -5,13 +5,16 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <summary>The format versions of a <see cref="SitePage"/>, and which of them a site accepts.</summary>
 internal static class PageFormats
 {
-    /// <summary>Every site accepts it.</summary>
+    /// <summary>The original format, which every site accepts.</summary>
     public const byte First = 1;
 
-    /// <summary>A site accepts it from state version 5 on.</summary>
+    /// <summary>
+    /// Adds the expiries of rows, merged rows with branches, and hashes for comparisons. A site accepts it from state
+    /// version 5 on.
+    /// </summary>
     public const byte Second = 2;
 
-    /// <summary>A site accepts it from state version 6 on.</summary>
+    /// <summary>Adds expiries that refer to clients' leases. A site accepts it from state version 6 on.</summary>
     public const byte Third = 3;
 
     private const int StateVersionOfSecond = 5;
@@ -28,7 +31,9 @@ internal static class PageFormats
             _ => First,
         };
 
-    /// <summary>Whether this site accepts writes whose times are in the future.</summary>
+    /// <summary>
+    /// Whether this site accepts writes whose times are in the future. It does if all sites accept the third format.
+    /// </summary>
     /// <remarks>
     /// Its later writes of those rows get such times too, and an older site's link would stall at them.
     /// </remarks>

@@ -9,7 +9,7 @@ namespace RaftCluster.Node.Replication.Sites;
 /// </summary>
 internal static class ShareAdvice
 {
-    /// <summary>The table here is not shared.</summary>
+    /// <summary>The other site shares a table, and the local table of that name is not shared.</summary>
     public static string OfUnshared(string table, TableDefinition theirs, string remoteSite) =>
         $"it shares {table}, and the table {table} here is not shared: {Remedy(table, theirs, remoteSite)} here to merge "
         + $"the two{(MergeDefinition.HasSums(theirs) ? ", whose sums then add up" : "")}, or drop one of them";
@@ -26,12 +26,14 @@ internal static class ShareAdvice
     public static string OfNamesake(string table) =>
         $"its {table} and the {table} here are two tables, and each has been shared with other sites. {Choice(table)}";
 
-    /// <summary>The other site has just shared its table.</summary>
+    /// <summary>The other site has just shared its table, which has not joined the local one yet.</summary>
     public static string OfNewcomer(string table, string remoteSite) =>
         $"it has shared a table {table}, which has not joined the one here yet. If that lasts, 'raftctl site list' at "
         + $"{remoteSite} says why";
 
-    /// <summary>The table here has rows from before its sharing, and this site has shared it earlier.</summary>
+    /// <summary>
+    /// The local table has rows from before its current sharing, and this site has shared a table of that name earlier.
+    /// </summary>
     public static string OfOldRows(string table, bool hasSums)
     {
         var refill =
@@ -68,21 +70,29 @@ internal static class ShareAdvice
             : $"it shares {table} with the rule {theirs.Conflicts.Name()}, and this site with {mine.Conflicts.Name()}: "
                 + $"to follow it, run 'raftctl table unshare {table}', and then {Remedy(table, theirs, remoteSite)}";
 
-    /// <summary>A site that has left a table takes it only under a new sharing.</summary>
+    /// <summary>
+    /// The advice if one table is the successor of the other. A site that has left a table rejoins it only under a new
+    /// sharing.
+    /// </summary>
     private static string ChoiceOfTwoAges(string table) =>
         $"{Choice(table)}. If the earlier table stays, also unshare it at its sites, drop it at all of them but one, "
         + "and share it again there";
 
-    /// <summary>Only the operator knows which table has the rows that count. The later one can be empty.</summary>
+    /// <summary>
+    /// Asks the operator to choose, because only the operator knows which table has the right rows. The later one can
+    /// be empty.
+    /// </summary>
     private static string Choice(string table) =>
         $"Look at the rows of both, and choose the table that stays. At the sites of the other one, run 'raftctl table "
         + $"unshare {table}', and then drop it, or share and join it again. The owner of the table that stays may "
         + "have to add those sites again";
 
+    // The command or request that shares the local table in the same way as the other site does.
     private static string Remedy(string table, TableDefinition theirs, string remoteSite)
     {
         var rule = theirs.Conflicts.Name();
-        // No option states the rules of columns, and a shell would misread other beginnings of keys.
+        // The command has no option for the rules of columns, and a shell would misread key prefixes with other
+        // characters.
         if (
             MergeDefinition.RulesOf(theirs).Values.Any(static column => column != ColumnRule.Newest)
             || theirs.Homes.Any(static home =>

@@ -6,8 +6,10 @@ using RaftCluster.StateMachine.Sites;
 namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
-/// Replicates the keep-alives of shared rows with a TTL. Other sites expire such a row at the deadline in its record,
-/// so a renewal here must go through the log and move that deadline.
+/// Replicates the keep-alives of shared rows with a TTL. A put with a TTL creates an implicit lease, whose keep-alives
+/// normally stay in the leader's memory. But other sites expire a shared row at the deadline in its record, so a
+/// renewal here must go through the log and move that deadline. A lease has a shared id once its deadline is
+/// replicated.
 /// </summary>
 internal static class SharedLeases
 {
@@ -46,12 +48,14 @@ internal static class SharedLeases
     /// </summary>
     public static Task RenewKeptAliveAsync(LocalSite local, IEnumerable<LinkedTable> tables, CancellationToken stop)
     {
+        // Under the first version of the merge rules, deadlines are not replicated.
         if (local.Rules is null)
         {
             return Task.CompletedTask;
         }
 
         using var rows = local.Store.Read();
+        // For each table, the first transaction after it was shared.
         var sharings = tables.ToDictionary(
             static table => table.Local.Name,
             table => HistoryMark.Of(rows, table.Local.Definition.Sharing.Since + 1),
@@ -72,11 +76,10 @@ internal static class SharedLeases
                 && local.Now < sharing?.Time + (1000 * lease.TtlMs)
                 && IsOfEarlierLeader(local, rows, created);
             var isKeptAlive = local.IsKeptAlive(id);
-            if (
-                (isKeptAlive || sharings.Values.Any(MayLive))
-                && rows.RowsOfLease(id)
-                    .Any(row => sharings.TryGetValue(row.Table, out var sharing) && (isKeptAlive || MayLive(sharing)))
-            )
+            var isCandidate = isKeptAlive || sharings.Values.Any(MayLive);
+            bool NeedsRenewal(RowName row) =>
+                sharings.TryGetValue(row.Table, out var sharing) && (isKeptAlive || MayLive(sharing));
+            if (isCandidate && rows.RowsOfLease(id).Any(NeedsRenewal))
             {
                 leases.Add(id);
             }
@@ -114,7 +117,7 @@ internal static class SharedLeases
             return 0;
         }
 
-        // An end long before the first deadline is a revocation.
+        // If the first deadline is still far away, the other site has revoked the lease, and the row must go.
         var lease = LeaseRecord.Read(rows.Get(SystemTables.Leases, LeaseRecord.KeyOf(id), revision)!.Value.Span);
         return
             lease is { Implicit: true, SharedId: 0 }
@@ -123,6 +126,7 @@ internal static class SharedLeases
             : 0;
     }
 
+    // Whether a revision was written before this node's term as the leader.
     private static bool IsOfEarlierLeader(LocalSite local, IRowReader rows, long revision)
     {
         if (revision < rows.OldestRevision)
@@ -135,6 +139,7 @@ internal static class SharedLeases
         return iterator.NextTransaction() && iterator.Term < local.Consensus.LedTerm;
     }
 
+    // Whether a lease is implicit, and its deadline must be replicated.
     private static bool IsShared(IRowReader rows, Definitions definitions, long id)
     {
         var revision = rows.Position.Revision;

@@ -13,7 +13,7 @@ namespace RaftCluster.Node.Replication.Sites;
 /// </summary>
 /// <param name="local">This cluster.</param>
 /// <param name="caughtUpHead">
-/// The last head from a site up to which all its changes have arrived; null for none.
+/// Returns the head of a site's last page, if all its changes up to there have arrived; otherwise null.
 /// </param>
 internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> caughtUpHead)
 {
@@ -21,7 +21,9 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
 
     private readonly Dictionary<string, (long, long)> _swept = new(StringComparer.Ordinal);
 
-    /// <summary>Sweeps the tables for which more is confirmed than last time.</summary>
+    /// <summary>
+    /// Sweeps each table whose horizon (see <see cref="FindHorizons"/>) has changed since its last sweep.
+    /// </summary>
     public async Task SweepAsync(CancellationToken stop)
     {
         foreach (
@@ -29,7 +31,8 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
                 .Where(found => _swept.GetValueOrDefault(found.Table.Name) != found.Horizon)
         )
         {
-            for (KeyRange? keys = SharedRows.KeysOf(table.Name); keys is { } rest; stop.ThrowIfCancellationRequested())
+            KeyRange? keys = SharedRows.KeysOf(table.Name);
+            while (keys is { } rest)
             {
                 var changes = new ArrayBufferWriter<byte>();
                 keys = Find(table, rest, horizon, changes);
@@ -45,6 +48,8 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
                         stop
                     );
                 }
+
+                stop.ThrowIfCancellationRequested();
             }
 
             _swept[table.Name] = horizon;
@@ -52,7 +57,9 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
     }
 
     /// <summary>
-    /// For each table: the revision that all its sites have, and the time before which all their writes are here.
+    /// Finds each table's horizon: the revision that all its sites have confirmed, and the time before which all their
+    /// writes are here. Tables that merge by columns are left out, because their deleted rows keep more than a
+    /// tombstone.
     /// </summary>
     private List<(Table Table, (long Revision, long Time) Horizon)> FindHorizons()
     {
@@ -74,6 +81,7 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
             }
 
 #endif
+            // A confirmation counts only from a site that follows the current sharing of the table.
             if (
                 heads.TrueForAll(head =>
                     head?.Tables.Any(advertised =>
@@ -82,15 +90,9 @@ internal sealed class SharedTombstones(LocalSite local, Func<string, PageHead?> 
                 )
             )
             {
-                found.Add(
-                    (
-                        table,
-                        (
-                            heads.Min(static head => head!.Confirmed),
-                            Math.Min(rows.Position.Time, heads.Min(static head => head!.Time))
-                        )
-                    )
-                );
+                var confirmedByAll = heads.Min(static head => head!.Confirmed);
+                var completeBefore = Math.Min(rows.Position.Time, heads.Min(static head => head!.Time));
+                found.Add((table, (confirmedByAll, completeBefore)));
             }
         }
 

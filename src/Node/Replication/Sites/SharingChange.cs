@@ -6,7 +6,8 @@ namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
 /// Validates a client's new table definition with respect to sharing between sites, and computes the sharing state to
-/// store: the edition, the homes and the owner.
+/// store: the edition (a counter of the definition's changes), the homes (which site writes which rows) and the owner
+/// (the first of the sites, where the definition is changed).
 /// </summary>
 internal static class SharingChange
 {
@@ -44,6 +45,9 @@ internal static class SharingChange
     /// <param name="after">The new definition.</param>
     public static TableDefinition KeepRules(IRowReader rows, TableDefinition? before, TableDefinition after)
     {
+        // Nothing is retained unless a sharing ends and leaves a table with columns, some of which have merge rules.
+        // The last term is true while the cluster may still be downgraded: it has neither later merge rules nor
+        // devices.
         if (
             before is not { Sites.IsEmpty: false }
             || after is not { Sites.IsEmpty: true, Leaderless: null, IsFree: false, Conflicts: not ConflictRule.Merge }
@@ -77,6 +81,7 @@ internal static class SharingChange
     {
         var self = OwnSite.Read(rows)?.Name;
         var before = known?.Definition;
+        // Case 1: the table is not shared afterwards.
         if (after.Sites.IsEmpty)
         {
             if (!isForced && before is { Sites.IsEmpty: false } && SharedLeases.HasRowOnClientLease(rows, known!.Name))
@@ -89,13 +94,17 @@ internal static class SharingChange
             }
 
             // With two sites the sharing ends for both, and no home is left behind.
-            return !isForced && before is { Sites.Length: > 2 } && before.Homes.Any(home => home.Site == self)
-                ? new Fault(
+            var leavesHomeBehind = before is { Sites.Length: > 2 } && before.Homes.Any(home => home.Site == self);
+            if (!isForced && leavesHomeBehind)
+            {
+                return new Fault(
                     "home",
                     $"has rows that are written at {self}, and the other sites continue: give them away first with "
                         + "'raftctl table home'. If no other site has this table any more, unshare it with --force"
-                )
-                : null;
+                );
+            }
+
+            return null;
         }
 
         if (self is null || !after.Sites.Contains(self))
@@ -113,6 +122,7 @@ internal static class SharingChange
             return elsewhere;
         }
 
+        // Case 2: the sharing starts.
         if (before is not { Sites.IsEmpty: false })
         {
             var hasRows = known is not null && rows.SizeOf(known.Name).Rows > 0;
@@ -127,8 +137,10 @@ internal static class SharingChange
                 : null;
         }
 
+        // Case 3: the table stays shared. Only its owner may change the definition, unless the change is forced.
         var isSame = SitesDefinition.IsSameShape(before, after) && before.Sites.SequenceEqual(after.Sites);
-        // Forcing a lost site out does not unblock the homes: this site must still catch up with the others.
+        // Forcing a lost site out does not unblock writes to this site's homes: it must still catch up with the others.
+        // Only forcing an unchanged definition does.
         var isHeld = before.Sharing.IsHeld && !(isForced && isSame);
         after = after with
         {

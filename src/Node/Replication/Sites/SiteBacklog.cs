@@ -10,7 +10,7 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <param name="Age">How old the oldest of them is.</param>
 internal readonly record struct SiteBacklog(long Revisions, TimeSpan Age)
 {
-    /// <summary>Measures it.</summary>
+    /// <summary>Measures the backlog of one site.</summary>
     /// <param name="rows">A read view.</param>
     /// <param name="shared">The tables that are shared with the site.</param>
     /// <param name="confirmed">The last revision that the site has.</param>
@@ -26,7 +26,7 @@ internal readonly record struct SiteBacklog(long Revisions, TimeSpan Age)
         iterator.ShowsRanges = true;
         for (var skipped = 0; iterator.NextTransaction(); skipped++)
         {
-            // No site confirms a revision that only moves a link's position.
+            // Skip up to 1000 revisions that only store a link's position, because no site confirms those.
             if (skipped == 1000 || !iterator.NextChange() || !iterator.Table.SequenceEqual("$sites"u8))
             {
                 return new SiteBacklog(
@@ -49,6 +49,8 @@ internal readonly record struct SiteBacklog(long Revisions, TimeSpan Age)
         );
     }
 
+    // The revision after which a site needs the history: what it has confirmed, but nothing from before the first table
+    // was shared.
     private static long? NeededFrom(IReadOnlyList<Table> shared, long confirmed) =>
         shared.Count == 0 ? null : Math.Max(confirmed, shared.Min(static table => table.Definition.Sharing.Since));
 }

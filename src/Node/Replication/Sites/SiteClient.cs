@@ -111,7 +111,8 @@ internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisp
                 $"/v1/sites/{self.Name}/changes?id={SiteIds.Text(self.Id)}&lineage={SiteIds.Text(self.Lineage)}&{query}"
             )
         );
-        // Older sites reject a parameter that they don't know, and ignore this header.
+        // The page format and the id of the cached table list go into this header, because older sites reject a query
+        // parameter that they don't know.
         var known = _tableLists.Of(site);
         request.Headers.TryAddWithoutValidation(
             "Accept",
@@ -126,6 +127,7 @@ internal sealed class SiteClient(NodeOptions options, TimeProvider time) : IDisp
         }
 
         var page = await body.ReadHeadAsync(response, self.Format, idleTimeout, stop);
+        // The head may list only the tables that differ from the cached list.
         return page with { Head = _tableLists.Complete(site, known, page.Head) };
     }
 

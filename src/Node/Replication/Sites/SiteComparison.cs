@@ -60,6 +60,7 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
         CancellationToken stop
     )
     {
+        // Continue with the current table, or else start the next one. If none is left, store the result.
         var table = tables.Find(one => one.Copy == _table) ?? tables.Find(one => !_done.Contains(one.Local.Name));
         if (table is null)
         {
@@ -68,9 +69,15 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
             return true;
         }
 
-        (_table, _after) = (table.Copy, table.Copy == _table ? _after : []);
+        if (table.Copy != _table)
+        {
+            _after = [];
+        }
+
+        _table = table.Copy;
         var query = TableTransfer.QueryOf(table.Local.Name, site.Position, _after);
-        // Compare hashes first, and fetch the rows only if they differ.
+        // Compare hashes first, and fetch the rows only if they differ. Sites with the first page format send no
+        // hashes.
         var page = site.Format >= PageFormats.Second ? await fetch($"{query}&digest=true") : null;
         var same = page is null ? null : CountIfSame(self, site, table.Local, page.Head);
         page = same is null ? await fetch(query) : page!;
@@ -80,7 +87,13 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
             return false;
         }
 
-        _forgotten = _after.Length == 0 ? IncomingChanges.ForgottenOf(local, table.Local, page.Head) : _forgotten;
+        // A table's first page carries the version vector of its forgotten tombstones, which is applied after its last
+        // row.
+        if (_after.Length == 0)
+        {
+            _forgotten = IncomingChanges.ForgottenOf(local, table.Local, page.Head);
+        }
+
         if (same is { } count)
         {
             Found = Found with { Rows = Found.Rows + count };
@@ -90,6 +103,7 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
             site = await RepairAsync(site, table.Local, page, stop);
         }
 
+        // The table has more pages. The versions that lost come last, and are not compared.
         if (page.Head.After is { } after && !SitePageBuilder.IsAmongLost(after))
         {
             _after = after;
@@ -126,6 +140,7 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
             : null;
     }
 
+    // Merges the page's rows that this site lacks, and then checks them again to count those that are repaired.
     private async Task<SiteRow> RepairAsync(SiteRow site, Table table, SitePage page, CancellationToken stop)
     {
         var chunks = new ChangeChunks(MaxBytes);
@@ -141,6 +156,7 @@ internal sealed class SiteComparison(LocalSite local, long round, long repaired,
                 count++;
                 if (IncomingChanges.IsNew(rows, table, change.Kind, record))
                 {
+                    // A missing deadline is repaired too, but is not reported as a difference.
                     if (!IncomingChanges.LacksOnlyDeadline(rows, table, record))
                     {
                         lacking.Add(record);

@@ -11,12 +11,14 @@ namespace RaftCluster.Node.Replication.Sites;
 /// </summary>
 internal static class SiteIds
 {
-    /// <summary>A flag in a base origin. No version ever sets this bit in the random half.</summary>
+    /// <summary>
+    /// The bit of a base origin that says that the table had rows. The random half of an origin never has it set.
+    /// </summary>
     private const ulong WithRows = 1UL << 31;
 
     /// <summary>
     /// Generates a base origin: the id of a new sharing of a table, which also stamps the rows that the table already
-    /// has. It tells all sites whether there were any.
+    /// has. One of its bits tells all sites whether there were any.
     /// </summary>
     public static ulong NewBase(string site, bool hasRows) => New(site) | (hasRows ? WithRows : 0);
 
@@ -25,6 +27,7 @@ internal static class SiteIds
     /// </summary>
     public static bool StartedWithRows(ulong baseOrigin) => (baseOrigin & WithRows) != 0;
 
+    // Generates a new origin for a site.
     public static ulong New(string site) => (SiteNames.HashOf(site) << 32) | (uint)RandomNumbers.Next(1, int.MaxValue);
 
     public static string Text(ulong id) => id.ToString("x16", CultureInfo.InvariantCulture);

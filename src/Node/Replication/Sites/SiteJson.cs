@@ -4,7 +4,9 @@ using System.Text.Json.Serialization;
 
 namespace RaftCluster.Node.Replication.Sites;
 
-/// <summary>The JSON of sites, in rows and between clusters.</summary>
+/// <summary>
+/// The JSON serializer for the stored rows about sites, and for the heads of the pages that sites exchange.
+/// </summary>
 [JsonSourceGenerationOptions(
     PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase,
     DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull,

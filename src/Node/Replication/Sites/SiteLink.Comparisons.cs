@@ -12,13 +12,17 @@ internal sealed partial class SiteLink
     /// <summary>The number of the last comparison that an operator has requested; 0 for none.</summary>
     public Func<long> RequestedRound { get; init; } = static () => 0;
 
+    // Runs one step of a comparison, if one is due. Comparisons are numbered in rounds, which both sites share.
     private async Task CompareAsync(PageHead head, List<LinkedTable> followed, CancellationToken stop)
     {
         var (self, site) = Read();
         var done = site.Compared ?? new ComparedRows(0);
         var age = TimeSpan.FromMicroseconds(Math.Abs(local.Now - done.Ended));
         var isDue = followed.Count > 0 && age >= ComparisonPeriod;
+        // The current round is the highest that either site has started, an operator has requested, or the timer calls
+        // for.
         var round = Math.Max(Math.Max(site.Round, head.Round), Math.Max(RequestedRound(), isDue ? done.Round + 1 : 0));
+        // Stop if that round is finished, or the page ends before the stored position.
         if (round == done.Round || head.Next - 1 < site.Position)
         {
             return;
@@ -38,6 +42,7 @@ internal sealed partial class SiteLink
             _comparison = new SiteComparison(local, round, _comparison?.Found.Repaired ?? 0, head.Revision);
         }
 
+        // Wait while a table is being copied, or the link has not reached the revision at which the comparison started.
         if (State.Copying is not null || !_comparison.IsReady(site, head))
         {
             return;
@@ -59,14 +64,18 @@ internal sealed partial class SiteLink
             stop
         );
         _lastPage = (local.Time.GetTimestamp(), local.Time.GetElapsedTime(started));
-        if (hasEnded && _comparison.Found is var found && found.Repaired + found.Left > 0)
+        if (hasEnded)
         {
-            LogDiffered(log, name, found.Repaired, found.Left);
-        }
+            var found = _comparison.Found;
+            if (found.Repaired + found.Left > 0)
+            {
+                LogDiffered(log, name, found.Repaired, found.Left);
+            }
 
-        if (hasEnded && _comparison.Found.Skipped is { First: [var first, ..] } skipped)
-        {
-            LogSkipped(log, name, skipped.Count, first.Table, first.Why);
+            if (found.Skipped is { First: [var first, ..] } skipped)
+            {
+                LogSkipped(log, name, skipped.Count, first.Table, first.Why);
+            }
         }
 
         _comparison = hasEnded ? null : _comparison;

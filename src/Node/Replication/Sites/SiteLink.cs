@@ -7,9 +7,10 @@ namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
 /// Replicates another site's changes into this cluster, on the leader. Each step long-polls that site for the next page
-/// of its change log. It then checks that neither site was restored or rolled back, reconciles the table definitions,
-/// and copies any table that is not followed yet. Finally it applies the page together with the link's new position.
-/// After any error it retries with the site's next address.
+/// of its change log, whose head describes that site's state. It then checks that neither site was restored or rolled
+/// back, reconciles the table definitions, and copies any table that is not followed yet (a table is followed once its
+/// initial copy is complete). Finally it applies the page together with the link's new position, which is stored in the
+/// site's row. After any error it retries with the site's next address.
 /// </summary>
 /// <param name="name">The site.</param>
 /// <param name="local">This cluster.</param>
@@ -35,9 +36,13 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
     private readonly Queue<TimeSpan> _offsets = new();
     private readonly SiteRollbackDetector _rollback = new(local);
 
-    // The position in memory, which may be ahead of the stored one. It is valid while the site's row has the revision
-    // Row.
+    // The link's position in memory, which may be ahead of the stored one. It is valid while the site's row has the
+    // revision Row. Next is the revision to request, and Mark identifies the transaction before it. Moved says that
+    // real writes were passed since the position was stored, and Noted is when the cursor was read from the row.
     private (long Row, long Next, bool Moved, long Noted, HistoryMark? Mark) _cursor;
+
+    // The other site's newest revision at an earlier moment. Once the link has passed it, it is caught up as of that
+    // moment.
     private (long Revision, long At) _goal;
     private TableTransfer? _transfer;
     private bool _isCaughtUp;
@@ -92,21 +97,23 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
             throw new LinkException(LinkReason.Here, ShareAdvice.OfRestored(self.Name));
         }
 
-        _cursor =
-            _cursor.Row == site.Revision
-                ? _cursor
-                : (site.Revision, site.Position + 1, false, local.Time.GetTimestamp(), site.Mark);
+        // 1. Request the next page. Only a link that is caught up lets the site wait for changes, and only briefly
+        // while a comparison runs.
+        if (_cursor.Row != site.Revision)
+        {
+            _cursor = (site.Revision, site.Position + 1, false, local.Time.GetTimestamp(), site.Mark);
+        }
+
         var from = _cursor.Next;
-        var wait = Duration.Format(
-            !_isCaughtUp ? TimeSpan.Zero
-            : _comparison is null ? SiteClient.Poll
-            : _batchDelay
-        );
+        var waitIfCaughtUp = _comparison is null ? SiteClient.Poll : _batchDelay;
+        var wait = Duration.Format(_isCaughtUp ? waitIfCaughtUp : TimeSpan.Zero);
         var query = string.Create(CultureInfo.InvariantCulture, $"from={from}&wait={wait}");
         using var body = new PageBody(StagedParts.MaxChunkBytes, local.Time);
         var page = await GetPageAsync(self, site, query, body, stop);
         var head = page.Head;
         _isCaughtUp = false;
+        // 2. Handle what the head reveals about both sites. Each case that writes something ends the step, so that the
+        // next one starts from the new state. First: this site was rolled back.
         if (await _rollback.RecoverAsync(self, head, stop))
         {
             LogSetBack(log, name);
@@ -131,22 +138,26 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
             return;
         }
 
+        // The site has a new id, or has compacted the requested revision.
         if (head.Site.Id != site.Id || head.Next == 0)
         {
             await RestartAsync(site, head, stop);
             return;
         }
 
+        // The site accepts another page format than its row says: it was upgraded.
         if (head.Site.Format != site.Format)
         {
-            // A comparison tells both sites which of the existing rows are on clients' leases.
+            // When both sites first accept the third format, start a comparison, which tells them which of the existing
+            // rows are on clients' leases.
             var compares = !site.Copied.IsEmpty && Math.Min(self.Format, head.Site.Format) >= PageFormats.Third;
             var round = compares ? Math.Max(site.Round, head.Round) + 1 : site.Round;
             _ = await local.ApplyAsync(site with { Format = head.Site.Format, Round = round }, default, [], stop);
             return;
         }
 
-        // While all other sites run 0.2.0, the cluster can still be downgraded to that version.
+        // Adopt newer merge rules only once another site accepts the second format. While all others run version 0.2.0,
+        // the cluster can still be downgraded to that version.
         if (self.Format > (self.Rules ?? 1) && site.Format >= PageFormats.Second && !head.Tables.IsEmpty)
         {
             // Each page format comes with the rules of the same number.
@@ -154,6 +165,8 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
             return;
         }
 
+        // The other site was rolled back: it lacks the last revision that this link has read, or has another
+        // transaction there.
         if (head.Revision < from - 1 || HistoryMark.Differ(_cursor.Mark, head.Before))
         {
             // Only the stored position tells that site what it has lost. No changes arrived after it, so resume from
@@ -167,11 +180,12 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
             );
         }
 
+        // 3. Reconcile the definitions, and copy the tables that are not followed yet.
         var (tables, problem) = await _tables.DefineAsync(self, site, head, stop);
         var copies = site.Copied.ToHashSet();
         var followed = tables.FindAll(table => copies.Contains(table.Copy));
         // A new table is copied at the revision of those that are followed, so that no transaction is split between
-        // them.
+        // them. So it waits until the link has passed its definition.
         var missing = tables
             .Except(followed)
             .Where(table => followed.Count == 0 || table.Advertised.Revision < from)
@@ -188,12 +202,14 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
                 ? new SitePage(head with { Next = head.Revision + 1 }, default)
                 : page;
 #endif
+        // 4. Apply the page. A change of homes is adopted only after the writes that came before it.
         var count = await ApplyPageAsync(self, site, page, body, followed, stop);
         foreach (var table in followed.Where(table => table.Advertised.Revision < head.Next))
         {
             await _tables.AdoptHomesAsync(table, self.Name, name, stop);
         }
 
+        // 5. Publish the state, and run a step of a comparison if one is due.
         Report(problem);
         UpdateState(head, followed, tables.Except(followed).FirstOrDefault()?.Local.Name);
         await CompareAsync(head, followed, stop);
@@ -218,6 +234,8 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
             );
         }
 
+        // Changes were missed while rows had deadlines, so a change of an expired row may be lost. Record that for a
+        // warning.
         if (head.Site.Id == site.Id && !site.Copied.IsEmpty && SharedLeases.HasDeadlines(local))
         {
             site = site with { GapTime = local.Now };
@@ -239,6 +257,7 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         );
     }
 
+    // Runs or resumes the initial copy of tables. The revision is the one to copy at; null for the site's newest.
     private async Task CopyAsync(
         OwnSite self,
         SiteRow site,
@@ -252,17 +271,20 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         if (_transfer is not { } copy || !copy.IsOf(site, tables) || (revision ?? copy.Revision) != copy.Revision)
         {
             await SharedLeases.RenewKeptAliveAsync(local, tables, stop);
-            _transfer = copy = new TableTransfer(
+            var otherSites = Math.Max(1, tables.Max(static table => table.Local.Definition.Sites.Length) - 1);
+            copy = new TableTransfer(
                 local,
                 site.Id,
                 revision ?? head.Revision,
                 tables.ConvertAll(static table => table.Copy),
-                Math.Max(1, tables.Max(static table => table.Local.Definition.Sites.Length) - 1)
+                otherSites
             );
+            _transfer = copy;
         }
 
         var pages = 0;
         await copy.RunAsync(site, tables, GetCopyPageAsync, stop);
+        // The revision of the followed tables is compacted there, so all tables must be copied again.
         if (copy.IsRevisionGone && revision is not null)
         {
             await RestartAsync(Read().Site, head, stop);
@@ -283,7 +305,7 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         }
     }
 
-    /// <summary>Applies a page.</summary>
+    /// <summary>Reads the rest of a page, applies its changes, and advances the link's position.</summary>
     /// <returns>How many transactions it had.</returns>
     private async Task<int> ApplyPageAsync(
         OwnSite self,
@@ -308,10 +330,13 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         var copied = site.Copied.Select(copy => incoming.Follows(copy.Table) ? copy : copy with { Here = 0 }).ToList();
         var hasRows = incoming.Written.Count > 0;
         var moved = _cursor.Moved || head.Moved;
+        // A page without rows to apply is not worth a log entry. Its position is stored only now and then, as a
+        // confirmation that lets the other site compact its history.
         var isWorthStoring = moved || head.Confirmed - site.Confirmed >= MinRevisionsToStore;
         var isDue =
             isWorthStoring && !head.Tables.IsEmpty && local.Time.GetElapsedTime(_cursor.Noted) >= SiteClient.Poll / 2;
-        if (hasRows || incoming.IsAwaited || isDue || !copied.SequenceEqual(site.Copied))
+        var mustStore = hasRows || incoming.IsAwaited || isDue;
+        if (mustStore || !copied.SequenceEqual(site.Copied))
         {
             site = await incoming.Chunks.ApplyFullAsync(local, site, incoming.Written, stop);
             site = site with
@@ -369,6 +394,7 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         return await GetPageAsync(self, site, query, body, stop);
     }
 
+    // Requests a page, checks that the expected site has responded with a plausible clock, and records its state.
     private async Task<SitePage> GetPageAsync(
         OwnSite self,
         SiteRow site,
@@ -402,7 +428,7 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
             );
         }
 
-        // A slow response makes the remote clock look late, so the fastest of the recent ones counts.
+        // A slow response makes the remote clock look late, so the greatest of the last four offsets is reported.
         var ahead = TimeSpan.FromMicroseconds(head.Clock - local.Now);
         _offsets.Enqueue(ahead);
         if (_offsets.Count > 4)
@@ -438,6 +464,7 @@ internal sealed partial class SiteLink(string name, LocalSite local, SiteClient 
         );
     }
 
+    // Records why the link is stalled (null if it works), and logs only when that changes.
     private void Report(LinkException? fault)
     {
         if (fault is not null && fault.Reason != State.Fault?.Reason)

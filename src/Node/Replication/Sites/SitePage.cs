@@ -73,7 +73,10 @@ internal sealed record SitePage(PageHead Head, ReadOnlyMemory<byte> Changes)
     }
 }
 
-/// <summary>The state of the responding site, all as of one revision.</summary>
+/// <summary>
+/// The head of a <see cref="SitePage"/>: the state of the responding site, all as of one revision. Below, "it" is the
+/// responding site.
+/// </summary>
 /// <param name="Site">Its name and ids.</param>
 /// <param name="Version">The version of its program.</param>
 /// <param name="Clock">Its clock, in microseconds since 1970.</param>
@@ -83,8 +86,8 @@ internal sealed record SitePage(PageHead Head, ReadOnlyMemory<byte> Changes)
 /// <param name="Tables">The tables that it shares with the requesting site.</param>
 /// <param name="Next">The revision to request next; 0 if its history does not reach back to the requested one.</param>
 /// <param name="Moved">
-/// Whether the revisions before that contain more than link positions. If sites stored positions for those alone, they
-/// would never stop.
+/// Whether the page's revisions contain anything but the stored positions of links. Storing a position is a revision
+/// itself, so if sites stored positions for those alone, they would never stop.
 /// </param>
 /// <param name="After">The position after which a table copy continues; null at its end.</param>
 internal sealed record PageHead(
@@ -118,12 +121,15 @@ internal sealed record PageHead(
     public bool? IsIdRetired { get; init; }
 
     /// <summary>
-    /// The <see cref="StagedParts.Weight"/> of the largest transaction that its disks have space for now; null if not
-    /// reported.
+    /// The size of the largest transaction, with the rows that it replaces, that its disks have space for now; null if
+    /// not reported.
     /// </summary>
     public long? MaxWeight { get; init; }
 
-    /// <summary>In the first page of a table: a record with the version vector of its forgotten tombstones.</summary>
+    /// <summary>
+    /// In the first page of a table copy: a record with the version vector that replaces the tombstones which it has
+    /// forgotten.
+    /// </summary>
     public byte[]? Forgotten { get; init; }
 
     /// <summary>A hash of the changes, which are left out then.</summary>
@@ -136,8 +142,8 @@ internal sealed record PageHead(
     public ComparedRows? Compared { get; init; }
 
     /// <summary>
-    /// All tables that it shares, but not with the requesting site. So a sharing that is in neither list has ended
-    /// there. Null from a site of 0.2.0, which does not report them.
+    /// All tables that it shares, but not with the requesting site. So a sharing that is neither here nor in
+    /// <see cref="Tables"/> has ended there. Null from a site of version 0.2.0, which does not report them.
     /// </summary>
     public ImmutableArray<OtherSharing>? Without { get; init; }
 
@@ -152,7 +158,10 @@ internal sealed record PageHead(
     /// </summary>
     public ulong? List { get; init; }
 
-    /// <summary>The tables that have left the list. If it is not null, the head holds only what has changed.</summary>
+    /// <summary>
+    /// The names of the tables that were removed since the list that the requesting site has cached. If it is not null,
+    /// <see cref="Tables"/> holds only those that have changed.
+    /// </summary>
     public ImmutableArray<string>? Gone { get; init; }
 }
 
@@ -170,7 +179,10 @@ internal sealed record LeftTable(string Name, ulong Base);
 /// <param name="Name">Its name.</param>
 /// <param name="Definition">Its stored definition.</param>
 /// <param name="Revision">The revision of that definition.</param>
-/// <param name="Follows">The base origin of the requesting site's table, once that is copied; otherwise 0.</param>
+/// <param name="Follows">
+/// The id (base origin) of the requesting site's sharing of the table, once the responding site has copied it;
+/// otherwise 0.
+/// </param>
 internal sealed record ToldTable(string Name, string Definition, long Revision, ulong Follows)
 {
     private static readonly ConditionalWeakTable<TableDefinition, string> _texts = [];
@@ -179,7 +191,8 @@ internal sealed record ToldTable(string Name, string Definition, long Revision, 
     public string? Lineage { get; init; }
 
     /// <summary>
-    /// A definition in the form that is sent to other sites. Every page needs all of them, so each is cached.
+    /// Returns a definition in the form that is sent to other sites, without the local block on writes. Every page
+    /// needs all definitions, so each text is cached.
     /// </summary>
     public static string TextOf(TableDefinition definition) =>
         _texts.GetValue(

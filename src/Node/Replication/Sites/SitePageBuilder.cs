@@ -12,9 +12,11 @@ namespace RaftCluster.Node.Replication.Sites;
 
 /// <summary>
 /// Builds one page of changes for another site: either from the change log (<see cref="Follow"/>), or from a table at
-/// one revision. The site gets every transaction on the tables that both share, in this cluster's order, including
-/// those that came from third sites. So each transaction arrives after everything that its writer had seen, whichever
-/// link delivers it first.
+/// one revision, for an initial copy. The site gets every transaction on the tables that both share, in this cluster's
+/// order, including those that came from third sites. So each transaction arrives after everything that its writer had
+/// seen, whichever link delivers it first. The changes are read from the rows' records in <c>$versions</c>, and from
+/// the versions that lost a conflict in <c>$conflicts</c>. The keys of both start with the table's name and a zero
+/// byte.
 /// </summary>
 internal sealed class SitePageBuilder
 {
@@ -60,6 +62,7 @@ internal sealed class SitePageBuilder
     {
         _rows = rows;
         _requesterId = requesterId;
+        // The shared tables, split by whether the requesting site shares them (true) or only others do (false).
         var shared = SharedTables(rows, definitions).ToLookup(table => table.Definition.Sites.Contains(site.Name));
         _tables = shared[true].ToDictionary(static table => table.Name, StringComparer.Ordinal);
         // A position in the site's history from before a restore confirms nothing about the restored history.
@@ -102,7 +105,10 @@ internal sealed class SitePageBuilder
         };
     }
 
-    /// <summary>The stages of a copy, by their numbers in <see cref="PageHead.After"/>.</summary>
+    /// <summary>
+    /// The stages of a table copy: rows, tombstones, and versions that lost. A position in <see cref="PageHead.After"/>
+    /// is the stage's number, followed by the last key that was read.
+    /// </summary>
     private enum Stage : byte
     {
         Rows,
@@ -121,7 +127,9 @@ internal sealed class SitePageBuilder
     /// </summary>
     public bool MetDefinition { get; private set; }
 
-    /// <summary>Whether <see cref="ReadRest"/> has anything.</summary>
+    /// <summary>
+    /// Whether the page's last transaction was too long for one chunk, and continues in <see cref="ReadRest"/>.
+    /// </summary>
     public bool HasRest => _resumeAt is not null;
 
     /// <summary>A clock's time in microseconds since 1970.</summary>
@@ -142,6 +150,7 @@ internal sealed class SitePageBuilder
         var first = HistoryMark.Of(_rows, from - 1);
         if (from < _rows.OldestRevision || from > _head.Revision)
         {
+            // Nothing is new, or the history no longer reaches back to the request, which a Next of 0 reports.
             return new SitePage(
                 _head with
                 {
@@ -181,7 +190,8 @@ internal sealed class SitePageBuilder
     /// <exception cref="IOException">The history of that transaction was dropped meanwhile.</exception>
     public IEnumerable<ReadOnlyMemory<byte>> ReadRest(IStateMachine store)
     {
-        for (var resumeAt = _resumeAt; resumeAt is { } from; )
+        var resumeAt = _resumeAt;
+        while (resumeAt is { } from)
         {
             _changes.ResetWrittenCount();
             using (_rows = store.Read())
@@ -216,18 +226,20 @@ internal sealed class SitePageBuilder
 
         if (revision < _rows.OldestRevision)
         {
+            // The revision is compacted. The head's Next is 0, which reports that.
             return new SitePage(_head, default);
         }
 
         var head = _head with { Next = revision + 1, Last = HistoryMark.Of(_rows, revision) };
         var scanned = 0;
+        // The first page carries the version vector that replaces the table's forgotten tombstones.
         if (after.Length == 0 && SharedRows.Forgotten(_rows, name, revision) is { Origins.IsEmpty: false } forgotten)
         {
             head = head with { Forgotten = new SharedRecord(default, RowVersions.Of(forgotten, [])).ToArray() };
         }
 
         var last = withLost ? Stage.Lost : Stage.Removed;
-        for (var stage = (Stage)after.FirstOrDefault(); stage <= last; (stage, after) = (stage + 1, []))
+        for (var stage = (Stage)after.FirstOrDefault(); stage <= last; stage++, after = [])
         {
             var keys = stage == Stage.Rows ? KeyRange.All : SharedRows.KeysOf(name);
             if (after.Length > 1)
@@ -269,6 +281,7 @@ internal sealed class SitePageBuilder
         return PageOf(head);
     }
 
+    // Adds one row of a copy's stage to the page: a row with its record, a tombstone, or a version that lost.
     private void Copy(Table table, Stage stage, Row row, long revision)
     {
         switch (stage)
@@ -296,8 +309,9 @@ internal sealed class SitePageBuilder
         {
             if (!iterator.NextChange())
             {
-                // Send dropped lost versions only if a write replaced them. Those that are removed for their age or
-                // number have no write, and each site removes them itself.
+                // The transaction is read to its end. If it wrote rows and also dropped lost versions, a second pass
+                // tells the site to drop those too. Lost versions that are removed for their age or number come without
+                // a write, and each site removes them itself.
                 if (at is { HasRecords: true, DropsLost: true, IsSecondPass: false } && Format >= PageFormats.Second)
                 {
                     iterator.Rewind();
@@ -305,6 +319,7 @@ internal sealed class SitePageBuilder
                     continue;
                 }
 
+                // End the transaction with a commit, if this or an earlier chunk has a change of it.
                 if (at.Position.Revision != 0 || _changes.WrittenCount > before)
                 {
                     SiteChange.Commit.WriteTo(_changes);
@@ -333,6 +348,7 @@ internal sealed class SitePageBuilder
         };
     }
 
+    // Adds the iterator's current change if it writes a record or a lost version of a table that the site shares.
     private void AddChange(IChangeIterator iterator)
     {
         var isRecord = iterator.Table.SequenceEqual("$versions"u8);
@@ -345,6 +361,8 @@ internal sealed class SitePageBuilder
         }
 
         var end = iterator.Key.IndexOf((byte)0);
+        // Skip a key without a row key (the vector of forgotten tombstones), and changes from before the table was
+        // shared.
         if (
             end == iterator.Key.Length - 1
             || !_tables.TryGetValue(Encoding.UTF8.GetString(iterator.Key[..end]), out var table)
@@ -358,6 +376,8 @@ internal sealed class SitePageBuilder
         _read += written.Value.Length;
         if (!isRecord)
         {
+            // A sender marks a lost version that came here in a table copy. If that was from a third site, it gets a
+            // kind of its own.
             var lost = ConflictRecord.Read(written.Value);
             var isCopied = lost.Sender != 0 && lost.Sender != _requesterId && Format >= PageFormats.Second;
             Add(isCopied ? SiteChangeKind.CopiedLost : SiteChangeKind.Lost, table, lost with { Sender = 0 });
@@ -368,6 +388,7 @@ internal sealed class SitePageBuilder
             var record = SharedRecord.Read(written.Value);
             var row = _rows.Get(table.Name, record.Key.Span, iterator.Revision);
             Add(SiteChangeKind.Row, table, WithLease(record.With(row?.Value), row, iterator.Revision));
+            // These versions were dropped for a later one with the same value. The site may have stored them as lost.
             foreach (var agreed in Format >= PageFormats.Second ? record.Agreed : [])
             {
                 AddReplaced(table, record.Key, agreed);
@@ -380,6 +401,7 @@ internal sealed class SitePageBuilder
         && iterator.Table.SequenceEqual("$conflicts"u8)
         && SharedRows.IsLost(iterator.Key);
 
+    // In the second pass: if the current change drops a lost version of a shared table, tells the site to drop it too.
     private void AddIfReplaced(IChangeIterator iterator)
     {
         if (
@@ -396,6 +418,7 @@ internal sealed class SitePageBuilder
         }
     }
 
+    // Adds a change that tells the site to drop the lost version with this stamp.
     private void AddReplaced(Table table, ReadOnlyMemory<byte> key, Stamp stamp)
     {
         var version = new RowVersion(stamp, IsDelete: true, default);
@@ -403,8 +426,8 @@ internal sealed class SitePageBuilder
     }
 
     /// <summary>
-    /// Adds a row's expiry from its lease, the only place where a row from before the sharing or the current rules has
-    /// it.
+    /// Adds a row's expiry from its lease, if its record has none. That is so for rows from before the table was
+    /// shared, or before expiries were replicated (the second page format; the third adds clients' leases).
     /// </summary>
     private SharedRecord WithLease(SharedRecord record, Row? row, long revision)
     {
@@ -436,11 +459,13 @@ internal sealed class SitePageBuilder
 
     private SitePage PageOf(PageHead head) => new(head, _changes.WrittenMemory) { Format = NeedsFormat };
 
+    // Adds a record to the page, in the form that the site's format allows.
     private void Add(SiteChangeKind kind, Table table, SharedRecord record)
     {
         if (record.Versions.Newest is not null)
         {
-            // An older site can't read branches, so its link stalls at this page.
+            // A site with the first format can't read a merged row with branches (one state for each concurrent write),
+            // so its link stalls at this page.
             NeedsFormat = record.Versions.Merged is { IsBranched: true } ? PageFormats.Second : NeedsFormat;
             // An older site keeps the row until it learns that the row has expired.
             record = Format switch

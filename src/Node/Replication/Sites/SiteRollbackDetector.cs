@@ -24,13 +24,16 @@ internal sealed class SiteRollbackDetector(LocalSite local)
     /// <returns>Whether it was rolled back.</returns>
     public async ValueTask<bool> RecoverAsync(OwnSite self, PageHead head, CancellationToken stop)
     {
-        if ((head.IsIdRetired != true && _checked == (head.Confirmed, head.Mark)) || !IsLost(head))
+        // Most pages repeat the confirmation of the one before, which need not be checked again.
+        var isAlreadyChecked = head.IsIdRetired != true && _checked == (head.Confirmed, head.Mark);
+        if (isAlreadyChecked || !IsLost(head))
         {
             _checked = (head.Confirmed, head.Mark);
             return false;
         }
 
-        // A follower may have sent the other site a revision that this leader has yet to apply.
+        // A follower may have sent the other site a revision that this leader has yet to apply. So catch up, and check
+        // again.
         using var limit = new TimeLimit(_confirmationTimeout, local.Time, stop);
         _ =
             await ReadBarrier.WaitAsync(local.Consensus, limit.Token)
@@ -62,6 +65,8 @@ internal sealed class SiteRollbackDetector(LocalSite local)
         return true;
     }
 
+    // Whether the other site knows a later id of this site, a later revision, or another transaction at the same
+    // revision.
     private bool IsLost(PageHead head)
     {
         using var rows = local.Store.Read();

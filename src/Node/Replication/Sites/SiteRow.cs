@@ -75,7 +75,9 @@ internal sealed record SiteRow(
     /// <summary>The separately stored list, as it was read.</summary>
     private ImmutableArray<CopiedTable> Stored { get; init; } = [];
 
-    /// <summary>The key of the row with the separate list. It is no valid site name.</summary>
+    /// <summary>
+    /// The key of the row that holds <see cref="Copied"/> if that is stored separately. It is no valid site name.
+    /// </summary>
     public static byte[] KeyOfLeaderlessRow(string name) => Encoding.UTF8.GetBytes($"$copied/{name}");
 
     /// <summary>Reads all sites.</summary>
@@ -90,13 +92,13 @@ internal sealed record SiteRow(
             ]
         );
 
-    /// <summary>Reads one; null when there is none.</summary>
+    /// <summary>Reads a site by its name; null when there is none.</summary>
     public static SiteRow? Read(IRowReader rows, string name) =>
         rows.Get(SystemTables.Sites, Encoding.UTF8.GetBytes(name), rows.Position.Revision) is { } row
             ? Of(rows, row)
             : null;
 
-    /// <summary>Whether the site has retired an id.</summary>
+    /// <summary>Whether the site has used this id earlier, and has since replaced it.</summary>
     public bool HasRetired(ulong id) => id != Id && FormerIds?.Contains(id) == true;
 
     /// <summary>Returns a copy with the site's current id, and remembers the former one.</summary>
@@ -112,7 +114,7 @@ internal sealed record SiteRow(
                 FormerIds = [.. (FormerIds ?? []).Append(Id).TakeLast(MaximumFormerIds)],
             };
 
-    /// <summary>Writes its row. A separately stored list stays as it is.</summary>
+    /// <summary>Returns the operation that writes its row. A separately stored list stays as it is.</summary>
     public Operation ToPut() =>
         new Operation.Put(
             SystemTables.Sites,
@@ -124,7 +126,7 @@ internal sealed record SiteRow(
             SystemTables.ContentType
         );
 
-    /// <summary>Writes its row, and the separate list if that has changed.</summary>
+    /// <summary>Returns the operations that write its row, and the separate list if that has changed.</summary>
     /// <returns>The site as it is stored then, and the writes.</returns>
     public (SiteRow Site, Operation[] Puts) ToPuts(bool isApart)
     {
@@ -178,7 +180,7 @@ internal sealed record SiteRow(
 
 /// <summary>
 /// Records that a table's initial copy from a site is complete. It becomes invalid when either side starts a new
-/// sharing of the table.
+/// sharing of the table, that is, unshares it and shares it again.
 /// </summary>
 /// <param name="Table">Its name.</param>
 /// <param name="Here">
@@ -215,10 +217,15 @@ internal sealed record OwnSite(
 )
 {
     /// <summary>The version of the rules by which its entries are applied; null for the first.</summary>
-    /// <remarks>From 2 on expiry belongs to versions, and from 3 on a client's lease does too.</remarks>
+    /// <remarks>
+    /// From version 2 on, each version of a row carries its deadline, and from 3 on also a client's lease.
+    /// </remarks>
     public int? Rules { get; init; }
 
-    /// <summary>The <see cref="SpareOrigin"/> that stamps its writes instead of its id; null for none.</summary>
+    /// <summary>
+    /// The id that temporarily stamps its writes after a restart (see <see cref="SpareOrigin"/>); null while
+    /// <see cref="Id"/> does.
+    /// </summary>
     public ulong? Origin { get; init; }
 
     /// <summary>
@@ -252,7 +259,9 @@ internal sealed record OwnSite(
         return known.Cluster == cluster ? known : known with { Id = id, Cluster = cluster, Origin = null };
     }
 
-    /// <summary>Writes its row, unless that was written since a read view was taken.</summary>
+    /// <summary>
+    /// Returns a transaction that writes its row, unless that was written since the read view was taken.
+    /// </summary>
     public Transaction ToReplace(IRowReader rows)
     {
         var revision = rows.Get(SystemTables.Sites, Key, rows.Position.Revision)?.Revision ?? 0;
@@ -266,7 +275,7 @@ internal sealed record OwnSite(
         return new Transaction([], [unchanged], [ToPut()], []);
     }
 
-    /// <summary>Writes its row.</summary>
+    /// <summary>Returns the operation that writes its row.</summary>
     public Operation ToPut() =>
         new Operation.Put(
             SystemTables.Sites,

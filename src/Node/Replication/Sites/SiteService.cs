@@ -103,7 +103,7 @@ internal sealed class SiteService : IAsyncDisposable
         return IsNamed;
     }
 
-    /// <summary>Makes it check the sites now.</summary>
+    /// <summary>Makes the leader check its identity and its links now, instead of at the next poll.</summary>
     public void Wake()
     {
         if (_wake.CurrentCount == 0 && !_stop.IsCancellationRequested)
@@ -168,6 +168,8 @@ internal sealed class SiteService : IAsyncDisposable
         _stop.Dispose();
     }
 
+    // Runs four loops for as long as this node leads: the links, and the cleanup of lost versions, orphaned rows and
+    // tombstones.
     private async Task LeadAsync(long term, CancellationToken leadershipEnded)
     {
         var lost = new LostVersionRetention(_local.Consensus, _local.Store, _local.Time)
@@ -177,7 +179,7 @@ internal sealed class SiteService : IAsyncDisposable
         var tombstones = new SharedTombstones(_local, CaughtUpHeadOf);
         var orphans = new OrphanedRows(_local, _log);
         Volatile.Write(ref _leaderSince, _local.Store.Applied.Revision);
-        // That is hourly with the default of a week.
+        // The tombstone sweep scales with the backlog limit: hourly with the default of a week.
         var sweep = TimeSpan.FromSeconds(Math.Clamp(_options.SiteBacklog.TotalSeconds / (7 * 24), 1, 3600));
         await Task.WhenAll(
             RepeatAsync(
@@ -240,6 +242,8 @@ internal sealed class SiteService : IAsyncDisposable
         }
     }
 
+    // Brings the running state in line with the stored one: this site's id and origin, its page format, one link for
+    // each site, and the blocks on writes that end once the links have caught up.
     private async Task ReconcileAsync(CancellationToken leadershipEnded)
     {
         await NameAsync(leadershipEnded);
@@ -263,7 +267,7 @@ internal sealed class SiteService : IAsyncDisposable
         {
             var link = new SiteLink(site, _local, Client, _log)
             {
-                // That is every six hours with the default of a week.
+                // The period scales with the backlog limit: every six hours with the default of a week.
                 ComparisonPeriod = TimeSpan.FromSeconds(
                     Math.Clamp(_options.SiteBacklog.TotalSeconds / (7 * 4), 10, 6 * 3600)
                 ),
@@ -319,7 +323,8 @@ internal sealed class SiteService : IAsyncDisposable
             return null;
         }
 
-        // A restored cluster may be a copy for a test, which must not touch the live sites.
+        // A restored cluster (one that already has a name) may be a copy for a test, which must not touch the live
+        // sites. So its links are suspended.
         var naming = WithFormat(OwnSite.For(name, _options.ClusterId, self)).ToReplace(rows);
         var suspensions = SiteRow
             .ReadAll(rows)
@@ -334,9 +339,13 @@ internal sealed class SiteService : IAsyncDisposable
     private Transaction? FindNewFormat()
     {
         using var rows = _local.Store.Read();
-        return OwnSite.Read(rows) is { } self && WithFormat(self) is var configured && configured != self
-            ? configured.ToReplace(rows)
-            : null;
+        if (OwnSite.Read(rows) is not { } self)
+        {
+            return null;
+        }
+
+        var configured = WithFormat(self);
+        return configured == self ? null : configured.ToReplace(rows);
     }
 
     private OwnSite WithFormat(OwnSite self) =>

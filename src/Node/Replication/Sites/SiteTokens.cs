@@ -22,9 +22,13 @@ internal sealed class SiteTokens(string? file)
                 .Select(static line => line.Text.Split(_separators, 2))
                 .LastOrDefault(parts => parts[0] == site);
             var token = line?.ElementAtOrDefault(1)?.TrimStart(_separators).Trim().Trim('"', '\'');
-            return line is null || (token is { Length: > 0 } && !token.AsSpan().ContainsAnyExceptInRange('!', '~'))
-                ? token
-                : throw new LinkException(LinkReason.Here, $"the line of {site} in {file} is not '{site} TOKEN'");
+            var isValidToken = token is { Length: > 0 } && !token.AsSpan().ContainsAnyExceptInRange('!', '~');
+            if (line is not null && !isValidToken)
+            {
+                throw new LinkException(LinkReason.Here, $"the line of {site} in {file} is not '{site} TOKEN'");
+            }
+
+            return token;
         }
         catch (Exception unread) when (unread is IOException or UnauthorizedAccessException or InvalidDataException)
         {

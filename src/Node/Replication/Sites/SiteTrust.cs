@@ -32,6 +32,8 @@ internal sealed class SiteTrust(string? siteAuthorities, string? clusterAuthorit
                 : $"its certificate names {string.Join(", ", NodeCertificates.NamesOf(certificate))}, and not {host}";
         }
 
+        // The system's CAs accept it, and no file restricts the trust. Otherwise the chain is checked against the
+        // file's CAs.
         if (siteAuthorities is null && errors == SslPolicyErrors.None)
         {
             return null;

@@ -16,7 +16,7 @@ internal sealed record SiteWarning(string Kind, string Site, string Text);
 /// </summary>
 /// <param name="local">This cluster.</param>
 /// <param name="linkOf">The state of the link to a site; null for none.</param>
-/// <param name="period">How long it warns of a past event that is not dismissed.</param>
+/// <param name="period">How long a warning about a past event lasts, unless an operator dismisses it.</param>
 /// <param name="log">Where a new risk is logged.</param>
 internal sealed partial class SiteWarnings(
     LocalSite local,
@@ -39,6 +39,7 @@ internal sealed partial class SiteWarnings(
     public List<SiteWarning> Find(IRowReader rows)
     {
         var (self, others) = SiteRow.ReadAll(rows);
+        // The version and the clock of a site matter only once a table was copied from it.
         var sharing = others.Where(static site => !site.Copied.IsEmpty).ToList();
         var found = new List<SiteWarning>();
         if (self is null || others.IsEmpty)

@@ -11,7 +11,7 @@ internal sealed record SkippedTables(int Count, ImmutableArray<SkippedTable> Fir
 {
     private const int MaxNamed = 10;
 
-    /// <summary>Finds them; null when there is none.</summary>
+    /// <summary>Finds the shared tables that a comparison has left out; null when there is none.</summary>
     /// <param name="local">This cluster.</param>
     /// <param name="self">This site.</param>
     /// <param name="head">The other site's latest head.</param>

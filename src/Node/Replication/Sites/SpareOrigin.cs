@@ -33,12 +33,14 @@ internal sealed class SpareOrigin(LocalSite local)
         }
 
         using var rows = local.Store.Read();
+        // A follower decides nothing itself: it sees that a leader has written since this node started.
         if (local.Consensus.LedTerm == 0 && HasClusterContinued(rows))
         {
             _ = _safe.TrySetResult();
             return true;
         }
 
+        // A cluster that is no site has nothing to protect.
         return rows.SizeOf(SystemTables.Sites).Rows == 0;
     }
 
@@ -65,7 +67,7 @@ internal sealed class SpareOrigin(LocalSite local)
 
     /// <summary>Returns to the usual origin once no other site has a write that this one has lost.</summary>
     /// <param name="caughtUpHead">
-    /// The last head from a site up to which all its changes have arrived; null for none.
+    /// Returns the head of a site's last page, if all its changes up to there have arrived; otherwise null.
     /// </param>
     /// <param name="stop">Cancels the wait.</param>
     public async Task ReleaseAsync(Func<string, PageHead?> caughtUpHead, CancellationToken stop)
@@ -87,6 +89,8 @@ internal sealed class SpareOrigin(LocalSite local)
         await local.WriteOriginAsync(release, stop);
     }
 
+    // The transaction that switches to a new spare origin; null if this cluster has no links, or was not restarted as a
+    // whole.
     private Transaction? FindAcquisition()
     {
         using var rows = local.Store.Read();
@@ -96,6 +100,7 @@ internal sealed class SpareOrigin(LocalSite local)
             return null;
         }
 
+        // Change only low bits of the id, so that the upper half still identifies the site's name.
         ulong spare;
         do
         {

@@ -32,12 +32,14 @@ internal readonly record struct StagedParts(int Count, long Weight)
     /// </summary>
     public Transaction ToNext(SiteRow site, ReadOnlyMemory<byte> chunk)
     {
+        // The chunk's number is two bytes of seven bits each, so that the keys sort in order.
         byte[] key = [.. PrefixOf(site.Name), (byte)(Count >> 7), (byte)(Count & 127)];
         ImmutableArray<Operation> stage =
         [
             new Operation.Put(SystemTables.Staged, key, chunk, null),
             new Operation.Rewrite(SystemTables.Sites, Encoding.UTF8.GetBytes(site.Name), null, null),
         ];
+        // The first chunk removes those of an earlier attempt.
         return new Transaction([], [site.Unchanged()], Count == 0 ? stage.Insert(0, Drop(site.Name)) : stage, []);
     }
 }

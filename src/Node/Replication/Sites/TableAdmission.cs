@@ -7,7 +7,8 @@ namespace RaftCluster.Node.Replication.Sites;
 /// <summary>
 /// Blocks a newly shared table from joining another site's table of the same name, if that could bring deleted rows
 /// back. The other sites accept nothing from such a table until it has joined theirs. An operator can override the
-/// block with <c>raftctl table join</c>.
+/// block with <c>raftctl table join</c>. It decides by the tables' <see cref="TableLineage"/>s, which list the sharings
+/// that a table has merged with or left; a new table has merged with none.
 /// </summary>
 /// <param name="local">This cluster.</param>
 internal sealed class TableAdmission(LocalSite local)
@@ -22,6 +23,7 @@ internal sealed class TableAdmission(LocalSite local)
             return null;
         }
 
+        // If the other site has already copied the local table, the two are joined, and blocking would come too late.
         var isCopiedThere = pair.Advertised.Follows != 0 && pair.Advertised.Follows == pair.Here.Base;
         return isCopiedThere ? null : RejectOldRows(pair, self) ?? RejectDropped(pair, self);
     }
@@ -30,8 +32,9 @@ internal sealed class TableAdmission(LocalSite local)
         SiteNames.AreOfOneSite(origin, SiteNames.HashOf(site) << 32);
 
     /// <summary>
-    /// An unshared table has no tombstones and no stamps. So its rows can't be told from those that were deleted since,
-    /// nor its sums from those that the others have already counted.
+    /// Blocks a table that has rows from an earlier sharing. An unshared table has no tombstones and no stamps. So its
+    /// rows can't be told from those that were deleted since, nor its sums from those that the others have already
+    /// counted.
     /// </summary>
     private string? RejectOldRows(TableMeeting pair, string self)
     {
@@ -49,9 +52,10 @@ internal sealed class TableAdmission(LocalSite local)
             return ShareAdvice.OfOldRows(pair.Advertised.Name, hasSums);
         }
 
-        // Of two new tables, the one with old rows chooses. A site under the first rules can't record that its table is
-        // a mere copy.
-        return there.IsNew && !here.MayJoin && HasOldRows(there, pair.RemoteSite, here) && local.Rules is not null
+        // If both tables are new and the other one has old rows, wait until that site has decided. This needs version 2
+        // of the merge rules, because under the first a site can't record that its table is a mere copy.
+        var isUndecidedThere = there.IsNew && !here.MayJoin && HasOldRows(there, pair.RemoteSite, here);
+        return isUndecidedThere && local.Rules is not null
             ? ShareAdvice.OfNewcomer(pair.Advertised.Name, pair.RemoteSite)
             : null;
     }
@@ -66,7 +70,11 @@ internal sealed class TableAdmission(LocalSite local)
             && (!table.Left.IsEmpty || knownToOther.Any(origin => IsOfSite(origin, site)));
     }
 
-    /// <summary>A site that knows neither of two tables can't tell which one was dropped.</summary>
+    /// <summary>
+    /// Blocks the join if the other table may be one that its third sites have dropped: such a site has another table
+    /// of that name, or it has not responded yet and this cluster replaces a lost one. A site that knows neither of two
+    /// tables can't tell which one was dropped.
+    /// </summary>
     private string? RejectDropped(TableMeeting pair, string self)
     {
         var table = pair.Advertised.Name;
@@ -89,6 +97,7 @@ internal sealed class TableAdmission(LocalSite local)
         return null;
     }
 
+    // Whether a third site advertises a different table of that name, which this site could join instead.
     private static bool IsRival(TableMeeting pair, ToldTable advertised)
     {
         var sharing = StoredDefinition.Read(Encoding.UTF8.GetBytes(advertised.Definition)).Sharing;

@@ -15,7 +15,9 @@ namespace RaftCluster.Node.Replication.Sites;
 /// common. The lineage's row outlives the table.
 /// </summary>
 /// <param name="Base">The base origin of the sharing that it describes.</param>
-/// <param name="Edition">The last edition of that sharing's definition.</param>
+/// <param name="Edition">
+/// The last edition of that sharing's definition. The edition counts the definition's changes.
+/// </param>
 /// <param name="Merged">
 /// The base origins of all sharings whose rows may be in the table; empty until it first merges with one.
 /// </param>
@@ -29,10 +31,16 @@ internal sealed record TableLineage(
     ImmutableArray<OtherSharing> Left
 )
 {
-    /// <summary>Keeps the row short, whatever another site sends. One base origin in common is enough.</summary>
+    /// <summary>
+    /// The maximum length of each list. It keeps the row short, whatever another site sends, and one base origin in
+    /// common is enough.
+    /// </summary>
     private const int MaxOrigins = 1000;
 
-    /// <summary>The owner removes a site in one edition, and adds it again in another.</summary>
+    /// <summary>
+    /// How far the edition must have risen for a site to count as added again: the table's owner removes it in one
+    /// edition, and adds it in another.
+    /// </summary>
     private const int EditionsToReturn = 2;
 
     /// <summary>Whether it has merged with nothing yet.</summary>
@@ -49,7 +57,10 @@ internal sealed record TableLineage(
             ? (Encoding.UTF8.GetString(row.Value.Span), row.Revision)
             : default;
 
-    /// <summary>Reads the texts of some tables. A scan is cheaper, unless most rows are of dropped tables.</summary>
+    /// <summary>
+    /// Returns a lookup of the stored lineages, for reading about <paramref name="tables"/> of them. One scan is
+    /// cheaper than single reads, unless most rows are of dropped tables.
+    /// </summary>
     public static Func<string, string?> TextsOf(IRowReader rows, int tables)
     {
         if (rows.SizeOf(SystemTables.Lineages).Rows > 2 * tables)
@@ -99,7 +110,10 @@ internal sealed record TableLineage(
         );
     }
 
-    /// <summary>Whether the other has a new sharing of a site whose earlier one has merged here.</summary>
+    /// <summary>
+    /// Whether <paramref name="other"/> has a sharing that is unknown here, of a site whose earlier sharing has merged
+    /// here. That site has left the table and returned.
+    /// </summary>
     public bool SeesReturnIn(TableLineage other) =>
         other.Members().Except(Members()).Any(added => Merged.Any(known => SiteNames.AreOfOneSite(known, added)));
 
@@ -114,7 +128,9 @@ internal sealed record TableLineage(
     /// <summary>The text of its row.</summary>
     public string ToText() => JsonSerializer.Serialize(this, SiteJson.Default.TableLineage);
 
-    /// <summary>Writes its row, unless the row or the table has changed since they were read.</summary>
+    /// <summary>
+    /// Returns a transaction that writes its row, unless the row or the table has changed since they were read.
+    /// </summary>
     public Transaction ToReplace(TableRequirement table, long revision)
     {
         var key = Encoding.UTF8.GetBytes(table.Table);

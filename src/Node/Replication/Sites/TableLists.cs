@@ -22,17 +22,28 @@ internal sealed class TableLists
     public PageHead Shorten(string site, ulong known, PageHead head)
     {
         var last = Of(site);
+        // Without lists the tables that are shared with other sites only. It is cached with the tables.
         var without = head.Without ?? [];
         var hasSameWithout = last is not null && last.Without.SequenceEqual(without);
-        var list =
-            hasSameWithout && last!.Tables.SequenceEqual(head.Tables)
-                ? last
-                : _last[site] = new TableList(SiteIds.New(site), head.Tables, without);
+        TableList list;
+        if (hasSameWithout && last!.Tables.SequenceEqual(head.Tables))
+        {
+            list = last;
+        }
+        else
+        {
+            list = new TableList(SiteIds.New(site), head.Tables, without);
+            _last[site] = list;
+        }
+
+        // The receiver has another list than the cached one, so it gets the complete head.
         if (last?.Id != known)
         {
             return head with { List = list.Id };
         }
 
+        // Send an empty delta if nothing has changed, and otherwise the changed tables and the names of the removed
+        // ones.
         return list.Id == known
             ? head with
             {
@@ -62,6 +73,7 @@ internal sealed class TableLists
     /// <exception cref="LinkException">The head is a delta, but no list is cached.</exception>
     public PageHead Complete(string site, TableList? known, PageHead head)
     {
+        // A head with a list of removed tables, even an empty one, is a delta.
         if (head.Gone is { } gone)
         {
             var before =

@@ -13,9 +13,9 @@ namespace RaftCluster.Node.Replication.Sites;
 /// </remarks>
 /// <param name="local">This cluster.</param>
 /// <param name="source">The other site's id.</param>
-/// <param name="revision">Its revision.</param>
+/// <param name="revision">The other site's revision at which the tables are read.</param>
 /// <param name="copies">The tables.</param>
-/// <param name="links">How many links may copy them at once.</param>
+/// <param name="links">How many links may copy them at once, and so share the memory budget.</param>
 internal sealed class TableTransfer(
     LocalSite local,
     ulong source,
@@ -92,6 +92,8 @@ internal sealed class TableTransfer(
                 return;
             }
 
+            // A table's first page carries the version vector of its forgotten tombstones, which is applied after all
+            // rows.
             if (_after.Length == 0 && IncomingChanges.ForgottenOf(local, here[_tableIndex], page.Head) is { } forgotten)
             {
                 _forgotten.Add(forgotten);
@@ -100,9 +102,18 @@ internal sealed class TableTransfer(
             Buffer(page, tables[_tableIndex]);
             memory.Resize(_buffered.Bytes);
             _mark = page.Head.Last;
-            (_tableIndex, _after) = page.Head.After is { } after ? (_tableIndex, after) : (_tableIndex + 1, []);
+            if (page.Head.After is { } after)
+            {
+                _after = after;
+            }
+            else
+            {
+                _tableIndex++;
+                _after = [];
+            }
         }
 
+        // The last entry applies the remaining rows, and records the tables as copied.
         await ApplyAsync();
         _forgotten.ForEach(_buffered.Add);
         _forgotten.Clear();
@@ -118,6 +129,7 @@ internal sealed class TableTransfer(
         async Task ApplyAsync() => site = await _buffered.ApplyFullAsync(local, site, here, stop);
     }
 
+    // Validates a page, and buffers the rows that this site lacks.
     private void Buffer(SitePage page, LinkedTable table)
     {
         using var rows = local.Store.Read();
@@ -132,6 +144,7 @@ internal sealed class TableTransfer(
             }
         }
 
+        // Empty tables are filled page by page. Only the very last page waits, to be applied with the site's row.
         if (_wereTablesEmpty == true && (page.Head.After is not null || _tableIndex + 1 < copies.Count))
         {
             _buffered.EndChunk();

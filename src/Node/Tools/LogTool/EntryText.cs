@@ -36,6 +36,7 @@ internal static class EntryText
     /// <exception cref="InvariantException">The entry is malformed; nothing was written.</exception>
     public static void Write(Utf8JsonWriter json, ReadOnlySpan<byte> entry)
     {
+        // Decode it all once first, so that a malformed entry throws before any JSON is written.
         var check = EntryCodec.ReadTransactions(entry);
         while (check.Next(out _)) { }
 

@@ -1,6 +1,6 @@
 namespace RaftCluster.Node.Tools.LogTool;
 
-/// <summary>Prints the steps of a log, one line each.</summary>
+/// <summary>Prints what was found in a log (segments, entries and damage), one line for each finding.</summary>
 internal interface IDump
 {
     /// <summary>Prints a step.</summary>

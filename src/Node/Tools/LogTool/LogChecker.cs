@@ -26,7 +26,10 @@ internal sealed record LogStep(LogFinding Finding, long? Index, Replaced? Replac
 /// </summary>
 internal sealed class LogChecker
 {
+    // The terms of the entries so far. Its floor is the index before the first one that it knows.
     private TermIndex? _terms;
+
+    // Whether damage was found in the current segment, so that a gap before the next one is no new finding.
     private bool _isInterrupted;
 
     /// <summary>The lowest index seen; 0 if the log is empty.</summary>
@@ -118,6 +121,7 @@ internal sealed class LogChecker
             : $"a record that follows term {written.PreviousTerm} where the log has term {terms.TermAt(entry.Index - 1)}";
     }
 
+    // Adds a record's entry. As in Raft, it replaces the entries from its index on; those are returned.
     private Replaced? Append(LogFinding.Written written)
     {
         var index = written.Entry.Index;

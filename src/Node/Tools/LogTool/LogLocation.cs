@@ -64,11 +64,19 @@ internal sealed record LogLocation(string Folder, string? User)
     {
         foreach (var finding in LogInspector.Read(Folder))
         {
-            yield return finding is LogFinding.Damaged damaged
-            && User is not null
-            && !LogInspector.Read(Folder).Contains(damaged)
-                ? new LogFinding.Torn(damaged.File, damaged.Offset)
-                : finding;
+            // A record that was being written during the first read looks damaged, but is only incomplete.
+            if (
+                finding is LogFinding.Damaged damaged
+                && User is not null
+                && !LogInspector.Read(Folder).Contains(damaged)
+            )
+            {
+                yield return new LogFinding.Torn(damaged.File, damaged.Offset);
+            }
+            else
+            {
+                yield return finding;
+            }
         }
     }
 

@@ -69,7 +69,15 @@ internal sealed record LogRequest(LogVerb Verb, string Folder, bool Json, long F
                         return null;
                     }
 
-                    (from, to) = words[at] == "--from" ? (index, to) : (from, index);
+                    if (words[at] == "--from")
+                    {
+                        from = index;
+                    }
+                    else
+                    {
+                        to = index;
+                    }
+
                     at++;
                     break;
                 case "dump" when verb is null:

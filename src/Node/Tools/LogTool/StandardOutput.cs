@@ -6,6 +6,8 @@ namespace RaftCluster.Node.Tools.LogTool;
 internal static partial class StandardOutput
 {
     private const int Descriptor = 1;
+
+    // POLLERR, which poll reports for a pipe without a reader.
     private const short Error = 8;
 
     /// <summary>Whether its reader is gone.</summary>

@@ -29,7 +29,7 @@ internal static partial class BackupCommand
 
           list       prints the revisions and times that an archive can restore
           verify     reads every byte against its checksums, puts the rows together in a scratch folder, reads each of
-                     them, and compares position and state hash with what the files say; --quick does the first alone
+                     them, and compares position and state hash with what the files say; --quick verifies only the checksums
           restore    does that in a new data folder: the first node of a new cluster, with a new id and the next epoch
 
         rows prints the rows of tables without a leader, for 'raftctl backup load'. --rows-later leaves those of placed

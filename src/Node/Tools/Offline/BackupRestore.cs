@@ -94,10 +94,11 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
     {
         var disk = LocalDisk.Instance;
 
-        // Create the log folder first. A node rejects a data folder that has a log folder but no identity, so it can't
-        // start on what a crash leaves from here on.
+        // 1. Create the log folder first. A node rejects a data folder that has a log folder but no identity, so it
+        // can't start on what a crash leaves from here on.
         var log = Path.Combine(folder.Path, LogFolder.Name);
         disk.CreateFolder(log);
+        // 2. Assemble the rows, and collect those of the tables without a leader.
         chain.SkipsCopies = RowsLater;
         var position = chain.Assemble(Path.Combine(folder.Path, StorePointer.First.Folder));
         var last = chain.Last;
@@ -125,6 +126,7 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
             disk.SyncFolder(folder.Path);
         }
 
+        // 3. Raise the revision or shift the ids, so that the new cluster reuses no fence or lease id.
         var raises = Raises ?? last.EtcdClients;
         var start =
             RevisionRaise.KeepsIdsApart(raises, last.StateVersion) || last.EtcdClients
@@ -136,6 +138,7 @@ internal sealed record BackupRestore(string Data, string Node, string Http, stri
                     last.StateVersion
                 )
                 : position;
+        // 4. Write the term, an empty log that continues after the rows, and the pointer to the rows.
         using (var vote = VoteStore.Open(log, IgnoreFatalError))
         {
             vote.Save(Math.Max(start.Term, last.CurrentTerm), []);

@@ -37,6 +37,7 @@ internal static class BackupRows
             }
         );
         var ends = new ArrayBufferWriter<byte>();
+        // An older backup does not list its tables, so those that had rows are used.
         foreach (var table in header.Leaderless.IsDefault ? tables.AsEnumerable() : header.Leaderless)
         {
             ReplicaDump.Write(ends, new KeptRow(StorageKeys.Of(table, []), []));

@@ -13,13 +13,13 @@ internal static class RecoverCommand
 
     /// <summary>What <c>--help</c> prints.</summary>
     public const string Help = """
-        raftcluster-node recover: makes a cluster of one member of what is left, when a majority of the nodes is lost for good
+        raftcluster-node recover: turns a surviving data folder into a one-member cluster, when a majority is lost for good
 
         Usage: raftcluster-node recover --data FOLDER[,FOLDER …] [--i-accept-data-loss]
                    [--raise-revision | --keep-revision] [--json]
 
         Without --i-accept-data-loss it shows what each surviving data folder holds, and changes nothing.
-        With it, the folder that holds most becomes the only member of a new cluster, in the next epoch of the history.
+        With it, the folder with the newest log becomes the only member of a new cluster, in the next epoch of the history.
         ACKNOWLEDGED WRITES MAY BE LOST: those that only the lost nodes had on their disks. Their number is unknown.
         --raise-revision continues above all revisions of the old cluster, and drops the history. That is the default for a
         cluster that etcd's clients have used; --keep-revision turns it off.

@@ -147,8 +147,8 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
         var originalsFolder = SaveOriginals(chosen, identity.Epoch);
         SmallFile.Replace(disk, Path.Combine(originalsFolder, "recovery.json"), Record(chosen, identity, now));
 
-        // Save the lineage before the identity. A node that does not know its ancestor would treat its own replicas as
-        // foreign.
+        // Save the lineage, which records the history that the new one continues, before the identity. A node that does
+        // not know its ancestor would treat its own replicas as foreign.
         var parent = IdOf(before) ^ (chosen.Members?.Origin ?? 0);
         CopyLineage
             .Of(IdOf(identity), parent, chosen.Last.Index, before.Epoch, CopyLineage.Load(chosen.Path))
@@ -185,7 +185,10 @@ internal sealed class Recovery(ImmutableArray<SurvivingFolder> folders)
     public static ulong IdOf(NodeIdentity identity) =>
         ulong.Parse(identity.ClusterId, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture);
 
-    /// <summary>Records the last revision of the old history, and raises the revision or shifts the ids.</summary>
+    /// <summary>
+    /// Records the last revision of the old history, and then raises the revision or shifts the ids of leases and
+    /// fences (see <see cref="RevisionRaise"/>). Returns the raised revision, or null.
+    /// </summary>
     private static async Task<long?> ForkAsync(
         SurvivingFolder chosen,
         NodeIdentity identity,

@@ -43,12 +43,15 @@ internal static class RestoredReplicas
 
         var tables = TablesOf(folder);
         var counts = Count(path, header);
-        // Format 2 does not list its tables, and has no record of an empty one.
+        // Whether that backup has the table's rows. Backup format 2 does not list its tables, and has no record of an
+        // empty one.
         bool Has(Table table) =>
             header.Leaderless.IsDefault
                 ? counts.ContainsKey(table.Created) || (reachesEnd && header.HasReplicas)
                 : header.Leaderless.Contains(table.Created);
 
+        // A table that the backup lacks is taken from the one before, if it existed by then. A table's id is the
+        // revision that created it.
         var older = tables
             .Where(table => !Has(table) && File.Exists(earlier) && table.Created <= chain.Backups[^2].Header.Revision)
             .Select(table => table.Created)

@@ -39,7 +39,12 @@ internal static class RevisionRaise
     /// <returns>A usage error, or null.</returns>
     public static string? Read(OfflineArguments arguments, out bool? raises)
     {
-        raises = arguments.Has(Raise) || arguments.Has(Keep) ? arguments.Has(Raise) : null;
+        raises = null;
+        if (arguments.Has(Raise) || arguments.Has(Keep))
+        {
+            raises = arguments.Has(Raise);
+        }
+
         return arguments.Has(Raise) && arguments.Has(Keep) ? $"{Raise} and {Keep} exclude each other" : null;
     }
 
@@ -137,6 +142,8 @@ internal static class RevisionRaise
     public static bool KeepsIdsApart(bool raises, int stateVersion) =>
         raises || stateVersion >= Notes.FirstWithIdOffset;
 
+    // The encoded transactions to apply. Without a raise, they set the offset that is added to revisions to make ids.
+    // With one, they reset that offset and raise the revision.
     private static byte[][] ChangesOf(RowStore rows, bool raises, int stateVersion, DateTimeOffset now)
     {
         using var view = rows.Read();

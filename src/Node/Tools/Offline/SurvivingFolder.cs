@@ -37,7 +37,7 @@ internal sealed record SurvivingFolder(string Path)
     /// <summary>The rows on disk. Later log entries are applied at the next start.</summary>
     public StoreSurvey? Rows { get; init; }
 
-    /// <summary>What it knows of its history.</summary>
+    /// <summary>The times of its first and last write, by which two histories are told apart.</summary>
     public Lineage Lineage { get; init; }
 
     /// <summary>Which folder has the rows, and whether the node was being rebuilt.</summary>
@@ -77,7 +77,10 @@ internal sealed record SurvivingFolder(string Path)
         }
     }
 
-    /// <summary>Whether etcd's clients have used the cluster. After a kill only the log may have that note.</summary>
+    /// <summary>
+    /// Whether etcd's clients have used the cluster. After a crash, the transaction that records this may be only in
+    /// the log.
+    /// </summary>
     /// <exception cref="IOException">The log can't be read.</exception>
     public bool HasEtcdClients()
     {
@@ -98,7 +101,8 @@ internal sealed record SurvivingFolder(string Path)
             return Lineage.Contradicts(other.Lineage);
         }
 
-        // Within one history, the newer log has every committed write.
+        // This folder has applied no write yet, and the other has. Within one history, this newer log would then
+        // contain the other's first write.
         return !LogTool
             .LogLocation.Find(Path, out _)!
             .Read()

@@ -71,7 +71,9 @@ internal static class VerifiedBackup
         }
     }
 
-    /// <summary>Writes the same as JSON; nothing if there is no such table.</summary>
+    /// <summary>
+    /// Writes as JSON which backup each table without a leader comes from; nothing if there is no such table.
+    /// </summary>
     public static void Write(Utf8JsonWriter json, IReadOnlyList<RestoredTable> leaderless)
     {
         if (leaderless.Count == 0)

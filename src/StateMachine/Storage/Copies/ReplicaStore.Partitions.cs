@@ -42,6 +42,8 @@ public sealed partial class ReplicaStore
             // save memory.
             using var iterator = new ReplicaIterator(_folder, _rocks.Handle, _rocks.Families[Rows], from: [0], to: [0]);
             var last = -1;
+            // 1. Queue the head of each partition. If its range starts with a known gap, the end of the gap serves as a
+            // bound.
             for (var at = 0; at < remaining.Length; at++)
             {
                 if (gaps.Narrow(remaining[at].From, remaining[at].To, descending) is not { } rest)
@@ -55,6 +57,8 @@ public sealed partial class ReplicaStore
                 }
             }
 
+            // 2. Take the first head. Replace a bound by a seek; otherwise read the record, and queue the partition's
+            // next one.
             while (read.Count < max && maxBytes > 0 && heads.TryDequeue(out var next, out var storageKey))
             {
                 var at = next.At;
@@ -64,14 +68,17 @@ public sealed partial class ReplicaStore
                     continue;
                 }
 
+                // The iterator may be in another partition now, so narrow the range to start at this record, and seek
+                // again.
                 remaining[at] = descending ? (remaining[at].From, [.. storageKey, 0]) : (storageKey, remaining[at].To);
-                Invariant.Holds(at == last || Seek(at), "a walk finds a record again");
+                Invariant.Holds(at == last || Seek(at), "the iterator finds a queued record again");
                 read.Add(new KeptRow(storageKey, ToManagedArray(iterator.Value)));
                 maxBytes -= storageKey.Length + read[^1].Record.Length;
                 remaining[at] = descending ? (remaining[at].From, storageKey) : ([.. storageKey, 0], remaining[at].To);
                 Enqueue(at, iterator.Move(descending));
             }
 
+            // 3. Record the gaps before the heads that were found and not read, for the next call.
             foreach (var ((at, _), storageKey) in heads.UnorderedItems.Where(one => !one.Element.IsBound))
             {
                 gaps.Add(

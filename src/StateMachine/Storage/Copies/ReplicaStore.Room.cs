@@ -14,13 +14,20 @@ public sealed unsafe partial class ReplicaStore
     /// <summary>The disk space that it needs beyond the reserve, for flushes and for rewriting files.</summary>
     public long WorkingSpace =>
         WhileOpen(() =>
-            InMemory() is var memory ? Math.Min(_space.Files + memory, SpaceReclaim.MaxRewriteBytes) + memory : 0
-        );
+        {
+            var memory = InMemory();
+            return Math.Min(_space.Files + memory, SpaceReclaim.MaxRewriteBytes) + memory;
+        });
 
     /// <summary>
     /// About how long all keys and records are before compression, replaced and removed ones included.
     /// </summary>
-    public long RawBytes => WhileOpen(() => Files() is var files ? files.KeyBytes + files.ValueBytes + InMemory() : 0);
+    public long RawBytes =>
+        WhileOpen(() =>
+        {
+            var files = Files();
+            return files.KeyBytes + files.ValueBytes + InMemory();
+        });
 
     /// <summary>Sets the disk space that background rewrites may use.</summary>
     public void SetAvailableSpace(long freeSpace) =>
@@ -49,6 +56,7 @@ public sealed unsafe partial class ReplicaStore
         {
             var files = Files();
             var raw = files.KeyBytes + files.ValueBytes;
+            // Rewrite only if that frees more than an eighth of the data, or a 64th on a low disk.
             var max = raw - (raw / (isLow ? 64 : 8));
             var (live, rows) = MeasureLiveData(max, stop);
             if (live >= max)

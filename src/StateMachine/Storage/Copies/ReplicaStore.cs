@@ -356,6 +356,8 @@ public sealed unsafe partial class ReplicaStore : IDisposable
         return new PinnedValue(slice);
     }
 
+    // Each call holds a reference to the store between Enter and Leave. The last Leave, after Dispose, frees the native
+    // objects.
     private void Enter() => ObjectDisposedException.ThrowIf(!_users.TryEnter(), this);
 
     private void Leave()

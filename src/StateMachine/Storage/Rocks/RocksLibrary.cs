@@ -24,12 +24,18 @@ internal static class RocksLibrary
     /// <returns>
     /// 0 if it is not found. The runtime then searches by itself, and reports the paths that it tried.
     /// </returns>
-    private static nint Resolve(string name, Assembly assembly, DllImportSearchPath? path) =>
-        name == RocksApi.Library
-        && (
-            NativeLibrary.TryLoad(name, assembly, path, out var library)
-            || NativeLibrary.TryLoad(name + "-musl", assembly, path, out library)
-        )
-            ? library
-            : 0;
+    private static nint Resolve(string name, Assembly assembly, DllImportSearchPath? path)
+    {
+        if (name != RocksApi.Library)
+        {
+            return 0;
+        }
+
+        if (NativeLibrary.TryLoad(name, assembly, path, out var library))
+        {
+            return library;
+        }
+
+        return NativeLibrary.TryLoad(name + "-musl", assembly, path, out library) ? library : 0;
+    }
 }

@@ -7,8 +7,8 @@ using Columns = System.Collections.Immutable.ImmutableSortedDictionary<
 namespace RaftCluster.StateMachine.Versions.Merging;
 
 /// <summary>
-/// The state in which one write left a merged row. Concurrent writes each keep their branch until a later write joins
-/// them. So a delete or an expiry removes only what its own branch had.
+/// The state in which one write left a merged row (one that is merged column by column). Concurrent writes each keep
+/// their branch until a later write joins them. So a delete or an expiry removes only what its own branch had.
 /// </summary>
 /// <param name="Stamp">The write's stamp.</param>
 /// <param name="Head">The write's metadata, such as its expiry.</param>
@@ -16,7 +16,9 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 /// <param name="Columns">The columns.</param>
 internal sealed record Branch(Stamp Stamp, ReadOnlyMemory<byte> Head, VersionVector Seen, Columns Columns)
 {
-    /// <summary>The columns that result from joining some branches.</summary>
+    /// <summary>
+    /// Joins the columns of concurrent branches into those that readers see, each column by the rule of its form.
+    /// </summary>
     public static Columns Join(ImmutableArray<Branch> branches)
     {
         if (branches is [var only])
@@ -46,7 +48,8 @@ internal sealed record Branch(Stamp Stamp, ReadOnlyMemory<byte> Head, VersionVec
     }
 
     /// <summary>
-    /// Picks one of two forms of the same write, which a change of the expiry leaves. All replicas pick the same.
+    /// Picks one of two branches of the same write, which differ after a change of the expiry. The greater bytes win,
+    /// so all replicas pick the same.
     /// </summary>
     public Branch Or(Branch other)
     {
@@ -62,8 +65,9 @@ internal sealed record Branch(Stamp Stamp, ReadOnlyMemory<byte> Head, VersionVec
     }
 
     /// <summary>
-    /// A column has several forms if it was re-added with another rule while a writer still had the old one. The form
-    /// with the latest write that the others had not seen wins.
+    /// Returns a column state whose form (plain value, sum, set or map) the join uses. Forms differ if the column was
+    /// re-added with another rule while a writer still had the old one. The form with the latest write that the others
+    /// had not seen wins, and the higher rank breaks a tie.
     /// </summary>
     private static MergedColumn? ChooseForm(List<(VersionVector Seen, MergedColumn? Column)> all)
     {
@@ -82,7 +86,10 @@ internal sealed record Branch(Stamp Stamp, ReadOnlyMemory<byte> Head, VersionVec
             .Column;
     }
 
-    /// <summary>The latest value that no branch has replaced or removed.</summary>
+    /// <summary>
+    /// Joins a plain column: the latest value that no branch has replaced or removed. A branch has done so if it has
+    /// seen the value's write and does not have it.
+    /// </summary>
     private static MergedColumn.Latest? JoinLatest(List<(VersionVector Seen, MergedColumn? Column)> all) =>
         all.Select(static one => one.Column)
             .OfType<MergedColumn.Latest>()
@@ -93,7 +100,9 @@ internal sealed record Branch(Stamp Stamp, ReadOnlyMemory<byte> Head, VersionVec
             )
             .MaxBy(static value => value.Stamp);
 
-    /// <summary>The writes of the items that no branch has removed.</summary>
+    /// <summary>
+    /// Joins a set or a map. A write of an item stays unless a branch has seen it and no longer has it.
+    /// </summary>
     private static MergedColumn.Many JoinItems(bool isMap, List<(VersionVector Seen, MergedColumn? Column)> all)
     {
         var present = all.Where(one => (one.Column as MergedColumn.Many)?.IsMap == isMap)

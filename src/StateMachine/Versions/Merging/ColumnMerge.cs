@@ -5,8 +5,9 @@ using RaftCluster.StateMachine.Json;
 namespace RaftCluster.StateMachine.Versions.Merging;
 
 /// <summary>
-/// The three-way merge of one column: it applies a writer's change from one value to another to the current value, by
-/// the column's rule. An empty value means none.
+/// The three-way merge of one column. A writer changed it from <see cref="From"/> to <see cref="To"/>, and this applies
+/// that change to the current value, which others may have changed meanwhile, by the column's rule. An empty value
+/// means none.
 /// </summary>
 /// <param name="From">The value that the writer saw.</param>
 /// <param name="To">The value that it wrote.</param>
@@ -61,6 +62,7 @@ internal readonly record struct ColumnMerge(ReadOnlyMemory<byte> From, ReadOnlyM
         return elements;
     }
 
+    // Adds the writer's difference (To minus From) to the current sum.
     private bool TryAdd(ReadOnlyMemory<byte> current, out ReadOnlyMemory<byte> merged)
     {
         merged = To;
@@ -89,6 +91,7 @@ internal readonly record struct ColumnMerge(ReadOnlyMemory<byte> From, ReadOnlyM
         return true;
     }
 
+    // Removes the elements that the writer removed, and appends those that it added.
     private byte[] MergeElements(ReadOnlyMemory<byte> current)
     {
         var from = ElementsOf(From);
@@ -99,6 +102,7 @@ internal readonly record struct ColumnMerge(ReadOnlyMemory<byte> From, ReadOnlyM
         return Encoding.UTF8.GetBytes($"[{string.Join(',', kept.Concat(added).Select(static one => one.Value))}]");
     }
 
+    // Merges each member that the writer changed like a plain column.
     private bool TryMergeMembers(ReadOnlyMemory<byte> current, out ReadOnlyMemory<byte> merged)
     {
         merged = default;

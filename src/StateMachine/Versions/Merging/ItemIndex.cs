@@ -5,10 +5,15 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 
 /// <summary>An element of a set, or a member of a map.</summary>
 /// <param name="Text">The element, or the member's name, as JSON.</param>
-/// <param name="Writes">The writes that added it, each with the member's value.</param>
+/// <param name="Writes">
+/// The concurrent writes that added it, each with the member's value, which is empty for an element.
+/// </param>
 internal sealed record Item(string Text, ImmutableSortedDictionary<Stamp, ReadOnlyMemory<byte>> Writes);
 
-/// <summary>A mutable view of the items of a set or a map column, keyed by their <see cref="JsonIdentity"/>.</summary>
+/// <summary>
+/// A mutable view of the items of a set or a map column. They are keyed by their <see cref="JsonIdentity"/>, a
+/// canonical text, so that different spellings of one JSON value are one item.
+/// </summary>
 internal sealed class ItemIndex
 {
     private static readonly ImmutableSortedDictionary<Stamp, ReadOnlyMemory<byte>> _none = ImmutableSortedDictionary<
@@ -54,7 +59,10 @@ internal sealed class ItemIndex
     /// <summary>An item; null when it is not there.</summary>
     public Item? Find(string identity) => _items.GetValueOrDefault(identity);
 
-    /// <summary>Adds a write to the item's others. Of several spellings, all replicas keep the same one.</summary>
+    /// <summary>
+    /// Adds a write to those that the item already has. If they spell the item differently, all replicas keep the
+    /// lowest text.
+    /// </summary>
     public void Add(string identity, string text, in Stamp stamp, ReadOnlyMemory<byte> memberValue)
     {
         var known = Find(identity) ?? new Item(text, _none);
@@ -64,13 +72,14 @@ internal sealed class ItemIndex
         );
     }
 
-    /// <summary>Replaces the item's writes by one.</summary>
+    /// <summary>Adds an item with a single write, which replaces all that it had.</summary>
     public void Set(string identity, string text, in Stamp stamp, ReadOnlyMemory<byte> memberValue) =>
         _items[identity] = new Item(Find(identity)?.Text ?? text, _none.SetItem(stamp, memberValue));
 
     /// <summary>Removes those writes of an item that <paramref name="seen"/> covers; all of them for null.</summary>
     public void Remove(string identity, VersionVector? seen = null)
     {
+        // Remove the item, and put it back if it has writes that the remover had not seen.
         if (
             _items.Remove(identity, out var item)
             && seen is not null

@@ -15,12 +15,15 @@ internal abstract record MergedColumn
     /// <summary>The column's value; null when the row has none in it.</summary>
     public abstract ReadOnlyMemory<byte>? Value { get; }
 
-    /// <summary>Distinguishes the forms. If nothing else decides between two, all replicas take the higher.</summary>
+    /// <summary>
+    /// A number for each form of a column: register, counter, set or map. Two replicas have different forms if the
+    /// column was re-added with another rule. If nothing else decides, the higher rank wins.
+    /// </summary>
     internal abstract int Rank { get; }
 
     /// <summary>
-    /// The value that reads return for a column: the stored one, or the table's value for older rows if none fits the
-    /// rule; null for none.
+    /// The value that reads return for a column; null for none. If the stored value is missing or does not fit the
+    /// column's rule, it is the value that the table defines for rows from before the column was added.
     /// </summary>
     public static ReadOnlyMemory<byte>? VisibleValue(
         IReadOnlyDictionary<string, MergedColumn> columns,
@@ -47,10 +50,16 @@ internal abstract record MergedColumn
         VersionVector seen,
         MergedColumn? other,
         VersionVector seenThere
-    ) =>
-        one is null || other?.Rank > one.Rank
-            ? other!.Merge(null, seenThere, seen)
-            : one.Merge(other?.Rank == one.Rank ? other : null, seen, seenThere);
+    )
+    {
+        // A form with a lower rank is dropped, as if that replica had not written the column.
+        if (one is null || other?.Rank > one.Rank)
+        {
+            return other!.Merge(null, seenThere, seen);
+        }
+
+        return one.Merge(other?.Rank == one.Rank ? other : null, seen, seenThere);
+    }
 
     private protected abstract MergedColumn Merge(MergedColumn? other, VersionVector mine, VersionVector theirs);
 
@@ -90,6 +99,7 @@ internal abstract record MergedColumn
         /// </summary>
         public Sum Write(ReadOnlySpan<byte> value, in Stamp stamp)
         {
+            // The new part is the old part, plus the value, minus the current total.
             var part = Parts.TryGetValue(stamp.Origin, out var known) ? known.Part : "0";
             return new Sum(
                 Parts.SetItem(

@@ -7,9 +7,10 @@ using RaftCluster.StateMachine.Json;
 namespace RaftCluster.StateMachine.Versions.Merging;
 
 /// <summary>
-/// Builds one write of a <see cref="MergedRow"/>. The caller applies a put, or any number of patches and steps, and
-/// then calls <see cref="End"/>. Whatever the write does not change keeps the stamps of its earlier writers, so
-/// concurrent changes of other columns or items survive.
+/// Builds one write of a <see cref="MergedRow"/>, a row whose columns are merged between replicas. The caller applies a
+/// put, or any number of patches and steps, and then calls <see cref="End"/>. Whatever the write does not change keeps
+/// the stamps of its earlier writers, so concurrent changes of other columns or items survive. A row that is older than
+/// a column shows the column's earlier value, which gets a fixed seed stamp when it is first stored.
 /// </summary>
 public sealed class MergedEdit
 {
@@ -20,8 +21,14 @@ public sealed class MergedEdit
     private readonly IReadOnlyDictionary<string, ColumnForm> _forms;
     private readonly ImmutableSortedDictionary<string, MergedColumn>.Builder _columns;
     private readonly Dictionary<string, ItemIndex> _opened = new(StringComparer.Ordinal);
+
+    // The stamp that the caller gave.
     private readonly Stamp _write;
+
+    // The stamp of the values that this write sets: the same time, with the id from WriterIdOf.
     private readonly Stamp _stamp;
+
+    // The writes that this one builds on, and itself.
     private VersionVector _seen;
 
     /// <summary>Starts a write.</summary>
@@ -58,7 +65,7 @@ public sealed class MergedEdit
     /// <summary>Writes the complete row.</summary>
     /// <param name="json">The row, a JSON object.</param>
     /// <param name="read">
-    /// What the client has read, if that <see cref="ReadContext.Fits"/>; null to compare with the current row.
+    /// What the client has read, so that only its changes are written; null to compare with the current row.
     /// </param>
     public void Put(ReadOnlyMemory<byte> json, ReadContext? read = null)
     {
@@ -73,6 +80,7 @@ public sealed class MergedEdit
             Set(member.Name, member.Value, read, isExplicit: false);
         }
 
+        // Remove the columns that the put omits, but not those that were written after the client's read.
         foreach (var (name, column) in _columns.Where(column => !specified.Contains(column.Key)).ToList())
         {
             if (read is null || (column is MergedColumn.Latest latest && read.Seen.Has(latest.Stamp)))
@@ -101,6 +109,8 @@ public sealed class MergedEdit
                         .WithDefaultBase(JsonIdentity.BytesOf(value))
                         .WithScaleOf(JsonIdentity.BytesOf(value), _stamp);
                     break;
+                // In a row that never existed, the default gets the earliest time, so that any concurrent write beats
+                // it.
                 case ColumnRule.Newest when isFirst:
                     _columns[name] = new MergedColumn.Latest(
                         Stamp.At(BeforeWrites, _stamp.Origin),
@@ -123,6 +133,7 @@ public sealed class MergedEdit
         {
             var name = member.Name;
             var value = member.Value;
+            // A null removes a column only in a table without a schema.
             if (value.ValueKind == JsonValueKind.Null && _forms.Count == 0)
             {
                 _columns.Remove(name);
@@ -160,7 +171,10 @@ public sealed class MergedEdit
     public void RemoveElement(string column, ReadOnlyMemory<byte> element) =>
         Open(column).Remove(JsonIdentity.Of(element));
 
-    /// <summary>Finishes the write, and returns the new row.</summary>
+    /// <summary>
+    /// Finishes the write, and returns the new row. It has a branch (the columns as this write left them) if all
+    /// readers understand that, and otherwise the older form with one set of columns.
+    /// </summary>
     /// <param name="head">The metadata to store with the columns.</param>
     /// <param name="mayBranch">Whether all readers of the row understand branches.</param>
     public MergedRow End(ReadOnlyMemory<byte> head, bool mayBranch)
@@ -176,12 +190,14 @@ public sealed class MergedEdit
             return MergedRow.Of(seen, _write, [new Branch(_stamp, head, _seen, _columns.ToImmutable())], _row.Sums);
         }
 
+        // The older form does not store how many decimal places a sum shows.
         foreach (var (name, column) in _columns.Where(static column => column.Value is MergedColumn.Sum).ToList())
         {
             _columns[name] = ((MergedColumn.Sum)column).WithoutScale();
         }
 
-        // Without branches, a column that is merely left out would return with the next merge.
+        // Without branches, a column that is merely left out would return with the next merge. So it is stored as
+        // removed, cleared or empty.
         foreach (var (name, column) in _row.Columns.Where(column => !_columns.ContainsKey(column.Key)))
         {
             _columns[name] = column switch
@@ -197,7 +213,8 @@ public sealed class MergedEdit
     }
 
     /// <summary>
-    /// The stamp of the value that rows from before a column was added show in it. It is the same for all writers.
+    /// The seed stamp of a column: the stamp of the value that rows from before the column was added show in it. It is
+    /// the same for all writers, so that the value counts once.
     /// </summary>
     private static Stamp SeedOf(string column) =>
         Stamp.At(BeforeWrites, XxHash3.HashToUInt64(Encoding.UTF8.GetBytes(column)));
@@ -233,7 +250,8 @@ public sealed class MergedEdit
     }
 
     /// <summary>
-    /// A recreated row cancels all values of the old one, also for an update that survives the delete.
+    /// When a deleted row is created again, this cancels its old sums and earlier values, so that they don't return
+    /// with a concurrent update that survives the delete.
     /// </summary>
     private void CancelRemovedValues()
     {
@@ -244,6 +262,8 @@ public sealed class MergedEdit
             {
                 _columns[name] = (form.Earlier.IsEmpty ? removed : removed.WithDefaultBase("0"u8)).Cleared(_seen);
             }
+            // An earlier value of more than two bytes is not [] or {}. Having seen its seed without storing its items
+            // removes them.
             else if (form is { Rule: ColumnRule.Set or ColumnRule.Map, Earlier.Length: > 2 })
             {
                 _seen = _seen.With(SeedOf(name));
@@ -287,6 +307,7 @@ public sealed class MergedEdit
             EarlierOf(name) is { IsEmpty: false } earlier ? SumParts.None.WithDefaultBase(earlier.Span) : SumParts.None
         );
 
+    // Returns the editable items of a set or a map. If the row lacks the column, they start as its earlier value.
     private ItemIndex Open(string name)
     {
         if (_opened.TryGetValue(name, out var items))
@@ -299,7 +320,10 @@ public sealed class MergedEdit
             _columns.GetValueOrDefault(name) is MergedColumn.Many collection && collection.IsMap == isMap
                 ? collection
                 : null;
-        _opened[name] = items = new ItemIndex(kept ?? MergedColumn.Many.None(isMap));
+        items = new ItemIndex(kept ?? MergedColumn.Many.None(isMap));
+        _opened[name] = items;
+
+        // A value of two bytes is [] or {}, which has no items.
         if (kept is null && EarlierOf(name) is { Length: > 2 } earlier)
         {
             _seen = _seen.With(SeedOf(name));
@@ -328,6 +352,7 @@ public sealed class MergedEdit
                 break;
             default:
                 var json = JsonIdentity.BytesOf(value).ToArray();
+                // Compare with what the client has read, or else with the current value.
                 var isSame =
                     read?.Has(name, "", JsonIdentity.Of(value))
                     ?? (_row.Exists && VisibleValue(name) is { } visible && JsonIdentity.AreSame(visible, json));
@@ -343,6 +368,7 @@ public sealed class MergedEdit
     private void SetSum(string name, ReadOnlySpan<byte> value, ReadContext? read)
     {
         var sum = SumOf(name);
+        // The change is the difference from the sum that the client has read, so that concurrent additions survive.
         var isCurrent = read is null || read.SumOf(name).SequenceEqual(sum.Format().Span);
         var change = Minus(value, isCurrent ? sum.Total() : read!.SumOf(name));
         if (SumParts.IsWithinLimits(value) && !IsZero(change))
@@ -353,6 +379,7 @@ public sealed class MergedEdit
         _columns[name] = sum.WithScaleOf(value, _stamp);
     }
 
+    // Writes the items that the client has added or changed, and removes those that it has left out.
     private void SetItems(string name, JsonElement value, ReadContext? read)
     {
         var items = Open(name);
@@ -369,7 +396,8 @@ public sealed class MergedEdit
             }
         }
 
-        // A client that read a row from before the column was added has seen its default.
+        // Only the items that the client has seen are removed. One that read a row from before the column was added has
+        // seen its earlier value.
         var seen = read is { Seen.Origins.IsEmpty: false } ? read.Seen.With(SeedOf(name)) : read?.Seen;
         foreach (var identity in items.All.Keys.Where(identity => !specified.Contains(identity)).ToList())
         {

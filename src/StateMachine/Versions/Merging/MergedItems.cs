@@ -7,7 +7,10 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 /// </summary>
 public static class MergedItems
 {
-    /// <summary>The columns of a row or patch, and the elements and members of its sets and maps.</summary>
+    /// <summary>
+    /// Counts the items of a row or a patch: the elements of each set, the members of each map, and one for every other
+    /// column.
+    /// </summary>
     public static long Count(IReadOnlyDictionary<string, ColumnForm> forms, JsonElement row) =>
         row.ValueKind != JsonValueKind.Object
             ? 0

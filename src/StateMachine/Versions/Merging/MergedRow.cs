@@ -13,8 +13,9 @@ namespace RaftCluster.StateMachine.Versions.Merging;
 /// </summary>
 /// <remarks>
 /// A row exists while it has a write that no delete had seen, so an update beats a concurrent delete. Each such write
-/// has a <see cref="Branch"/>, and the row's columns are their join. The older form, which all nodes and sites of
-/// version 0.2.0 read, has one set of columns for all its writes, and keeps them when it is deleted.
+/// has a <see cref="Branch"/> with the columns as it left them, and the row's columns are their join. The older form
+/// without branches, which nodes and sites of version 0.2.0 read, has one set of columns for all its writes, and keeps
+/// them when it is deleted.
 /// </remarks>
 public sealed class MergedRow
 {
@@ -75,7 +76,9 @@ public sealed class MergedRow
     /// <summary>Whether it has the form with branches.</summary>
     public bool IsBranched => !_branches.IsDefault;
 
-    /// <summary>The branches, the latest last.</summary>
+    /// <summary>
+    /// The branches, the latest last. In the older form, each write counts as a branch with all columns.
+    /// </summary>
     internal ImmutableArray<Branch> Branches =>
         IsBranched ? _branches : [.. Writes.Select(write => new Branch(write, Head, Seen, Columns))];
 
@@ -92,7 +95,7 @@ public sealed class MergedRow
             ? new RowVersion(Last, IsDelete: false, (byte[])[.. Head.Span, .. Json()])
             : new RowVersion(Last, IsDelete: true, default);
 
-    /// <summary>Makes one with branches.</summary>
+    /// <summary>Creates a row in the form with branches, and joins their columns.</summary>
     internal static MergedRow Of(
         VersionVector seen,
         Stamp last,
@@ -126,6 +129,7 @@ public sealed class MergedRow
             return Of(Seen.With(stamp), stamp, left, Sums);
         }
 
+        // The older form can't remove only some of its writes, so the row stays as it is if any survives.
         return left.IsEmpty ? new MergedRow(Seen.With(stamp), [], stamp, head, Columns) : this;
     }
 
@@ -182,6 +186,7 @@ public sealed class MergedRow
             }
         }
 
+        // A column that the row omits is stored as removed, zero or empty, or it would return with the next merge.
         foreach (var (name, column) in Columns.Where(column => !specified.Contains(column.Key)))
         {
             columns = columns.SetItem(
@@ -206,6 +211,7 @@ public sealed class MergedRow
         {
             var mine = Branches.ToDictionary(static one => one.Stamp);
             var theirs = other.Branches.ToDictionary(static one => one.Stamp);
+            // A branch stays unless the other replica has seen its write and no longer has it.
             var kept = Dots.Merge(Writes, Seen, other.Writes, other.Seen)
                 .Select(write =>
                     mine.TryGetValue(write, out var one) ? one.Or(theirs.GetValueOrDefault(write, one)) : theirs[write]
@@ -213,6 +219,7 @@ public sealed class MergedRow
             return Of(Seen.With(other.Seen), Last > other.Last ? Last : other.Last, kept, JoinSums(Sums, other.Sums));
         }
 
+        // Both have the older form: merge column by column. The later write gives the head.
         var columns = Columns.ToBuilder();
         foreach (var name in Columns.Keys.Union(other.Columns.Keys))
         {
@@ -287,6 +294,7 @@ public sealed class MergedRow
         return sums;
     }
 
+    // Writes one column as version 0.2.0 did. A plain value that is unchanged keeps its stamp.
     private MergedColumn Write(MergedColumn? column, JsonElement value, in Stamp stamp, ColumnRule rule)
     {
         var text = System.Runtime.InteropServices.JsonMarshal.GetRawUtf8Value(value);

@@ -28,7 +28,7 @@ internal static class MergedRowCodec
     private const byte MapKind = 3;
     private const string Limit = "a row has no more of it than its limit";
 
-    /// <summary>Writes one.</summary>
+    /// <summary>Writes a row in the form that it has, with or without branches.</summary>
     public static void Write(ByteWriter writer, MergedRow row)
     {
         Write(writer, row.Seen);
@@ -74,7 +74,7 @@ internal static class MergedRowCodec
         return writer.End();
     }
 
-    /// <summary>Reads one without branches.</summary>
+    /// <summary>Reads a row in the form without branches.</summary>
     /// <exception cref="InvariantException">The bytes are damaged, or in an unknown format.</exception>
     public static MergedRow Read(ref SpanReader reader)
     {
@@ -88,7 +88,7 @@ internal static class MergedRowCodec
         return new MergedRow(seen, [.. writes], ReadStamp(ref reader), ReadHead(ref reader), ReadColumns(ref reader));
     }
 
-    /// <summary>Reads one with branches.</summary>
+    /// <summary>Reads a row in the form with branches: one set of columns for each concurrent write.</summary>
     /// <exception cref="InvariantException">The bytes are damaged, or in an unknown format.</exception>
     public static MergedRow ReadBranched(ref SpanReader reader)
     {
@@ -148,13 +148,13 @@ internal static class MergedRowCodec
     private static ImmutableSortedDictionary<string, MergedColumn> ReadColumns(ref SpanReader reader)
     {
         var columns = MergedRow.None.Columns.ToBuilder();
-        for (
-            var left = reader.U16("column count") is < ushort.MaxValue and var count
-                ? count
-                : reader.U32("column count");
-            left > 0;
-            left--
-        )
+        uint count = reader.U16("column count");
+        if (count == ushort.MaxValue)
+        {
+            count = reader.U32("column count");
+        }
+
+        for (var left = count; left > 0; left--)
         {
             var name = Encoding.UTF8.GetString(reader.Key("column name"));
             columns[name] = ReadColumn(ref reader);

@@ -115,7 +115,8 @@ public sealed class ReadContext
     }
 
     /// <summary>
-    /// Whether a put can be compared with it: the columns are the same, and a large row has not changed.
+    /// Whether a put can be compared with this context: the table's columns are the same, and a row that was too large
+    /// to list its cells has not changed.
     /// </summary>
     public bool Fits(MergedRow row, IReadOnlyDictionary<string, ColumnForm> forms) =>
         _columns == HashOf(forms) && (HasCells || !row.Exists || Of(row, forms)._digest == _digest);
@@ -214,5 +215,12 @@ public sealed class ReadContext
         }
     }
 
-    private void AddCells(ulong cell) => _digest ^= _cells.Add(cell) ? cell : 0;
+    // The digest is the XOR of the distinct cells, so it does not depend on their order.
+    private void AddCells(ulong cell)
+    {
+        if (_cells.Add(cell))
+        {
+            _digest ^= cell;
+        }
+    }
 }

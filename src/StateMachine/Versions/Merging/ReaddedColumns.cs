@@ -20,7 +20,10 @@ internal static class ReaddedColumns
 
     /// <summary>The latest write of a column that another writer had not seen; the default for none.</summary>
     /// <param name="column">The column.</param>
-    /// <param name="own">The version vector of its own writer. Some parts of a sum represent no write.</param>
+    /// <param name="own">
+    /// The version vector of the column's own writer. It filters out the parts of a sum that represent no write, such
+    /// as its base.
+    /// </param>
     /// <param name="other">The version vector of the other writer.</param>
     public static Stamp LatestUnseen(this MergedColumn column, VersionVector own, VersionVector other)
     {
@@ -47,11 +50,13 @@ internal static class ReaddedColumns
             return null;
         }
 
+        // A sum, set or map fits only one other rule: it becomes a plain value.
         if (column is not MergedColumn.Latest latest)
         {
             return new MergedColumn.Latest(seed, json);
         }
 
+        // A plain value becomes the base of a sum, or the items of a set or a map.
         if (rule == ColumnRule.Sum)
         {
             return SumParts.None.WithDefaultBase(json.Span);

@@ -6,10 +6,11 @@ using Sum = RaftCluster.StateMachine.Versions.Merging.MergedColumn.Sum;
 namespace RaftCluster.StateMachine.Versions.Merging;
 
 /// <summary>
-/// The operations on a sum column, which is a counter made of parts. There are three kinds: all that one writer has
-/// added, what was cancelled of that, and a base. Writers who cancel the same amount, or start from the same base,
-/// write the same part, so it counts once. In a row with branches, a further part may be a zero that records how many
-/// decimal places the sum shows.
+/// The operations on a sum column: a counter whose value is the total of its parts. Each part has a key, and a number
+/// that tells which of two states is newer. A writer's additions are under its origin (its id), and what was cancelled
+/// of them is under that origin's complement. A base, from a default or an assignment, has a key of its own. Writers
+/// who cancel the same amount, or start from the same base, write the same part, so it counts once. A further part may
+/// hold the scale: a zero whose spelling records how many decimal places the sum shows.
 /// </summary>
 public static class SumParts
 {
@@ -40,6 +41,7 @@ public static class SumParts
             return Encoding.ASCII.GetBytes(sign + new string('9', DecimalText.MaximumDigits));
         }
 
+        // Drop trailing zeros, but not below the recorded scale.
         if (fraction > 0 && sum.Scale() is { } scale)
         {
             fraction = Math.Max(scale, total.AsSpan(point + 1).TrimEnd((byte)'0').Length);
@@ -59,7 +61,7 @@ public static class SumParts
         return isSpelled ? sum : sum.WithScale(scale, stamp);
     }
 
-    /// <summary>Returns a copy without the scale, as 0.2.0 shows it too.</summary>
+    /// <summary>Returns a copy without the scale, for the older form of rows that version 0.2.0 reads.</summary>
     internal static Sum WithoutScale(this Sum sum) => new(sum.Parts.Remove(ScaleOrigin));
 
     /// <summary>Merges two sums, keeping the newest of each part.</summary>
@@ -68,6 +70,7 @@ public static class SumParts
         var parts = one.Parts;
         foreach (var (origin, part) in other.Parts)
         {
+            // The higher number wins, and the greater text breaks a tie.
             var isKnown =
                 parts.TryGetValue(origin, out var known)
                 && (
@@ -88,6 +91,7 @@ public static class SumParts
     internal static Sum Plus(this Sum sum, ReadOnlySpan<byte> amount, in Stamp stamp)
     {
         var part = Encoding.ASCII.GetBytes(sum.Parts.TryGetValue(stamp.Origin, out var known) ? known.Part : "0");
+        // An amount with more decimal places widens the recorded scale.
         sum = sum.Scale() is { } scale && ScaleOf(amount) > scale ? sum.WithScale(ScaleOf(amount), stamp) : sum;
         return new Sum(
             sum.Parts.SetItem(stamp.Origin, (stamp.Number, Encoding.ASCII.GetString(Sum.Add(part, amount))))
@@ -100,6 +104,7 @@ public static class SumParts
     internal static Sum Cleared(this Sum sum, VersionVector writers)
     {
         var parts = sum.Parts;
+        // Only the parts of real writers are cancelled, each by its negative under the complement of the origin.
         foreach (var (origin, (number, part)) in sum.Parts.Where(part => writers.Has(Stamp.At(1, part.Key))))
         {
             parts = parts.SetItem(
@@ -117,6 +122,7 @@ public static class SumParts
     internal static Sum Assigned(this Sum sum, ReadOnlySpan<byte> value, VersionVector writers, in Stamp stamp) =>
         sum.Cleared(writers).WithBase(NumberOf(stamp), value);
 
+    // The number of a base or a scale: the write's time, with some bits of its origin to break ties.
     private static long NumberOf(in Stamp stamp) =>
         (stamp.Time << WriterBits) | (long)(stamp.Origin % (1 << WriterBits));
 
@@ -132,6 +138,7 @@ public static class SumParts
     private static Sum WithScale(this Sum sum, int scale, in Stamp stamp) =>
         new(sum.Parts.SetItem(ScaleOrigin, (NumberOf(stamp), scale == 0 ? "0" : "0." + new string('0', scale))));
 
+    // Replaces the base. Its number always rises, so that the new base wins a merge with the old one.
     private static Sum WithBase(this Sum sum, long number, ReadOnlySpan<byte> value) =>
         new(
             sum.Parts.SetItem(

@@ -86,6 +86,7 @@ internal sealed class ThreeWayMerge
     private static MergeResult.Unfit Lacks(TableColumn column) =>
         new($"the column '{column.Name}' needs a value of its type");
 
+    // The row does not exist. An update of it is a conflict, unless it may overwrite; an insert gets the defaults.
     private MergeResult IntoMissingRow(bool wins)
     {
         if (_isDelete)
@@ -118,6 +119,7 @@ internal sealed class ThreeWayMerge
         return new MergeResult.Changed(row.ToJson());
     }
 
+    // A delete is a conflict if any column has changed since the writer read the row.
     private MergeResult Delete(ImmutableArray<TableColumn> columns, JsonMembers row)
     {
         // A device that deletes its own new row has never seen the time or the UUID that the leader gave it.
@@ -141,6 +143,7 @@ internal sealed class ThreeWayMerge
             var isFree = _columns.IsDefault;
             var from = BaseOf(column, row);
             var to = isFree ? _value[name] : Either(_value[name], DefaultOf(column));
+            // Skip the columns that the writer has not changed.
             if ((_value[name].IsEmpty && _base[name].IsEmpty) || ColumnMerge.AreSame(column.Rule, from, to))
             {
                 continue;
@@ -195,6 +198,8 @@ internal sealed class ThreeWayMerge
 
     private ReadOnlyMemory<byte> DefaultOf(TableColumn column) => Either(_generated[column.Name], column.Default);
 
+    // For a table without a schema: treats each member of any of the three rows as a plain column that allows all
+    // types.
     private ImmutableArray<TableColumn> MembersAsColumns(JsonMembers row) =>
         [
             .. row

@@ -7,8 +7,8 @@ namespace RaftCluster.Cli;
 
 /// <summary>
 /// Imports a running etcd into this cluster. It raises the cluster's revision above etcd's, copies users, leases and
-/// rows, follows etcd's changes, and reports when both are equal. If it misses a change, it starts another pass. In
-/// these files, "there" is etcd and "here" is the target cluster.
+/// rows, follows etcd's changes, and reports when both are equal. If it misses a change, it starts another pass. The
+/// source is etcd, and the target is this cluster.
 /// </summary>
 internal sealed class EtcdImport
 {
@@ -72,7 +72,9 @@ internal sealed class EtcdImport
             : null;
     }
 
-    /// <summary>Runs it until it is interrupted, or until both are equal if that is asked for.</summary>
+    /// <summary>
+    /// Runs the import until it is interrupted or, with <c>--until-equal</c>, until both clusters are equal.
+    /// </summary>
     internal async Task<int> RunAsync()
     {
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(_context.Terminal.Hurry);
@@ -141,6 +143,8 @@ internal sealed class EtcdImport
         _ = await _client.RaiseRevisionAsync(_raised, stop);
     }
 
+    // One pass: start a watch at etcd's current revision, copy all leases and rows, then replay what the watch has
+    // seen.
     private async Task<int> RunPassAsync(CancellationToken stop)
     {
         var startedAt = _time.GetTimestamp();
@@ -156,6 +160,8 @@ internal sealed class EtcdImport
         return await FollowAsync(watch, startedAt, lost, stop);
     }
 
+    // Replays etcd's changes in a loop, and reports when the target has caught up. Ends once the user has asked to stop
+    // and both are equal.
     private async Task<int> FollowAsync(EtcdWatch watch, long startedAt, long lost, CancellationToken stop)
     {
         var stopRequested = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -166,8 +172,11 @@ internal sealed class EtcdImport
         while (true)
         {
             var isLast = stopRequested.Task.IsCompleted || _plan.EndsWhenEqual;
-            stopRequestedAt =
-                stopRequestedAt == 0 && stopRequested.Task.IsCompleted ? _time.GetTimestamp() : stopRequestedAt;
+            if (stopRequestedAt == 0 && stopRequested.Task.IsCompleted)
+            {
+                stopRequestedAt = _time.GetTimestamp();
+            }
+
             var revision = (await _transfer.ReadSourceHeaderAsync(stop)).Revision;
             if (isLast || leasesAt == 0 || _time.GetElapsedTime(leasesAt) >= _reportInterval)
             {
@@ -178,12 +187,15 @@ internal sealed class EtcdImport
             while (await _transfer.ReplayChangesAsync(watch, stop)) { }
 
             ThrowIfOutOfSync(startedAt, lost);
+            // Keep the target's revision well ahead of etcd's.
             if (revision > _raised - (RevisionStep / 2))
             {
                 await RaiseAsync(revision, stop);
             }
 
-            if (_transfer.Reached >= revision && !_target.HasUnknown && (isCounted || await CompareCountsAsync(stop)))
+            // Equal means: all changes are replayed, no write is in doubt, and the row counts have matched once.
+            var hasCaughtUp = _transfer.Reached >= revision && !_target.HasUnknown;
+            if (hasCaughtUp && (isCounted || await CompareCountsAsync(stop)))
             {
                 isCounted = true;
                 if (isLast)
@@ -241,7 +253,10 @@ internal sealed class EtcdImport
         }
     }
 
-    /// <returns>False when they can't be compared at this revision.</returns>
+    /// <returns>
+    /// True if both clusters have the same number of rows; false if etcd has compacted the revision to count at. A
+    /// mismatch throws.
+    /// </returns>
     private async Task<bool> CompareCountsAsync(CancellationToken stop)
     {
         if (await _transfer.CountAsync(_rejected.Count, stop) is not var (there, here))

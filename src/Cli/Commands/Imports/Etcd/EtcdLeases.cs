@@ -123,8 +123,11 @@ internal sealed class EtcdLeases(EtcdNodes source, EtcdNodes target, TimeProvide
         }
     }
 
-    /// <summary>Renews the leases for which it is time.</summary>
-    /// <param name="everyOne">Renews all.</param>
+    /// <summary>
+    /// Renews the mirrored leases that are due, which is after a third of their TTL. Counts those that have already
+    /// expired as <see cref="Lost"/>.
+    /// </summary>
+    /// <param name="everyOne">Whether to renew all leases, due or not.</param>
     /// <param name="stop">Cancels the call.</param>
     internal async Task RenewAsync(bool everyOne, CancellationToken stop)
     {

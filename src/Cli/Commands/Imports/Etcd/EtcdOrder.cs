@@ -13,15 +13,16 @@ internal sealed class EtcdOrder(EtcdValues values, long upTo)
 {
     private readonly List<Step> _steps = [];
 
-    /// <summary>Adds a row of etcd's.</summary>
-    /// <param name="key">Its key here.</param>
+    /// <summary>Plans the writes of one etcd row: its creation and, if it was changed later, its last change.</summary>
+    /// <param name="key">The row's key in the target.</param>
     /// <param name="sourceRow">The row in etcd.</param>
-    /// <param name="targetRow">The row here; null when there is none.</param>
+    /// <param name="targetRow">The row in the target; null if there is none.</param>
     /// <param name="isEqual">Whether both have the same value, lease and version.</param>
     internal void Add(ByteString key, KeyValue sourceRow, KeyValue? targetRow, bool isEqual)
     {
         if (sourceRow.CreateRevision > upTo)
         {
+            // The watch will deliver this row.
             return;
         }
 
@@ -48,6 +49,8 @@ internal sealed class EtcdOrder(EtcdValues values, long upTo)
         _steps.Sort(
             static (one, other) => (one.SourceRevision, one.Version).CompareTo((other.SourceRevision, other.Version))
         );
+        // Steps of the same etcd revision form a group. A group is in order if all its target revisions are above those
+        // of the earlier groups. A missing step has revision 0, so it never is.
         var first = _steps.Count;
         var before = 0L;
         var highest = 0L;
@@ -86,6 +89,6 @@ internal sealed class EtcdOrder(EtcdValues values, long upTo)
     /// <param name="SourceRevision">Its revision in etcd.</param>
     /// <param name="Version">The row's version afterwards.</param>
     /// <param name="Row">The row.</param>
-    /// <param name="TargetRevision">Its revision here; 0 when it is missing.</param>
+    /// <param name="TargetRevision">Its revision in the target; 0 if it is missing there.</param>
     private readonly record struct Step(long SourceRevision, long Version, Row Row, long TargetRevision);
 }

@@ -81,6 +81,7 @@ internal sealed class EtcdTransfer(
                 bytes += row.Value.Length;
             }
 
+            // A fragment holds only part of its last revision.
             reached = response.Events[^1].Kv.ModRevision - (response.Fragment ? 1 : 0);
         }
 
@@ -91,7 +92,9 @@ internal sealed class EtcdTransfer(
         return any;
     }
 
-    /// <summary>Begins at a revision.</summary>
+    /// <summary>
+    /// Starts a pass at an etcd revision: <see cref="CompareAsync"/> copies up to it, and the watch delivers the rest.
+    /// </summary>
     internal void StartAt(long revision) => Reached = revision;
 
     /// <summary>

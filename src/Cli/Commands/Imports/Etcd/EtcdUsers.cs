@@ -98,7 +98,8 @@ internal sealed class EtcdUsers(EtcdNodes source, EtcdNodes target, Action<strin
             );
         }
 
-        // Every token may monitor, and nodes call etcd's root admin.
+        // Ignore two roles that the target adds by itself: every token has "monitor", and etcd's "root" is listed as
+        // "admin".
         var here = (await CallAsync(target, (auth, options) => auth.UserGetAsync(named, options), stop)).Items;
         if (here.Except(there).Any(role => role != "monitor" && !(role == "admin" && there.Contains(Root))))
         {

@@ -89,7 +89,8 @@ internal sealed class EtcdWriter(
         {
             try
             {
-                part = part[(KeepsVersions ? await ImportAsync(part, stop) : await TransactAsync(part, stop))..];
+                var written = KeepsVersions ? await ImportAsync(part, stop) : await TransactAsync(part, stop);
+                part = part[written..];
             }
             catch (RpcException old) when (old.StatusCode == StatusCode.Unimplemented && KeepsVersions)
             {
@@ -154,6 +155,7 @@ internal sealed class EtcdWriter(
         var puts = new TxnRequest();
         foreach (var change in changes)
         {
+            // Version 0 is a delete. Version 1 is a delete and then a put, which gives the row a new creation revision.
             if (change.Version <= 1)
             {
                 deletes.Success.Add(new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = change.Key } });

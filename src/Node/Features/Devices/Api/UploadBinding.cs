@@ -9,8 +9,9 @@ using RaftCluster.StateMachine.Versions.Merging;
 namespace RaftCluster.Node.Features.Devices;
 
 /// <summary>
-/// Builds the transaction for a device's upload from the tables' definitions on the leader. It checks access and types
-/// for each write, and leaves everything that depends on rows to the state machine.
+/// Builds the transaction for a device's upload, a batch of writes that it made offline, from the tables' definitions
+/// on the leader. It checks access and types for each write. An invalid write is recorded in the transaction as
+/// rejected, and does not stop the others. Everything that depends on rows is left to the state machine.
 /// </summary>
 internal sealed class UploadBinding(RequestContext request, UploadInput input, IRowReader rows)
 {
@@ -55,6 +56,8 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
             var bound = new List<UploadRow>(write.Rows.Length);
             if (Bind(write, bound) is var (kind, detail))
             {
+                // The rows bound so far give the index of the row that failed. A rejected write keeps its position,
+                // without rows.
                 rejected.Add(new UploadRefusal(writes.Count, bound.Count, kind, Shortened(detail), []));
                 bound.Clear();
             }
@@ -127,6 +130,8 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
 
     private static byte[] TextOf(JsonElement? json) => json is { } value ? JsonText.Of(value) : [];
 
+    // Adds the token's quota to the sender, unless the token is an administrator's or some member does not support
+    // quotas yet.
     private UploadSender? SenderOf()
     {
         if (
@@ -144,6 +149,7 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
         };
     }
 
+    // Validates the rows of one write and adds them to the list. Returns the first rejection, or null.
     private (RejectionKind, string)? Bind(StatedWrite write, List<UploadRow> bound)
     {
         var named = write.Rows.Length > 1 ? new HashSet<(string, string)>() : null;
@@ -173,6 +179,7 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
         return null;
     }
 
+    // Checks a row against its table, and adds the table's columns to the upload if they are not there yet.
     private (RejectionKind, string)? Bind(StatedRow row, List<UploadRow> bound)
     {
         if (!_found.TryGetValue(row.Table, out var table))
@@ -234,6 +241,8 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
 
     private TableColumn ColumnOf(Column column)
     {
+        // The state machine does not parse definitions, so the column's type travels as a bit mask of the JSON kinds
+        // that it accepts.
         var kinds = _kinds.Where(kind => column.Type.Accepts(kind.Token)).Sum(static kind => 1 << (int)kind.Kind);
         var byDefault = column.Default switch
         {
@@ -242,7 +251,8 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
             _ => [],
         };
 
-        // Without a device, retries are not recognized, so one would add to a sum again.
+        // Without a device id, retries are not recognized and would add to a sum again. So every column then takes the
+        // newest value.
         return new TableColumn(
             column.Name,
             input.Sender is null ? ColumnRule.Newest : column.Merge,
@@ -253,6 +263,7 @@ internal sealed class UploadBinding(RequestContext request, UploadInput input, I
         );
     }
 
+    // Generates the timestamps and UUIDs that columns have as defaults, as a JSON object.
     private byte[] Generate(TableDefinition definition) =>
         !definition.Columns.Any(IsGenerated)
             ? []

@@ -34,7 +34,7 @@ internal sealed record UploadInput(UploadSender? Sender, StatedWrite[] Writes)
         var reader = new ObjectReader(json);
         var device = ReadId(reader, "device");
         var number = reader.Integer("number", 0, long.MaxValue - 1);
-        if (device is null != number is null)
+        if ((device is null) != (number is null))
         {
             reader.Fail(device is null ? "device" : "number", "is missing: device and number go together");
         }

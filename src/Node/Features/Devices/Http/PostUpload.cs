@@ -81,7 +81,7 @@ internal static class PostUpload
         return options.Durability == Durability.Leader
             ? Problem.Malformed(
                 HeaderNames.Durability,
-                "Raft-Durability can't be leader: an upload is answered once it is decided"
+                "Raft-Durability can't be leader: an upload's response is sent only after it is committed"
             )
             : null;
     }

@@ -18,16 +18,16 @@ internal static class UploadSpec
             Required("table", Text),
             Required("key", Text),
             Optional("base", AnyObject.OrNull(), "The row as the device saw it; null for an insert."),
-            Required("value", AnyObject.OrNull(), "What the device made of it; null for a delete.")
+            Required("value", AnyObject.OrNull(), "The row after the device's change; null for a delete.")
         )
     );
 
     private static readonly Schema _write = Named(
         "UploadWrite",
         ObjectOf(
-            Required("id", _id, "Names the write in the answer."),
+            Required("id", _id, "Identifies the write in the response."),
             Optional("wins", Bool, "The write also replaces what the device has not seen."),
-            Required("rows", ArrayOf(_row), "They change together or not at all.")
+            Required("rows", ArrayOf(_row), "The rows, which change together or not at all.")
         )
     );
 
@@ -35,7 +35,11 @@ internal static class UploadSpec
         "Upload",
         ObjectOf(
             Optional("device", _id, "A random id. Without it nothing is remembered, and all columns count as plain."),
-            Optional("number", Amount, "1 for a device's first upload, and one more for each that was answered."),
+            Optional(
+                "number",
+                Amount,
+                "1 for a device's first upload, and one more after each upload that got a response."
+            ),
             Required("writes", ArrayOf(_write).AtMost(UploadInput.MaxRows))
         )
     );
@@ -51,11 +55,11 @@ internal static class UploadSpec
                         Required("id", Text),
                         Required("code", WordsOf<RejectionKind>()),
                         Required("table", Text),
-                        Required("key", Text, "The write's first row that was refused."),
+                        Required("key", Text, "The write's first row that was rejected."),
                         Required(
                             "columns",
                             ArrayOf(Text),
-                            "With conflict: the columns that somebody else has changed."
+                            "With conflict: the columns that another writer has changed."
                         ),
                         Optional("detail", Text)
                     )
@@ -65,10 +69,10 @@ internal static class UploadSpec
     );
 
     public static EndpointSpec Post() =>
-        new("upload", "Merges the writes that a device made by itself.")
+        new("upload", "Merges the writes that a device made offline.")
         {
             Description =
-                "Only columns that differ between base and value are written. Each write is applied whole or refused, "
+                "Only columns that differ between base and value are written. Each write is applied completely or rejected, "
                 + "and blocks no other. A device's last upload is replayed when its bytes come again. "
                 + $"At most {UploadInput.MaxRows:N0} rows and {ByteSize.Format(RequestBody.MaxLength)}.",
             Parameters = RequestHeaders.OfWrites,
@@ -95,7 +99,15 @@ internal static class UploadSpec
                 Parameter.InPath("device", Hex(DeviceRemoval.KeyLength), "The SHA-256 of its id: its key in $devices."),
                 .. RequestHeaders.OfWrites,
             ],
-            Responses = [new(200, "It is forgotten.", Body.Json(CommonSpec.DeletedRow), ResponseHeaders.Replayed)],
+            Responses =
+            [
+                new(
+                    200,
+                    "The device's record was removed.",
+                    Body.Json(CommonSpec.DeletedRow),
+                    ResponseHeaders.Replayed
+                ),
+            ],
             Problems = [ProblemCode.Absent, ProblemCode.DiskFull, ProblemCode.NotSupported],
         };
 }

@@ -106,6 +106,7 @@ internal static class DocumentRequests
             var leader = await node.Consensus.WaitForLeaderAsync(deadline.Token);
             if (leader.Id != node.Options.Node)
             {
+                // A request that was already forwarded is not forwarded again.
                 return request.Options.IsForwarded ? new(_noLeader) : new(null, leader);
             }
         }
@@ -114,11 +115,13 @@ internal static class DocumentRequests
             return new(_noLeader);
         }
 
-        return
-            await node.Gate.ConfirmAsync(deadline.Token) == ReadGateResult.Open
-            && node.Consensus.LedTerm is > 0 and var term
-            ? new(CheckTable(name, RequestRouter.Find(node, name.Table)), Term: term)
-            : new(_noLeader);
+        if (await node.Gate.ConfirmAsync(deadline.Token) != ReadGateResult.Open)
+        {
+            return new(_noLeader);
+        }
+
+        var term = node.Consensus.LedTerm;
+        return term > 0 ? new(CheckTable(name, RequestRouter.Find(node, name.Table)), Term: term) : new(_noLeader);
     }
 
     /// <summary>

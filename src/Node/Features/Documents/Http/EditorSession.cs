@@ -55,6 +55,7 @@ internal sealed class EditorSession(Call call, EditorSocket socket, OpenRoom roo
                     }
 
                     room.Receive(editor, message);
+                    // Stop reading while too many of this editor's updates wait to be stored.
                     if (editor.ReadyForMore is { IsCompleted: false } relieved)
                     {
                         _ = await Task.WhenAny(relieved, editor.Closed);
@@ -90,6 +91,8 @@ internal sealed class EditorSession(Call call, EditorSocket socket, OpenRoom roo
         }
     }
 
+    // Builds and sends sync step 2, the content that the editor lacks. Long responses are built one at a time, to limit
+    // memory.
     private async ValueTask SendAsync(SyncResponse response)
     {
         using var memory = call.Api.Budgets.EditorMessages.Open(editor.Owner);

@@ -46,19 +46,22 @@ internal sealed class MessageReader(WebSocket socket, Call call) : IDisposable
 
             length += chunk.Count;
             Length = length;
+            // The room may have requested the editor's complete state, which arrives as sync step 2 and may be longer
+            // than an update.
             var isState = editor.RowsToFold > 0 && buffer is [Messages.Sync, Messages.Step2, ..];
             var maxLength = DocumentLimits.MessageHeader + (isState ? DocumentLimits.State : DocumentLimits.Update);
-            var lacksMemory =
-                !chunk.EndOfMessage
-                && length == buffer.Length
-                && length <= maxLength
-                && !TryGrow(ref buffer, maxLength);
-            if (lacksMemory && !(isState && editor.Overflow is null))
+            var needsLargerBuffer = !chunk.EndOfMessage && length == buffer.Length && length <= maxLength;
+            var lacksMemory = needsLargerBuffer && !TryGrow(ref buffer, maxLength);
+
+            // The state is optional unless it must replace an update of this editor that did not fit.
+            var isOptionalState = isState && editor.Overflow is null;
+            if (lacksMemory && !isOptionalState)
             {
                 return new EditorMessage.Refused(Closing.Busy);
             }
 
-            // A fold can be done later, so a state that does not fit into memory is skipped too.
+            // Discard a message that is too long, or an optional state that does not fit into memory. The room learns
+            // only its kind.
             if (length > maxLength || lacksMemory)
             {
                 var message = EditorMessage.OfTooLong(buffer);

@@ -2,7 +2,7 @@ using RaftCluster.Node.Platform.Budgets;
 
 namespace RaftCluster.Node.Features.Documents;
 
-/// <summary>Sends messages to all editors of a room.</summary>
+/// <summary>Broadcasts messages to all editors of a room, which is an open Yjs document.</summary>
 internal sealed class Audience(List<Editor> editors, RoomMemory memory)
 {
     public void Send(byte[] message, Editor? except) => Send(message, except, isUpdate: false);
@@ -13,7 +13,8 @@ internal sealed class Audience(List<Editor> editors, RoomMemory memory)
     {
         if (updates.Count > 1 && updates[0].Author is null)
         {
-            // Merge them into one message, because only the room's own writes are known to be in their original order.
+            // Merge updates that come from elsewhere into one message, because only the room's own writes are known to
+            // be in their original order.
             var removals = ClockSet.Union(updates.Select(static one => one.Update.Outline.Removals));
             var joined = UpdateMerge.Join(updates.Select(static one => one.Update.Bytes), new ClockSet([]));
             Send(joined.Build(UpdateBuilder.Encode(removals), Messages.Update), except: null, isUpdate: true);
@@ -28,7 +29,7 @@ internal sealed class Audience(List<Editor> editors, RoomMemory memory)
 
     private void Send(byte[] message, Editor? except, bool isUpdate)
     {
-        // Without a shared reservation, each editor needs one of its own.
+        // A long message is charged to the room once. If that fails, each editor is charged for it.
         var shared = message.Length > MemoryBudget.MaxSmallSize ? memory.TryShare(message) : null;
         foreach (var editor in editors)
         {

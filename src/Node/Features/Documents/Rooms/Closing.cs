@@ -48,7 +48,7 @@ internal sealed record Closing(int Code, string Reason)
         TooLarge($"a document's rows have at most {DocumentLimits.Ranges / 1_000_000} million ranges of clocks");
 
     public static Closing TooManySaveChecks { get; } =
-        TooLarge("too many messages 102 wait for the answer to sync step 1");
+        TooLarge("too many save checks (message 102) wait for the response to sync step 1");
 
     /// <summary>Whether the rows take too much space, so that a fold may help.</summary>
     public bool IsForSpace { get; init; }

@@ -1,6 +1,9 @@
 namespace RaftCluster.Node.Features.Documents;
 
-/// <summary>How large a document and its messages may be.</summary>
+/// <summary>
+/// The size limits of a Yjs document and its messages. A document is stored as rows of updates. A fold replaces them
+/// with one editor's complete state.
+/// </summary>
 internal static class DocumentLimits
 {
     /// <summary>The bytes of a document's name.</summary>

@@ -51,12 +51,16 @@ internal sealed class Editor(bool mayWrite, Func<Closing?>? check = null, Reserv
     /// <summary>Completes when few enough of its bytes wait to be stored that its next message may be read.</summary>
     public Task ReadyForMore => Volatile.Read(ref _readyForMore)?.Task ?? Task.CompletedTask;
 
-    /// <summary>Whether it has responded to the room's first sync step 1, and so has sent its offline edits.</summary>
+    /// <summary>
+    /// Whether the editor has responded to the room's first sync step 1, the request for what the room lacks, and so
+    /// has sent its offline edits.
+    /// </summary>
     public bool HasResponded { get; set; }
 
     /// <summary>
-    /// Whether it has sent a message, of which the first is sync step 1. A newer update must not reach it before the
-    /// response: its removals would act on a state that lacks the older insertions.
+    /// Whether the editor has sent its first message, which is sync step 1: its request for what it lacks. No newer
+    /// update may reach it before the response, because that update's removals would act on a state that lacks the
+    /// older insertions.
     /// </summary>
     public bool IsListening { get; set; }
 
@@ -68,10 +72,15 @@ internal sealed class Editor(bool mayWrite, Func<Closing?>? check = null, Reserv
     /// <summary>When its complete state was last requested.</summary>
     public TimeSpan StateRequestedAt { get; set; }
 
-    /// <summary>The number of rows when its complete state was requested; 0 unless that response is pending.</summary>
+    /// <summary>
+    /// While the room waits for this editor's complete state to replace the document's rows (a fold), the number of
+    /// rows at the time of the request; otherwise 0.
+    /// </summary>
     public int RowsToFold { get; set; }
 
-    /// <summary>Whether it once responded with much less than the document.</summary>
+    /// <summary>
+    /// Whether a complete state that it sent covered less than half of the rows, so that it is not asked again.
+    /// </summary>
     public bool IsUnfitToFold { get; set; }
 
     public int PresenceSize { get; set; }

@@ -1,7 +1,8 @@
 namespace RaftCluster.Node.Features.Documents;
 
 /// <summary>
-/// A parsed message of y-websocket's protocol from an editor. It keeps no reference to the received bytes.
+/// A parsed message of y-websocket's protocol from an editor. In that protocol, sync step 1 lists what the sender has,
+/// and sync step 2 responds with what it lacks. A message keeps no reference to the received bytes.
 /// </summary>
 internal abstract record EditorMessage
 {

@@ -3,11 +3,15 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Features.Documents;
 
 /// <summary>
-/// Plans a fold: the transactions that replace a document's many rows with an editor's complete state.
+/// Plans a fold: the transactions that replace a document's many rows of updates with an editor's complete state. A
+/// long state is split into parts, one row each. A row is covered when the state has all its insertions and removals.
 /// </summary>
 internal static class FoldPlan
 {
-    /// <summary>Writing the new row and searching for another witness row are two operations too.</summary>
+    /// <summary>
+    /// The maximum number of rows that one transaction removes. Two more operations write the new row and check that
+    /// the document still exists.
+    /// </summary>
     private const int MaximumRemoved = Transaction.MaximumOperations - 2;
 
     /// <summary>
@@ -18,21 +22,20 @@ internal static class FoldPlan
     public static List<RoomWrite> Of(StoredRows rows, Editor author, DocumentUpdate state)
     {
         var covered = rows.CoveredBy(state.Outline);
+        // The state must be stored if it has content that no row has, or replaces an update that did not fit.
         var isNeeded = author.Overflow is not null || !rows.Union.Covers(state.Outline);
         var size = rows.Size + DocumentRow.SizeOf(state) - covered.Sum(static row => (long)row.Size);
         var ranges = rows.Ranges + state.Outline.Ranges - covered.Sum(static row => (long)row.Outline.Ranges);
-        if (
-            (!isNeeded && covered.Count < 2)
-            || size > Math.Max(rows.Size, DocumentLimits.Rows)
-            || ranges > DocumentLimits.Ranges
-            || UpdateMerge.Split(state, rows.Union.Items) is not { } parts
-        )
+        var bringsBenefit = isNeeded || covered.Count >= 2;
+        var exceedsLimits = size > Math.Max(rows.Size, DocumentLimits.Rows) || ranges > DocumentLimits.Ranges;
+        if (!bringsBenefit || exceedsLimits || UpdateMerge.Split(state, rows.Union.Items) is not { } parts)
         {
             return [];
         }
 
         var steps = new List<RoomWrite>();
         var written = UpdateOutline.Union([]);
+        // The parts after the last one with new content only replace old rows, so their failure loses nothing.
         var lastNeeded = isNeeded ? Math.Max(0, parts.FindLastIndex(part => !rows.Union.Covers(part.Outline))) : -1;
         var dropsContent = covered.Count > 0 && rows.HasContentThatIsCollectedIn(state.Outline);
         foreach (var (at, part) in parts.Index())

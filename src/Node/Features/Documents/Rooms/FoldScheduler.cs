@@ -17,7 +17,8 @@ internal sealed class FoldScheduler(StoredRows rows, int early)
     public const int MaxEarly = 200;
 
     /// <summary>
-    /// The next fold waits for one update per 300 bytes of the last fold, which are 400 bytes in a row.
+    /// A larger document is folded less often: the next fold waits for one update per this many bytes of the last
+    /// fold's rows.
     /// </summary>
     private const int RowBytesForUpdate = 400;
 
@@ -45,8 +46,8 @@ internal sealed class FoldScheduler(StoredRows rows, int early)
 
     public void OnRowAdded(StoredRow row)
     {
-        _updates = _updates + row.Updates;
-        _bytes = _bytes + row.Size;
+        _updates += row.Updates;
+        _bytes += row.Size;
     }
 
     /// <summary>Records that rows were removed, by a fold of this site or of another one.</summary>

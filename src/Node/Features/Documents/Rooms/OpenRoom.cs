@@ -153,6 +153,8 @@ internal sealed class OpenRoom
         }
     }
 
+    // The main loop: loads the document's rows, and then applies each committed change, handles ticks and admits
+    // editors. Returns why the room ends.
     private async Task<Closing> FollowAsync()
     {
         var changes = new RoomChanges(Hub, Name, Apply);
@@ -256,13 +258,16 @@ internal sealed class OpenRoom
         }
     }
 
+    // Proposes the room's writes, one at a time, until none is left.
     private async Task WriteAsync(TaskCompletionSource writing)
     {
         try
         {
-            for (var write = NextWrite(null, null); write is not null; )
+            var write = NextWrite(null, null);
+            while (write is not null)
             {
-                write = NextWrite(write, write.IsEmpty ? null : await _rooms.Host.WriteAsync(Name, write));
+                var rejection = write.IsEmpty ? null : await _rooms.Host.WriteAsync(Name, write);
+                write = NextWrite(write, rejection);
             }
         }
         catch (StorageException failure)
@@ -273,6 +278,7 @@ internal sealed class OpenRoom
         writing.SetResult();
     }
 
+    // Finishes the last write, if there was one, and takes the next.
     private RoomWrite? NextWrite(RoomWrite? last, Closing? rejection)
     {
         lock (_lock)

@@ -49,7 +49,8 @@ internal sealed class Presence
 
             if (MayBeIgnored(known, state))
             {
-                // A client that is told of its own leaving sends its state again, with a higher clock.
+                // Tell the client that it has left. Yjs then sends its state again with a higher clock, which the
+                // others accept.
                 editor.Send(Messages.OfPresence([state with { Json = null }]));
             }
 
@@ -147,7 +148,8 @@ internal sealed class Presence
     private void Set(Entry entry)
     {
         Count(_clients.GetValueOrDefault(entry.State.Client), -1);
-        Count(_clients[entry.State.Client] = entry, 1);
+        _clients[entry.State.Client] = entry;
+        Count(entry, 1);
     }
 
     private sealed record Entry(PresenceState State, Editor? Owner, TimeSpan Since);

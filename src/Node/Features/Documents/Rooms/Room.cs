@@ -3,9 +3,11 @@ using RaftCluster.Node.Platform.Budgets;
 namespace RaftCluster.Node.Features.Documents;
 
 /// <summary>
-/// The logic of one open Yjs document: it handles its editors' messages, queues their updates as rows, and decides on
-/// folds. It broadcasts an update only after its row is committed. It has no tasks, sockets or store;
-/// <see cref="OpenRoom"/> supplies those. Not thread-safe.
+/// The logic of one open Yjs document. It handles its editors' messages, and queues their updates to be stored as rows.
+/// It broadcasts an update only after its row is committed. From time to time it folds the document: it replaces the
+/// rows with one editor's complete state. It does not run Yjs, and compares updates by their outlines, the ranges of
+/// clocks that they insert and remove. It has no tasks, sockets or store; <see cref="OpenRoom"/> supplies those. Not
+/// thread-safe.
 /// </summary>
 internal sealed class Room
 {
@@ -99,6 +101,8 @@ internal sealed class Room
                 break;
             case EditorMessage.LongAnswer when editor is { MayWrite: true, HasResponded: false }:
             case EditorMessage.LongEdit when editor.MayWrite:
+                // The update was too long to read. The queue then requests the editor's complete state, which can be
+                // split into rows.
                 Enqueue(new Waiting(editor, null), isResponse: message is EditorMessage.LongAnswer);
                 break;
             case EditorMessage.LongAnswer or EditorMessage.LongEdit:
@@ -134,6 +138,7 @@ internal sealed class Room
         var hadRows = _rows.Count > 0;
         var hasRemoved = false;
         var changed = new List<(DocumentUpdate Update, Editor? Author)>();
+        // Additions come before removals, so that a fold's content is compared with the rows that it replaces.
         foreach (var change in changes.Where(static change => change.Value is not null))
         {
             hasRemoved |= Remove(change.Id);
@@ -154,7 +159,8 @@ internal sealed class Room
 
         if (!TryReserve(0, Admission.OrAlone))
         {
-            Close(End ??= Closing.Busy);
+            End ??= Closing.Busy;
+            Close(End);
         }
 
         if (hasRemoved)
@@ -173,7 +179,8 @@ internal sealed class Room
         var write = _queue.Next();
         if (write is { Updates.Count: > 0 })
         {
-            // Prefer one of the room's latest rows as the witness, because it most likely still exists.
+            // The witness is a row that must still exist, so that the write does not bring back a removed document. One
+            // of the room's latest rows most likely does.
             write.Witness = _written.Keys.FirstOrDefault() ?? _rows.AnyId;
             _written.Add(write.Id, write);
         }
@@ -208,6 +215,7 @@ internal sealed class Room
     public void Tick(TimeSpan now)
     {
         _now = now;
+        // If removed rows had content that no remaining row has, an editor's state must restore it.
         if (_beforeRemovals is not null && !_rows.Union.Covers(_beforeRemovals))
         {
             _foldScheduler.OnContentLost(now);
@@ -259,6 +267,8 @@ internal sealed class Room
         var outline = edit.Update.Outline;
         var waiting = new Waiting(editor, edit.Update, IsFold: isFold)
         {
+            // An update for an empty document is from an older copy if it was made offline, or by clients that this
+            // editor does not report.
             IsCopy =
                 _rows.Count == 0 && !outline.IsEmpty && (edit.IsResponse || !_presence.AreOf(editor, outline.Items)),
         };
@@ -275,12 +285,8 @@ internal sealed class Room
         }
 
         // A stored document may have any size, but long updates must fit into its owner's share.
-        if (
-            !TryReserve(
-                waiting.Memory,
-                waiting.Memory > MemoryBudget.MaxSmallSize ? Admission.Strict : Admission.OrAlone
-            )
-        )
+        var admission = waiting.Memory > MemoryBudget.MaxSmallSize ? Admission.Strict : Admission.OrAlone;
+        if (!TryReserve(waiting.Memory, admission))
         {
             editor.Close(Closing.Busy);
             return;
@@ -323,6 +329,8 @@ internal sealed class Room
             return;
         }
 #endif
+        // The check is echoed once everything before it is stored. That includes the offline edits, so it waits for the
+        // editor's first response.
         if (editor.HasResponded)
         {
             _queue.Add(new Waiting(editor, null, saveCheck));
@@ -333,11 +341,13 @@ internal sealed class Room
         }
     }
 
+    // Adds a committed row, and collects its new updates for the broadcast. Two ids are markers and have no updates.
     private void Add(long revision, string id, ReadOnlyMemory<byte> value, List<(DocumentUpdate, Editor?)> changed)
     {
         if (id == DocumentRow.RemovedId)
         {
-            Close(End = Closing.Removed);
+            End = Closing.Removed;
+            Close(End);
             return;
         }
 
@@ -347,7 +357,8 @@ internal sealed class Room
             return;
         }
 
-        if ((_written.Remove(id, out var localWrite) ? localWrite.Updates : DocumentRow.Read(value)) is not { } updates)
+        var updates = _written.Remove(id, out var localWrite) ? localWrite.Updates : DocumentRow.Read(value);
+        if (updates is null)
         {
             _meters.BadUpdates.Add();
             return;

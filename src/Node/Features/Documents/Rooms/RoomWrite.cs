@@ -19,7 +19,10 @@ internal sealed record Waiting(Editor From, DocumentUpdate? Update, byte[]? Save
     public long Memory => Cost + ((long)(Update?.Outline.Ranges ?? 0) * DocumentLimits.CostOfRange);
 }
 
-/// <summary>One transaction of a room: at most one new row, and rows that a fold has replaced.</summary>
+/// <summary>
+/// One transaction of a room (an open Yjs document). It writes at most one new row of updates. As a step of a fold,
+/// which replaces many rows with an editor's complete state, it also removes rows.
+/// </summary>
 /// <param name="isFold">Whether it is a step of a fold.</param>
 internal sealed class RoomWrite(bool isFold = false)
 {

@@ -33,7 +33,10 @@ internal sealed record StoredRow(string Id, long Revision, int Size, int Updates
         };
 }
 
-/// <summary>The outlines of a document's committed rows, and their union.</summary>
+/// <summary>
+/// What an open document knows of its committed rows: their sizes and their outlines (the ranges of clocks that they
+/// insert and remove), without their content.
+/// </summary>
 internal sealed class StoredRows
 {
     private readonly Dictionary<string, StoredRow> _rows = new(StringComparer.Ordinal);
@@ -56,11 +59,14 @@ internal sealed class StoredRows
     /// <summary>Whether the document has a row <see cref="DocumentRow.KeepVersionsId"/>.</summary>
     public bool KeepsVersions { get; set; }
 
-    /// <summary>The size of the last fold. A fold by release 0.3.0 has no mark, and is the largest row.</summary>
+    /// <summary>
+    /// The size of the last fold, the complete state that replaced older rows. Release 0.3.0 did not mark a fold's
+    /// rows, so the largest row counts too.
+    /// </summary>
     public long Folded =>
         Math.Max(_inFolds, _largest ??= _rows.Values.Select(static row => row.Size).DefaultIfEmpty().Max());
 
-    /// <summary>All that the rows hold.</summary>
+    /// <summary>The combined outline of all rows.</summary>
     public UpdateOutline Union => _union ??= UpdateOutline.Union([.. _rows.Values.Select(static row => row.Outline)]);
 
     public void Add(StoredRow row)
@@ -97,6 +103,7 @@ internal sealed class StoredRows
             return [.. _rows.Values];
         }
 #endif
+        // If the app keeps old versions, a state that has dropped deleted content may replace no row.
         if (KeepsVersions && HasContentThatIsCollectedIn(state))
         {
             return [];

@@ -117,6 +117,8 @@ internal static class UpdateItem
             return rest[..^reader.Rest.Length];
         }
 
+        // An item without neighbours names its parent: a root type by its name, or another item. A key in a map may
+        // follow.
         if ((info & HasOrigin) == 0)
         {
             if (reader.Number() == 1)
@@ -128,7 +130,10 @@ internal static class UpdateItem
                 ReadReference(ref reader, client, clock);
             }
 
-            _ = (info & HasMapKey) != 0 ? reader.Text() : default;
+            if ((info & HasMapKey) != 0)
+            {
+                _ = reader.Text();
+            }
         }
 
         return default;
@@ -180,13 +185,21 @@ internal static class UpdateItem
                 _ = reader.Bytes();
                 return 1;
             case Content.Embed or Content.Format:
-                _ = content == Content.Format ? reader.Text() : default;
+                if (content == Content.Format)
+                {
+                    _ = reader.Text();
+                }
+
                 _ = reader.Json();
                 return 1;
             case Content.Type:
                 var type = reader.Number();
                 reader.Require(type <= (long)SharedType.XmlText);
-                _ = (SharedType)type is SharedType.XmlElement or SharedType.XmlHook ? reader.Text() : default;
+                if ((SharedType)type is SharedType.XmlElement or SharedType.XmlHook)
+                {
+                    _ = reader.Text();
+                }
+
                 return 1;
             case Content.Subdocument:
                 _ = reader.Text();

@@ -1,8 +1,9 @@
 namespace RaftCluster.Node.Features.Documents;
 
 /// <summary>
-/// Joins and splits valid updates, as <c>Y.mergeUpdates</c> and <c>Y.diffUpdate</c> do. It uses clocks alone, so it
-/// collects no garbage: only an editor's Yjs does that.
+/// Joins and splits valid Yjs updates, as <c>Y.mergeUpdates</c> and <c>Y.diffUpdate</c> do. An update consists of
+/// items, each identified by its client and a range of that client's counter, the clock. This class uses clocks alone,
+/// so it collects no garbage: only an editor's Yjs does that.
 /// </summary>
 internal static class UpdateMerge
 {
@@ -45,8 +46,9 @@ internal static class UpdateMerge
     }
 
     /// <summary>
-    /// Yjs holds a client's items back until it has the clocks before them. The last part has each client's first
-    /// clocks and the removals, so editors show nothing of the update until they have all of it.
+    /// Splits new content that is too long for one row. Yjs holds a client's items back until it has the clocks before
+    /// them. So each client's first clocks (its head) and the removals go into the last part, and editors show nothing
+    /// until they have all parts.
     /// </summary>
     private static List<DocumentUpdate> SplitUnstored(DocumentUpdate unstored)
     {
@@ -77,6 +79,7 @@ internal static class UpdateMerge
         return [.. Pack(rest), Outlined(heads.Build(removals))];
     }
 
+    // Halves an item until its first part is short, or can't be cut any further.
     private static EncodedItem HeadOf(EncodedItem item)
     {
         while (
@@ -133,6 +136,8 @@ internal static class UpdateMerge
             .Concat(Shortened(item.Slice(item.Clocks with { Start = middle })));
     }
 
+    // Yields the items of all updates, ordered by client and clock. Each clock comes once, and known clocks are cut
+    // out.
     private static IEnumerable<EncodedItem> ItemsOf(IEnumerable<byte[]> updates, ClockSet known)
     {
         var runs = new List<EncodedItem>();

@@ -105,7 +105,11 @@ internal ref struct WireReader(ReadOnlySpan<byte> bytes)
             case ValueKind.Object or ValueKind.Array:
                 for (var left = Number(); left > 0 && !IsDamaged; left--)
                 {
-                    _ = kind == ValueKind.Object ? Text() : default;
+                    if (kind == ValueKind.Object)
+                    {
+                        _ = Text();
+                    }
+
                     _ = SkipValue(depth + 1);
                 }
 

@@ -2,7 +2,10 @@ using System.Buffers;
 
 namespace RaftCluster.Node.Features.Documents;
 
-/// <summary>Writes lib0's encoding.</summary>
+/// <summary>
+/// Writes the binary encoding of the library lib0, which Yjs uses: integers of variable length, and length-prefixed
+/// bytes.
+/// </summary>
 internal sealed class WireWriter
 {
     private readonly ArrayBufferWriter<byte> _bytes = new(32);

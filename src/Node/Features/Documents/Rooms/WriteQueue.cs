@@ -1,8 +1,9 @@
 namespace RaftCluster.Node.Features.Documents;
 
 /// <summary>
-/// Turns the editors' pending messages into a room's writes, one at a time. Updates that arrive during one write share
-/// the next row.
+/// Turns the editors' pending messages into the writes of an open Yjs document, one at a time. Updates that arrive
+/// during one write share the next row. A fold, which replaces many rows with an editor's complete state, takes several
+/// writes. A save check is echoed to its editor once everything before it is stored.
 /// </summary>
 /// <param name="rows">The document's rows.</param>
 /// <param name="requestState">Requests an editor's complete state.</param>
@@ -87,6 +88,7 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> requestState)
         {
             Fail(write, rejection);
         }
+        // The editor's complete state is stored now, and with it the update that did not fit.
         else if (write.CompletesState && write.Authors[0] is { Overflow: not null } author)
         {
             author.Overflow = null;
@@ -135,6 +137,7 @@ internal sealed class WriteQueue(StoredRows rows, Action<Editor> requestState)
             return;
         }
 
+        // An update that inserts nothing new only removes content, and has a higher limit.
         var maxSize = rows.Union.Items.Covers(update.Outline.Items)
             ? DocumentLimits.RowsWithRemovals
             : DocumentLimits.Rows;

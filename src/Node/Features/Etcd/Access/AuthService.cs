@@ -25,12 +25,14 @@ internal sealed class AuthService(NodeServices api, EtcdHeaders headers, EtcdRea
             return EtcdStatus.AuthenticationOff;
         }
 
+        // 1. Try the password as one from which the user's secret is derived.
         var user = FindPasswordUser(request.Name);
         if (await TryPasswordLoginAsync(call, request, user) is { } loginReply)
         {
             return loginReply;
         }
 
+        // 2. Try it as the token's secret. A complete token has the form name.secret.
         var qualifiedToken = request.Password.StartsWith($"{request.Name}.", StringComparison.Ordinal)
             ? request.Password
             : $"{request.Name}.{request.Password}";
@@ -49,15 +51,16 @@ internal sealed class AuthService(NodeServices api, EtcdHeaders headers, EtcdRea
             }
         }
 
-        // The password may be newer than this node's rows.
+        // 3. The password may be newer than this node's rows, so catch up with the leader and try it again.
         if (await reads.ConfirmAsync(call) is { } unconfirmed)
         {
             return unconfirmed;
         }
 
         var newest = FindPasswordUser(request.Name);
-        return (newest?.Password == user?.Password ? null : await TryPasswordLoginAsync(call, request, newest))
-            ?? EtcdStatus.AuthenticationFailed;
+        var hasNewPassword = newest?.Password != user?.Password;
+        var retried = hasNewPassword ? await TryPasswordLoginAsync(call, request, newest) : default(Reply?);
+        return retried ?? EtcdStatus.AuthenticationFailed;
     }
 
     /// <summary>Finds a user whose secret is derived from a password.</summary>

@@ -27,7 +27,7 @@ internal sealed class EtcdAccess(NodeServices api)
 
     /// <summary>Authenticates a client.</summary>
     /// <returns>The caller or the rejection. Both are null if the node requires no tokens.</returns>
-    public async ValueTask<(Caller? Caller, EtcdStatus? Refusal)> AuthenticateAsync(Credentials credentials)
+    public async ValueTask<(Caller? Caller, EtcdStatus? Rejection)> AuthenticateAsync(Credentials credentials)
     {
         if (api.Authenticator is not { } authenticator)
         {
@@ -45,9 +45,17 @@ internal sealed class EtcdAccess(NodeServices api)
         }
 
         var (caller, problem) = await authenticator.FindNewestAsync(credentials);
-        return caller is not null ? (caller, null)
+        if (caller is not null)
+        {
+            return (caller, null);
+        }
+
+        if (problem!.Retryable)
+        {
             // The token may be newer than this node's rows. Do not call it invalid, because clients would discard it.
-            : problem!.Retryable ? (null, EtcdStatus.NoLeader)
-            : (null, credentials.Name is null ? EtcdStatus.InvalidToken : EtcdStatus.PermissionDenied);
+            return (null, EtcdStatus.NoLeader);
+        }
+
+        return (null, credentials.Name is null ? EtcdStatus.InvalidToken : EtcdStatus.PermissionDenied);
     }
 }

@@ -39,7 +39,7 @@ internal sealed partial class EtcdAudit(Call http)
         {
             return new EtcdStatus(
                 StatusCode.Unavailable,
-                $"raftcluster: what is asked for can't be written to this node's audit log, so nothing was done: {OneLine.Of(failed)}"
+                $"raftcluster: the request can't be written to this node's audit log, so nothing was done: {OneLine.Of(failed)}"
             );
         }
 
@@ -65,12 +65,13 @@ internal sealed partial class EtcdAudit(Call http)
     /// <summary>Records that a request for an action was rejected.</summary>
     public async ValueTask RecordRejectionAsync(EtcdMethod method, EtcdStatus rejection)
     {
-        if (
-            method.Action is null
-            || http.Api.Audit is not { } audit
-            || (http.Caller is null ? audit.UnauthenticatedLimiter : audit.RejectionLimiter).TryAcquire()
-                is not { } suppressed
-        )
+        if (method.Action is null || http.Api.Audit is not { } audit)
+        {
+            return;
+        }
+
+        var limiter = http.Caller is null ? audit.UnauthenticatedLimiter : audit.RejectionLimiter;
+        if (limiter.TryAcquire() is not { } suppressed)
         {
             return;
         }

@@ -19,7 +19,7 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
 {
     private static readonly EtcdStatus _setByOption = new(
         StatusCode.FailedPrecondition,
-        "raftcluster: nodes ask clients who they are when they are started with --admin-token-file"
+        "raftcluster: nodes require clients to authenticate when they are started with --admin-token-file"
     );
 
     private static readonly EtcdStatus _empty = new(StatusCode.InvalidArgument, "raftcluster: the password is empty");
@@ -146,20 +146,24 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
             new AuthUserRevokeRoleResponse { Header = headers.At(0) }
         );
 
+    // A caller may not create or extend a token that expires later than its own.
     private static EtcdStatus? CheckLifetime(EtcdCall call, TokenRow user) =>
         EtcdRejections.OfAny(call.Caller?.RequireNoLaterExpiry(user));
 
     private static RowEdit Store(EtcdCall call, TokenRow user) => CheckLifetime(call, user) ?? RowEdit.Of(user);
 
+    // Lists a user's defined roles and its built-in one.
     private static IEnumerable<string> RolesOf(TokenRow user, IRowReader view)
     {
         var defined = user.RolesIn(view).Select(static role => role.Name).ToList();
         var builtIn = Rights.Text(user.Right);
+        // If a defined role has taken the name admin, report the built-in one as root.
         if (user.Right == Right.Admin && RoleRow.Find(view, builtIn) is not null)
         {
             builtIn = AccessRows.Root;
         }
 
+        // Every new user has the right to monitor, so it is listed only if the user has no defined role.
         return (user.Right == Right.Monitor && defined.Count > 0 ? defined : defined.Append(builtIn))
             .Distinct()
             .Order(StringComparer.Ordinal);
@@ -195,7 +199,7 @@ internal sealed class UserService(NodeServices api, EtcdHeaders headers, AccessR
             ? RowEdit.Of(user with { Right = right > user.Right ? right : user.Right })
             : new EtcdStatus(
                 StatusCode.FailedPrecondition,
-                $"raftcluster: the user is for some keys alone, and {role} is for all: make the token anew"
+                $"raftcluster: the user is limited to some keys, and {role} covers all keys: create the token again"
             );
     }
 

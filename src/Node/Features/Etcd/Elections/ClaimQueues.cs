@@ -91,7 +91,9 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
                 return new Standing(null, Exists: false, view.Position.Revision);
             }
 
-            if (predecessor is null ? isComplete : ExistsIn(view, predecessor))
+            // Without a cached predecessor, the waiter is first only if the cache has all older claims.
+            var isCertain = predecessor is null ? isComplete : ExistsIn(view, predecessor);
+            if (isCertain)
             {
                 return new Standing(predecessor?.Key, Exists: true, view.Position.Revision);
             }
@@ -136,7 +138,11 @@ internal sealed class ClaimQueues(Func<IRowReader> read, LongReads reads)
             else if (row.Created > own.Created && row.Created <= upTo && predecessor is null)
             {
                 newestFirst.Enqueue(EntryOf(row), -row.Created);
-                upTo = newestFirst.Count > max ? Math.Min(upTo, newestFirst.Dequeue().Created - 1) : upTo;
+                if (newestFirst.Count > max)
+                {
+                    // Too many to cache: drop the newest. The cache is then complete only below its revision.
+                    upTo = Math.Min(upTo, newestFirst.Dequeue().Created - 1);
+                }
             }
             else if (row.Created == own.Created && !row.Key.Span.SequenceEqual(own.Key.Span))
             {

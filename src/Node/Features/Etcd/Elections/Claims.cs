@@ -49,7 +49,7 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
     /// <param name="lease">The client's lease; 0 when it has none.</param>
     /// <param name="value">The row's value.</param>
     /// <returns>The claim, which now holds the name; or the rejection.</returns>
-    public async ValueTask<(Claim? Claim, EtcdStatus? Refusal)> AcquireAsync(
+    public async ValueTask<(Claim? Claim, EtcdStatus? Rejection)> AcquireAsync(
         EtcdCall call,
         ByteString name,
         long lease,
@@ -101,7 +101,10 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
     /// Runs a transaction, whichever node leads. It continues if the client leaves, because a claim that was written
     /// unnoticed would stay as long as its lease.
     /// </summary>
-    public async ValueTask<(TxnResponse? Answer, EtcdStatus? Refusal)> TransactAsync(EtcdCall call, TxnRequest request)
+    public async ValueTask<(TxnResponse? Response, EtcdStatus? Rejection)> TransactAsync(
+        EtcdCall call,
+        TxnRequest request
+    )
     {
         var reply = await call.StepAsync(
             step => transactions.TransactAsync(step.ForwardAs(TransactionService.Method, request), request),
@@ -157,7 +160,7 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
         return EtcdRejections.OfAny(now?.Require(key));
     }
 
-    private async ValueTask<(Claim? Claim, EtcdStatus? Refusal)> EnterAsync(
+    private async ValueTask<(Claim? Claim, EtcdStatus? Rejection)> EnterAsync(
         EtcdCall call,
         ByteString name,
         long lease,
@@ -169,6 +172,7 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
             (byte)'/',
             .. Encoding.ASCII.GetBytes(lease.ToString("x", CultureInfo.InvariantCulture)),
         ]);
+        // A creation revision of 0 means that the row does not exist. If it does, read it instead.
         var request = IfHeld(key, 0, Put(key, lease, value));
         request.Failure.Add(new RequestOp { RequestRange = new RangeRequest { Key = key } });
         var (response, rejection) = await TransactAsync(call, request);
@@ -196,7 +200,10 @@ internal sealed class Claims(NodeServices api, TransactionService transactions, 
         return (new Claim(key, lease, row.CreateRevision, response.Header), null);
     }
 
-    /// <summary>Waits until no claim is older.</summary>
+    /// <summary>
+    /// Waits until no older claim exists, by watching for the deletion of one predecessor after another. It renews an
+    /// implicit lease meanwhile, because the client does not know of it.
+    /// </summary>
     private async ValueTask<EtcdStatus?> WaitAsync(EtcdCall call, Claim claim, bool renews)
     {
         var length = claim.Key.Span.LastIndexOf((byte)'/') + 1;

@@ -138,7 +138,7 @@ internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Cla
     /// <returns>
     /// The leader's key, or null if the caller must search again; or the status that ends the stream.
     /// </returns>
-    private async ValueTask<(ByteString? Key, long Revision, EtcdStatus? Refusal)> SendCurrentLeaderAsync(
+    private async ValueTask<(ByteString? Key, long Revision, EtcdStatus? Rejection)> SendCurrentLeaderAsync(
         EtcdCall call,
         IEtcdStream stream,
         LeaderRequest request,
@@ -159,6 +159,7 @@ internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Cla
             return (ByteString.CopyFrom(row.Key.Span), revision, rejection);
         }
 
+        // There is no candidate. The first one to write its claim is the leader.
         using var first = new ChangeWaiter(api.Feeds, Claims.KeysOf(request.Name), revision + 1, budget);
         while (row is null && await first.NextAsync(call.Aborted) is { Count: > 0 } events)
         {
@@ -225,7 +226,7 @@ internal sealed class ElectionService(NodeServices api, EtcdHeaders headers, Cla
     }
 
     /// <summary>Finds the oldest claim; a response without a row when there is none.</summary>
-    private async ValueTask<(LeaderResponse? Answer, EtcdStatus? Refusal)> FindAsync(
+    private async ValueTask<(LeaderResponse? Response, EtcdStatus? Rejection)> FindAsync(
         EtcdCall call,
         LeaderRequest request
     )

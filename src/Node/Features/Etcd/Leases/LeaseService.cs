@@ -230,6 +230,7 @@ internal sealed class LeaseService(NodeServices api, EtcdHeaders headers, EtcdPr
         }
 
         await api.Session.ReportLeaseTimeAsync(call.ForwardAs(_timeToLive, request), request.ID, renews: false);
+        // A TTL of -1 tells the client that the lease does not exist.
         var response = new LeaseTimeToLiveResponse
         {
             Header = Header(),
@@ -241,8 +242,10 @@ internal sealed class LeaseService(NodeServices api, EtcdHeaders headers, EtcdPr
             return IsAbsent(call.Result) ? Reply.Of(response) : EtcdRejections.Of(call, call.Result);
         }
 
-        (response.TTL, response.GrantedTTL) = ((long)kept.Remaining.TotalSeconds, Seconds(kept.Ttl));
-        return (request.Keys ? AddKeys(call, response) : null) ?? Reply.Of(response);
+        response.TTL = (long)kept.Remaining.TotalSeconds;
+        response.GrantedTTL = Seconds(kept.Ttl);
+        var keysError = request.Keys ? AddKeys(call, response) : null;
+        return keysError ?? Reply.Of(response);
     }
 
     /// <summary>

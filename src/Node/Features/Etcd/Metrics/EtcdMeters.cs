@@ -55,6 +55,7 @@ internal sealed class EtcdMeters(MetricsWriter writer) : ICollector
     public ValueTask CollectAsync(MetricsWriter writer, CancellationToken cancellation)
     {
         writer.Set(EtcdCallSeries.Watches, Watches);
+        // Index 0 is the placeholder for unknown methods. Only streams have no duration.
         foreach (var meter in _meters.Skip(1))
         {
             if (meter is { Duration: null })

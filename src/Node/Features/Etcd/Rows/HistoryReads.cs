@@ -51,6 +51,7 @@ internal sealed class HistoryReads
     private bool Add(TxnRequest request, KeyRange[] earlier, KeyRange[] later) =>
         Add([.. request.Success], earlier, later) && Add([.. request.Failure], earlier, later);
 
+    // Plans one branch. The two arrays are the keys that enclosing transactions write before and after it.
     private bool Add(RequestOp[] branch, KeyRange[] earlier, KeyRange[] later)
     {
         var writes = Array.ConvertAll(branch, static operation => WritesOf(operation).ToArray());
@@ -69,6 +70,8 @@ internal sealed class HistoryReads
             }
 
             var read = KeyRanges.Of(range.Key, range.RangeEnd);
+            // A read that follows a write of its keys needs the new revision, which is wrong if they are written again
+            // later.
             if (before.Any(keys => KeyRanges.Overlap(keys, read)))
             {
                 if (after.Concat(writes[at]).Any(keys => KeyRanges.Overlap(keys, read)))

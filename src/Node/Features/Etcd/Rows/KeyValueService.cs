@@ -30,15 +30,20 @@ internal sealed class KeyValueService(
     public async ValueTask<Reply> PutAsync(EtcdCall call, PutRequest request)
     {
         // A lagging node can't tell whose lease it is, so catch up before the access check.
-        var error =
-            TransactionCheck.Check(request, api.Options)
-            ?? (request.Lease != 0 && call.Caller is { HasLimits: true } ? await reads.ConfirmAsync(call) : null)
-            ?? KeyAccess.Check(call, request);
+        var needsCatchUp = request.Lease != 0 && call.Caller is { HasLimits: true };
+        var error = TransactionCheck.Check(request, api.Options);
+        if (error is null && needsCatchUp)
+        {
+            error = await reads.ConfirmAsync(call);
+        }
+
+        error ??= KeyAccess.Check(call, request);
         if (error is not null)
         {
             return error;
         }
 
+        // A plain put has a shorter kind of log entry than a transaction.
         if (request is { Lease: 0, PrevKv: false, IgnoreValue: false, IgnoreLease: false })
         {
             var put = EntryCodec.EncodePut(
@@ -57,7 +62,8 @@ internal sealed class KeyValueService(
         var operation = new RequestOp { RequestPut = request };
         var transaction = PlanOf(operation);
 
-        // One row never exceeds the work limit, but a long one that is kept or returned must wait for a permit.
+        // One row never exceeds the limit on a write's work, so the result is ignored. But a write that rewrites or
+        // returns a long row must wait for a permit.
         _ = await WriteWorkLimits.CheckAsync(call, [transaction], call.Deadline);
         var (outcome, rejection) = await proposals.ProposeAsync(EntryCodec.EncodeTransaction(transaction), call);
         if (outcome is Outcome.Transacted done)

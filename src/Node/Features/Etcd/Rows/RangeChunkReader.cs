@@ -74,7 +74,8 @@ internal sealed class RangeChunkReader : IDisposable
                 }
 
                 chunk.Kvs.Add(row);
-                (_returned, bytes) = (_returned + 1, bytes + ResponseMeter.SizeOf(row));
+                _returned++;
+                bytes += ResponseMeter.SizeOf(row);
                 if (bytes >= maxBytes)
                 {
                     return null;

@@ -18,7 +18,7 @@ internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
 
     private static readonly EtcdStatus _beyondGrpc = new(
         StatusCode.ResourceExhausted,
-        "raftcluster: the answer would have more than 2 GiB: ask for it in pages, or by RangeStream"
+        "raftcluster: the response would have more than 2 GiB: request it in pages, or by RangeStream"
     );
 
     /// <summary>Reads a key or a range.</summary>
@@ -102,6 +102,7 @@ internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
     )
     {
         var pace = call.BeginRead();
+        // An internal request needs its response in memory, and sorting needs all rows.
         if (call.IsStep || !RangeResponses.IsInKeyOrder(request))
         {
             var rejection = await RangeResponses.ReadAsync(response, rows, request, call, pace);
@@ -119,6 +120,7 @@ internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
             }
         }
 
+        // The response is too long to buffer, or got no memory. Discard what was read, and send it in chunks.
         response.Kvs.Clear();
         call.Budget.Release();
         return await SendLongAsync(call, rows, request, response.Header);
@@ -131,14 +133,19 @@ internal sealed class RangeService(EtcdHeaders headers, EtcdReads reads)
         ResponseHeader header
     )
     {
-        // This pass also reserves memory for the largest chunk, so that the second pass can't be rejected halfway.
+        // The first pass measures the response, because gRPC sends a message's length first. It also reserves memory
+        // for the largest chunk, so that the second pass can't be rejected halfway.
         var length = 0L;
         var measured = await ForEachChunkAsync(
             call,
             rows,
             request,
             header,
-            chunk => new((length += chunk.CalculateSize()) <= int.MaxValue)
+            chunk =>
+            {
+                length += chunk.CalculateSize();
+                return new(length <= int.MaxValue);
+            }
         );
         if (measured != EtcdStatus.Ok)
         {

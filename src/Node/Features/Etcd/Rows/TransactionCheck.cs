@@ -94,6 +94,7 @@ internal static class TransactionCheck
             return EtcdStatus.RequestTooLarge;
         }
 
+        // As in etcd, a nested transaction may have only the operations that this level leaves of the limit.
         return request
             .Success.Concat(request.Failure)
             .Select(operation => Check(operation, max - operations, options))
@@ -154,11 +155,22 @@ internal static class TransactionCheck
                 all._deletes.AddRange(otherwise._deletes);
             }
 
-            return operations.All(operation =>
-                operation.RequestPut is not { } put || (!all.Has(put.Key) && all._puts.Add(put.Key))
-            )
-                ? all
-                : null;
+            foreach (var operation in operations)
+            {
+                if (operation.RequestPut is not { } put)
+                {
+                    continue;
+                }
+
+                if (all.Has(put.Key))
+                {
+                    return null;
+                }
+
+                all._puts.Add(put.Key);
+            }
+
+            return all;
         }
 
         private bool Has(ByteString key) =>

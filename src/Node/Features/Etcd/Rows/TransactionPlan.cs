@@ -98,6 +98,7 @@ internal sealed class TransactionPlan
         }
 
         var keys = KeyRanges.Of(range.Key, range.RangeEnd);
+        // Read one row beyond the limit, to learn whether there are more. The total count then needs a read of its own.
         var isLimited = RangeResponses.IsByKey(range) && range.Limit > 0;
         _operations.Add(
             new Operation.Range(

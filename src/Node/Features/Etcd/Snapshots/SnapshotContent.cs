@@ -83,7 +83,8 @@ internal static class SnapshotContent
         var sub = 0L;
         foreach (var (revision, record) in rows.Read())
         {
-            (last, sub) = (revision, revision == last ? sub + 1 : 0);
+            sub = revision == last ? sub + 1 : 0;
+            last = revision;
             WriteRevision(key, revision, sub);
             yield return new BoltRow(key, record);
         }

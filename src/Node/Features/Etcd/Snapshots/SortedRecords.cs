@@ -5,7 +5,8 @@ using Microsoft.Win32.SafeHandles;
 namespace RaftCluster.Node.Features.Etcd.Snapshots;
 
 /// <summary>The disk has no space for the temporary file of <see cref="SortedRecords"/>.</summary>
-internal sealed class NoDiskSpaceException() : Exception("the disk has no room for the rows while they are sorted");
+internal sealed class NoDiskSpaceException()
+    : Exception("the disk has no free space for the rows while they are sorted");
 
 /// <summary>
 /// An external merge sort of records by number, for etcd snapshots. Records that do not fit in memory are written to a

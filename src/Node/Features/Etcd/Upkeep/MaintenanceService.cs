@@ -146,7 +146,7 @@ internal sealed class MaintenanceService(Http.HttpServices api, EtcdHeaders head
 
     private async ValueTask<EtcdStatus?> DisarmAsync(EtcdCall call, AlarmRequest request) =>
         request.Alarm == AlarmType.Nospace
-            ? (await proposals.ProposeAsync(EntryCodec.EncodeTransaction(Notes.ForgetRejection), call)).Refusal
+            ? (await proposals.ProposeAsync(EntryCodec.EncodeTransaction(Notes.ForgetRejection), call)).Rejection
             : null;
 
     private ResponseHeader Header() => headers.At(api.Store.Applied.Revision);

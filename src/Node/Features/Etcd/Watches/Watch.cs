@@ -15,7 +15,9 @@ internal sealed class Watch : IDisposable
     /// <summary>The memory of a watch, its cursor and its entry in the hub, without their keys.</summary>
     private const int Overhead = 1200;
 
-    /// <summary>The request, the range, the filter and the hub's index each have the key.</summary>
+    /// <summary>
+    /// How many copies of the key are in memory: in the request, the range, the filter and the hub's index.
+    /// </summary>
     private const int ReplicasOfKey = 4;
 
     private readonly bool _filtersAll;

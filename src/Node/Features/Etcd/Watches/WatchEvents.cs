@@ -74,7 +74,8 @@ internal sealed class WatchEvents(ResponseMeter? budget) : IChangeReceiver
             return new WatchStep(events, HasMore: true);
         }
 
-        // "Compacted" makes a client read the rows again, which is the only way past that revision.
+        // If memory is only short for now, the caller retries. Otherwise report "compacted", which makes the client
+        // read the rows again: that is the only way past this revision.
         var isBusy = _rejection == EtcdStatus.TooManyRequests;
         return new WatchStep([], HasMore: isBusy, Compacted: isBusy ? 0 : _failedAt + 1, _rejection);
     }
@@ -118,7 +119,10 @@ internal sealed class WatchEvents(ResponseMeter? budget) : IChangeReceiver
     public void EndTransaction()
     {
         // End the slice after a fragmented revision, because other watches have waited for all its fragments.
-        _bytes = _isContinuation ? SliceBytes : _bytes;
+        if (_isContinuation)
+        {
+            _bytes = SliceBytes;
+        }
     }
 
     private static Event EventOf(IChangeIterator change, Row? before)

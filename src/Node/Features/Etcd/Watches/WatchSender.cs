@@ -43,7 +43,8 @@ internal sealed class WatchSender(EtcdHeaders headers, IEtcdStream stream, Respo
                         size = 0;
                     }
 
-                    (response ??= new WatchResponse { WatchId = watch.Id }).Events.Add(watchEvent);
+                    response ??= new WatchResponse { WatchId = watch.Id };
+                    response.Events.Add(watchEvent);
                     size += length;
                 }
             } while (watch.Cursor.IsInsideTransaction && step.Compacted == 0);

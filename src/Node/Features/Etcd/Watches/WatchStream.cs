@@ -203,6 +203,8 @@ internal sealed partial class WatchStream(
         return null;
     }
 
+    // One round of serving: a batch of the client's requests, then each watch that has events, then progress
+    // notifications.
     private async ValueTask ServeAsync()
     {
         for (var taken = 0; taken < MaxBatch && _requests.Reader.TryRead(out var request); taken++)
@@ -316,6 +318,7 @@ internal sealed partial class WatchStream(
             return id != 0 && _watches.ContainsKey(id) ? "mvcc: duplicate watch ID provided on the WatchStream" : null;
         }
 
+        // An id of 0 asks the node to choose one.
         if (id == 0)
         {
             while (_watches.ContainsKey(_nextId))
@@ -410,6 +413,8 @@ internal sealed partial class WatchStream(
         act();
     }
 
+    // A progress notification tells the client that it has all events up to a revision. This sends the one that the
+    // client requested for all watches, and then the periodic ones for idle watches.
     private async ValueTask SendProgressAsync()
     {
         if (_progressFrom > 0)

@@ -99,6 +99,7 @@ internal sealed class StreamMethod(Func<EtcdCall, IEtcdStream, ValueTask<EtcdSta
 
     /// <inheritdoc/>
     public override async ValueTask<Reply> RespondAsync(EtcdCall call, IEtcdStream stream) =>
+        // Snapshot is the only stream that is audited, and its request has no fields.
         Action is null
             ? await handler(call, stream)
             : await new EtcdAudit(call.Http).RunAsync(

@@ -143,7 +143,7 @@ internal sealed record EtcdStatus(StatusCode Code, string Text)
     /// </summary>
     public static readonly EtcdStatus ResponseLost = new(
         StatusCode.Unknown,
-        "raftcluster: the request was done, but its answer is lost: memory was short, or history was compacted"
+        "raftcluster: the request was applied, but its response is lost: memory was short, or history was compacted"
     );
 
     /// <summary>

@@ -57,6 +57,7 @@ internal static class GrpcFrames
     )
         where T : class, IMessage<T>
     {
+        // Release the previous message's memory.
         _ = memory.TryReserve(0);
         while (true)
         {
@@ -108,13 +109,8 @@ internal static class GrpcFrames
         }
 
         var length = read.Buffer.Length - PrefixLength;
-        if (
-            read.IsCompleted
-            && length >= 0
-            && length <= Math.Min(maxLength, DecodeLimiter.Small)
-            && ReadPrefix(read.Buffer) == (false, length)
-            && memory.TryReserve((int)length)
-        )
+        var isOneShortMessage = read.IsCompleted && length >= 0 && length <= Math.Min(maxLength, DecodeLimiter.Small);
+        if (isOneShortMessage && ReadPrefix(read.Buffer) == (false, length) && memory.TryReserve((int)length))
         {
             return Decode(input, read.Buffer, (int)length, parser, maxLength, memory);
         }
@@ -134,7 +130,7 @@ internal static class GrpcFrames
         BinaryPrimitives.WriteInt32BigEndian(prefix[1..], length);
         if (prefix.Length - PrefixLength >= length)
         {
-            // Each call to the server's writer takes a lock.
+            // Write the prefix and the message into one span, because each call to the server's writer takes a lock.
             message.WriteTo(prefix.Slice(PrefixLength, length));
             output.Advance(PrefixLength + length);
         }

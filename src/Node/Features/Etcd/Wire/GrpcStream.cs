@@ -310,6 +310,7 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeLi
 
     private static string Number(StatusCode code) => ((byte)code).ToString(CultureInfo.InvariantCulture);
 
+    // Percent-encodes a status text, as gRPC requires for its header.
     private static string Encode(string text)
     {
         if (!text.AsSpan().ContainsAnyExceptInRange(' ', '~') && !text.Contains('%', StringComparison.Ordinal))
@@ -320,9 +321,14 @@ internal sealed class GrpcStream(HttpContext http, BodyReceiver bodies, DecodeLi
         var encoded = new StringBuilder();
         foreach (var octet in Encoding.UTF8.GetBytes(text))
         {
-            _ = octet is >= (byte)' ' and <= (byte)'~' and not (byte)'%'
-                ? encoded.Append((char)octet)
-                : encoded.Append(CultureInfo.InvariantCulture, $"%{octet:X2}");
+            if (octet is >= (byte)' ' and <= (byte)'~' and not (byte)'%')
+            {
+                encoded.Append((char)octet);
+            }
+            else
+            {
+                encoded.Append(CultureInfo.InvariantCulture, $"%{octet:X2}");
+            }
         }
 
         return encoded.ToString();

@@ -119,7 +119,7 @@ internal sealed record PushInput(PushTarget Target, ImmutableArray<string?> Valu
             _ when text.Length > MaxTextLength => $"has more than {MaxTextLength} characters",
             not { Scheme: "http" or "https", Host.Length: > 0 } => "is no address that begins with https:// or http://",
             _ when text.Any(static character => character <= ' ') => "has a blank or a control character",
-            { UserInfo.Length: > 0 } => "has a user or a password, which answers would show: put them into headers",
+            { UserInfo.Length: > 0 } => "has a user or a password, which responses would show: put them into headers",
             { Fragment.Length: > 0 } => "has a fragment, which no request carries",
             _ => null,
         };

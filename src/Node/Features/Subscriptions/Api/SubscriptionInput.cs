@@ -162,6 +162,7 @@ internal sealed record SubscriptionInput(SubscriptionDefinition Definition, long
         };
     }
 
+    // Reads a member that must be one of the words, and returns the word's index. The first word is the default.
     private static int Choice(ObjectReader reader, string name, params string[] words)
     {
         var word = reader.Text(name) ?? words[0];

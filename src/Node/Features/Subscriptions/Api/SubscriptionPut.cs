@@ -27,12 +27,19 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
             found is not null
             && (found.Definition.Table, found.Definition.Prefix) != (requested.Table, requested.Prefix);
         var storedOwner = found is null ? null : SubscriptionOwner.Read(rows, Name);
-        var rejection =
-            CheckTable(request.Node, rows)
-            ?? CheckHold(request.Caller, found)
-            ?? CheckOwner(request, storedOwner)
-            ?? (found is null ? CheckNew(request.Caller, rows) : null);
-        if ((rejection ?? (changesScope ? CheckScopeChange(rows) : null)) is { } problem)
+        var problem =
+            CheckTable(request.Node, rows) ?? CheckHold(request.Caller, found) ?? CheckOwner(request, storedOwner);
+        if (problem is null && found is null)
+        {
+            problem = CheckNew(request.Caller, rows);
+        }
+
+        if (problem is null && changesScope)
+        {
+            problem = CheckScopeChange(rows);
+        }
+
+        if (problem is not null)
         {
             return problem;
         }
@@ -45,6 +52,7 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
 
         var json = requested.ToJson();
         var owner = NewOwner(request, storedOwner);
+        // If the definition, the owner and the secrets all stay the same, nothing is written.
         if (
             found is not null
             && owner is null
@@ -188,6 +196,8 @@ internal sealed class SubscriptionPut(string name, SubscriptionInput input) : Su
             )
             : null;
 
+    // Computes the signing keys and headers to store for a webhook. A key is generated if the request has none and none
+    // is stored.
     private Problem? DecideSecrets(NodeServices node, SubscriptionRow? found, PushSecrets? stored, out byte[]? secrets)
     {
         secrets = null;

@@ -33,6 +33,8 @@ internal static class SubscriptionRequests
                 var all = keeper.FindAll();
                 var allowed = all.FindAll(one => SubscriptionChecks.Authorize(request.Caller, one.Definition) is null);
                 var found = await Task.WhenAll(allowed.Select(one => StatusAsync(one, cancellation).AsTask()));
+                // A status is null if its position could not be saved. Then, as after a lost leadership, the null
+                // result has the request tried again.
                 request.IsFresh =
                     found.All(static one => one is not null) && await keeper.LeadsAsync(false, cancellation);
                 var items = found
@@ -200,6 +202,7 @@ internal static class SubscriptionRequests
         return await subscription.SaveAsync(cancellation, savesPosition: true) ? new(status) : null;
     }
 
+    // Saves a change that the request has made to the ledger, and returns the status.
     private static async ValueTask<Result?> SaveAsync(
         RequestContext request,
         Subscription subscription,
@@ -226,6 +229,8 @@ internal static class SubscriptionRequests
         foreach (var letter in DeadLetters.Read(rows, name, from))
         {
             var isFull = items.Count == max || renderer.Bytes >= Subscription.BatchBytes;
+            // An event that was compacted is skipped. The page ends when it is full, or when the next event gets no
+            // memory.
             if (!isFull && renderer.Render(letter) is { } json)
             {
                 items.Add((ids.Of(letter.Place()), letter, json));
@@ -234,7 +239,7 @@ internal static class SubscriptionRequests
             {
                 return items.Count > 0
                     ? new LettersListed(items, Next: items[^1].Id)
-                    : Overloaded("events on their way take all the memory for them");
+                    : Overloaded("events that are being delivered use all the memory for events");
             }
         }
 

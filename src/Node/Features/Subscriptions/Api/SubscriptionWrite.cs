@@ -64,6 +64,8 @@ internal abstract class SubscriptionWrite(string name) : Write
     {
         // Makes the leader serve the subscription immediately, rather than at its next poll.
         _ = request.Node.Get<SubscriptionManager>().TryFind(name, out _);
+        // The first result belongs to the check that the row is unchanged, the second to the write of the row, and the
+        // last to the final read.
         return outcome switch
         {
             Outcome.Transacted { Results: [_, OperationResult.Deleted, ..] } => new Result.Deleted(outcome.Revision),
@@ -95,7 +97,10 @@ internal abstract class SubscriptionWrite(string name) : Write
     protected Operation Save(ProgressPart part, byte[]? content) =>
         new Operation.SaveProgress(name, part, content, Definition: Operation.SaveProgress.AnyDefinition);
 
-    /// <summary>Whether every member knows the rows of <see cref="SystemTables.SubscriptionInfo"/>.</summary>
+    /// <summary>
+    /// Whether every member's version supports <see cref="SystemTables.SubscriptionInfo"/>, which stores a
+    /// subscription's owner and starting point.
+    /// </summary>
     protected static bool StoresInfo(RequestContext request) =>
         request.Node.Consensus.StateVersion >= EntryFormats.OfSubscriptionInfo;
 

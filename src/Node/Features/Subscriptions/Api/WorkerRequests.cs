@@ -58,11 +58,14 @@ internal static class WorkerRequests
 
             found.Change(static ledger => ledger.RecordWorker());
             await found.CatchUpAsync(cancellation);
+            // Try to claim events, and wait for more until the time is up. The claim must be saved before the worker
+            // sees it.
             while (!request.Aborted.IsCancellationRequested && !found.Stopped.IsCancellationRequested)
             {
                 claimed?.Dispose();
                 found.Change(static ledger => ledger.RecordWorker());
-                if ((claimed = found.Claim(max)) is not null)
+                claimed = found.Claim(max);
+                if (claimed is not null)
                 {
                     return await HandOutAsync(found, claimed, cancellation);
                 }
@@ -85,10 +88,8 @@ internal static class WorkerRequests
                     node.Health.Ending
                 );
                 _ = await found.WaitAsync(end.Token);
-                if (
-                    (recheck() ?? SubscriptionRequests.Authorize(request.Caller, found, isReadOnly: false)) is
-                    { } revoked
-                )
+                var revoked = recheck() ?? SubscriptionRequests.Authorize(request.Caller, found, isReadOnly: false);
+                if (revoked is not null)
                 {
                     return new Result.Refused(revoked);
                 }
@@ -130,6 +131,8 @@ internal static class WorkerRequests
             }
 
             var open = 0;
+            // An event that has become a dead letter can no longer be reported as done. Otherwise the ledger applies
+            // all verdicts or none.
             var unclaimed = found.Change(ledger =>
                 verdicts.Find(verdict => verdict.IsDone && found.IsDead(ledger, verdict.Place))?.Place
                 ?? ledger.Settle(claim, verdicts, out open)
@@ -205,7 +208,7 @@ internal static class WorkerRequests
         var claim = reader.Integer("claim", 1, long.MaxValue);
         if (claim is null)
         {
-            reader.Fail("claim", "is missing: the number that take has answered with");
+            reader.Fail("claim", "is missing: the number that take returned");
         }
 
         return claim ?? 0;
@@ -257,12 +260,13 @@ internal static class WorkerRequests
         string? ReadId(string id, string list, out EventPlace position)
         {
             allIds.Add((list, id));
-            return EventIds.Parse(id, out position)
-                ?? (
-                    listByPosition.TryAdd(position, list) || listByPosition[position] == list
-                        ? null
-                        : $"is in {listByPosition[position]} too"
-                );
+            if (EventIds.Parse(id, out position) is { } malformed)
+            {
+                return malformed;
+            }
+
+            var isInOneList = listByPosition.TryAdd(position, list) || listByPosition[position] == list;
+            return isInOneList ? null : $"is in {listByPosition[position]} too";
         }
     }
 

@@ -9,7 +9,7 @@ namespace RaftCluster.Node.Features.Subscriptions;
 
 /// <summary>An event whose last attempt has failed.</summary>
 /// <param name="Revision">The revision of its change.</param>
-/// <param name="Position">Its position there.</param>
+/// <param name="Position">The index of its change within that revision.</param>
 /// <param name="Time">The time of the change, in microseconds since 1970 (UTC).</param>
 /// <param name="Lane">Its lane. Events of one lane are delivered in order.</param>
 /// <param name="Bytes">The length of its change's JSON.</param>

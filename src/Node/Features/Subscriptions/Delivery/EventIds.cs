@@ -18,7 +18,10 @@ internal sealed class EventIds
 
     private EventIds(string mark) => _mark = mark;
 
-    /// <summary>The ids of a subscription from before state version 6. Receivers know them, so they stay.</summary>
+    /// <summary>
+    /// The ids of a subscription that was created before subscriptions had owners (state version 6). Their mark
+    /// identifies only the history. They are retained because receivers already know them.
+    /// </summary>
     public static EventIds Shared(ulong history) => new((history >> 48).ToString("x4", CultureInfo.InvariantCulture));
 
     /// <summary>Ids that no other subscription has, in this history or another.</summary>

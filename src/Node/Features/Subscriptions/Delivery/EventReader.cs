@@ -10,7 +10,7 @@ internal interface IEventSink
     /// <summary>Whether it has enough for now.</summary>
     bool IsFull { get; }
 
-    /// <summary>The position of the first event that it needs.</summary>
+    /// <summary>The position of the first event that the sink needs. The reader skips earlier ones.</summary>
     EventPlace NextNeeded { get; }
 
     /// <summary>Receives the next event.</summary>
@@ -21,8 +21,9 @@ internal interface IEventSink
 }
 
 /// <summary>
-/// Reads a subscription's events in slices: first all rows, if the subscription starts with them, and then the changes.
-/// Not thread-safe.
+/// Reads a subscription's events into a sink, a bounded slice at a time: first all existing rows, if the subscription
+/// starts with them, and then the changes. An event's position is its revision and its index within that revision. Not
+/// thread-safe.
 /// </summary>
 internal sealed class EventReader : IChangeReceiver, IDisposable
 {
@@ -65,11 +66,14 @@ internal sealed class EventReader : IChangeReceiver, IDisposable
         _selector = new EventSelector(definition, node.Tables);
         _openView = () => _view ??= _store.Read();
         _rest = KeyRange.Prefix(definition.PrefixBytes());
+        // RowsAt is the revision whose rows are delivered first. Progress that still stands there has not finished
+        // them.
         _row = saved.Next == saved.RowsAt ? new EventPlace(saved.RowsAt, 0) : null;
         var filter = new ChangeFilter(definition.Table, definition.PrefixBytes(), definition.On.AsSpan());
         _cursor = new ChangeCursor(hub, filter, _row is null ? saved.Next : saved.Next + 1, wake: wake)
         {
-            // An event's position counts the rows of a removed range that come before the prefix, too.
+            // The cursor must count from the first key of a removed range, not from the prefix, because an event's
+            // index includes the rows before the prefix.
             Keys = _rest with
             {
                 Start = default,
@@ -82,6 +86,8 @@ internal sealed class EventReader : IChangeReceiver, IDisposable
 
     bool IChangeReceiver.IsFull => _sink.IsFull;
 
+    // Reporting a lack of memory makes the cursor stop before the current change, which is also what a blocked filter
+    // needs.
     bool IChangeReceiver.LacksMemory => _isBlocked;
 
     /// <summary>Reads a slice.</summary>
@@ -93,7 +99,12 @@ internal sealed class EventReader : IChangeReceiver, IDisposable
         try
         {
             _isBlocked = false;
-            _row = _sink.NextNeeded.Revision > _row?.Revision ? null : _row;
+            if (_sink.NextNeeded.Revision > _row?.Revision)
+            {
+                // The sink is already past the initial rows.
+                _row = null;
+            }
+
             return _row is null ? await ReadChangesAsync(awaited, cancellation) : ReadRows(_openView());
         }
         finally
@@ -114,6 +125,7 @@ internal sealed class EventReader : IChangeReceiver, IDisposable
             return !_sink.IsFull;
         }
 
+        // A deleted row is filtered as it was before the delete.
         var evaluatedAt = change.Kind == ChangeOperation.Delete ? change.Revision - 1 : change.Revision;
         _isBlocked = !_selector.CanEvaluate(_openView, evaluatedAt);
         if (_isBlocked)
@@ -140,6 +152,8 @@ internal sealed class EventReader : IChangeReceiver, IDisposable
 
         var step = await _cursor.ReadAsync(this, cancellation);
         _sink.ReadUpTo(new EventPlace(_cursor.Next, _cursor.IsInsideTransaction ? _cursor.Position + 1 : 0));
+        // The store has the awaited revision, but the hub has not announced it yet. Repositioning makes the cursor look
+        // again.
         if (step == FeedStep.AtEnd && _cursor.Next <= awaited)
         {
             _cursor.MoveTo(_cursor.Next);
@@ -152,6 +166,7 @@ internal sealed class EventReader : IChangeReceiver, IDisposable
     private bool ReadRows(IRowReader view)
     {
         var revision = _row!.Value.Revision;
+        // The rows can't be read if their revision is unknown or compacted, or if the filter does not fit them.
         if (revision == 0 || revision < view.OldestRevision || !_selector.CanEvaluate(_openView, revision))
         {
             return false;
@@ -176,7 +191,11 @@ internal sealed class EventReader : IChangeReceiver, IDisposable
                 left -= CostOfRow + row.Key.Length + row.Value.Length;
                 if (left <= 0 || _sink.IsFull)
                 {
-                    _rest = _rest with { Start = (byte[])[.. row.Key.Span, 0] };
+                    // The next slice starts at the smallest key after this row.
+                    _rest = _rest with
+                    {
+                        Start = (byte[])[.. row.Key.Span, 0],
+                    };
                     _sink.ReadUpTo(position.Next);
                     return true;
                 }

@@ -31,7 +31,7 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
     /// <summary>An event is in memory by itself, and again in the body of a push or in an entry.</summary>
     private const int Copies = 2;
 
-    /// <summary>JSON takes so many bytes for a control character.</summary>
+    /// <summary>The factor by which JSON can lengthen a text: an escaped control character takes six bytes.</summary>
     private const int MaximumGrowth = 6;
 
     /// <summary>A longer change is measured first: a buffer that grows would take several times its length.</summary>
@@ -51,10 +51,12 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
     public static bool Has(IRowReader rows, long revision) =>
         revision > 0 && Math.Max(1, revision - 1) >= rows.OldestRevision;
 
-    /// <summary>A change in the feed's format.</summary>
+    /// <summary>
+    /// Renders only an event's change, in the format of the change feed, to store it in a dead letter.
+    /// </summary>
     public byte[]? ChangeOf(PendingEvent pending) => Compose("{", pending);
 
-    /// <summary>An event for its next attempt.</summary>
+    /// <summary>Renders an event for its next attempt.</summary>
     public DeliveredEvent? Render(PendingEvent pending)
     {
         var position = pending.Place;
@@ -79,7 +81,7 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
         );
     }
 
-    /// <summary>A dead letter's event, as its last attempt had it.</summary>
+    /// <summary>Renders a dead letter's event, with the number of its last attempt.</summary>
     public byte[]? Render(DeadLetter letter) => Compose(HeadOf(letter.Place(), letter.Time, letter.Attempts), letter);
 
     /// <inheritdoc/>
@@ -149,6 +151,7 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
         }
 
         var json = Array.Empty<byte>();
+        // The change is written so that its opening brace lies on the head's last byte. The head then overwrites it.
         var start = head.Length - 1;
         if (stored <= MaxBufferedBytes)
         {
@@ -167,6 +170,7 @@ internal sealed class EventRenderer(string name, EventIds ids, IRowReader rows, 
 
         Bytes += json.Length;
         memory.Resize(CostOf(Bytes));
+        // Nothing was written: the dead letter's change is no longer stored.
         if (json.Length == start)
         {
             return null;

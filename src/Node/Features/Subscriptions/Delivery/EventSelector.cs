@@ -53,12 +53,14 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
     /// <param name="rows">Returns a view that is not older than the iterator's.</param>
     public EventFacts? Select(IChangeIterator change, Func<IRowReader> rows)
     {
+        // The names of system tables start with a dollar sign, and no subscription covers them.
         if (change.Table[0] == '$')
         {
             return null;
         }
 
         var site = change.ReadSite();
+        // By default, changes that other sites made to a shared table are left out.
         if (site is not null && !definition.IsOfAnySite && site != (_localSite ??= OwnSite.Read(rows())?.Name))
         {
             return null;
@@ -151,6 +153,8 @@ internal sealed class EventSelector(SubscriptionDefinition definition, Definitio
             !JsonValues.Holds(RowFilter.Member(before, column), Comparison.Equal, RowFilter.Member(after, column))
         );
 
+    // Builds the filter and the row shape for the table's definition at a revision, unless they are already built for
+    // it.
     private void Bind(IRowReader rows, long revision)
     {
         if (_bound.At == revision)

@@ -3,9 +3,10 @@ using RaftCluster.StateMachine.Subscriptions;
 namespace RaftCluster.Node.Features.Subscriptions;
 
 /// <summary>
-/// The unfinished events of a subscription that the leader has in memory. The rest of a backlog stays in the change
-/// log, so memory does not grow with it. Events are ordered in lanes, by default one for each key. A blocked lane can
-/// be parked: its backlog is dropped from the window and read again later. Not thread-safe.
+/// The window: the unfinished events of a subscription that the leader has in memory. The rest of a backlog stays in
+/// the change log, so memory does not grow with it. Events are queued in lanes, by default one for each key, and each
+/// lane is delivered in order. A blocked lane can be parked: its backlog is dropped from the window and read again
+/// later. Besides changes, the window has the dead letters that are being replayed. Not thread-safe.
 /// </summary>
 internal sealed class EventWindow
 {
@@ -33,10 +34,12 @@ internal sealed class EventWindow
     private readonly WindowBudget? _budget;
     private readonly ulong _laneRule;
 
-    // The saved events that a new leader has yet to find in the change log.
+    // Saved progress has only the positions of its events. These are the saved events whose key and lane a new leader
+    // has yet to read from the change log.
     private readonly Queue<PendingEvent> _toLocate = new();
 
-    // Every event before _read was read or parked. Every event that was ever handed out is before _touched.
+    // Every event before the first position was read or parked. Every event that was ever handed out is before the
+    // second.
     private EventPlace _read;
     private EventPlace _touched;
     private long _eventBytes;
@@ -55,6 +58,8 @@ internal sealed class EventWindow
             Parked.Park(lane, from);
         }
 
+        // If the definition now assigns lanes differently, the saved lane numbers mean nothing, so read again from the
+        // oldest parked position.
         if (saved.LaneRule != laneRule && !saved.Parked.IsEmpty)
         {
             DiscardFrom(saved.Parked.Min(static lane => lane.From));
@@ -122,6 +127,7 @@ internal sealed class EventWindow
     public void Add(EventPlace position, EventFacts facts)
     {
         ReadUpTo(position);
+        // If there is no memory for the next saved event, discard the saved progress from here on.
         if (_toLocate.TryPeek(out var saved) && saved.Place == position && _budget?.MayLoad(Bytes) == false)
         {
             HasForgotten = true;
@@ -166,6 +172,7 @@ internal sealed class EventWindow
 
         foreach (var (lane, hasFailed) in Lanes.Backlogs(2 * LaneEvents))
         {
+            // The number of parked lanes is limited too.
             if (Parked.Count >= MaxEvents && !Parked.Contains(lane))
             {
                 continue;
@@ -301,6 +308,8 @@ internal sealed class EventWindow
     /// <summary>Loads a saved event. A replayed letter for which there is no memory stays a dead letter.</summary>
     private void Load(OpenEvent open)
     {
+        // The constructor may have moved the read position back. A change at or after it will be read from the change
+        // log again.
         var isCut = !open.IsLetter && open.Place >= _read;
         var hasMemory = _budget?.MayLoad(Bytes) != false;
         if (!open.IsLetter && !isCut && !hasMemory)

@@ -3,7 +3,10 @@ using RaftCluster.StateMachine.Subscriptions;
 namespace RaftCluster.Node.Features.Subscriptions;
 
 /// <summary>
-/// Reads the change log a second time, for the <see cref="ParkedLanes"/> that have run empty. For one task.
+/// The second reader of a subscription's change log. The leader has only a window of unfinished events in memory,
+/// queued in lanes, by default one for each key. When a key is blocked, the first reader skips its events, and its lane
+/// is parked (see <see cref="ParkedLanes"/>). Once that lane is empty, this reader goes back and adds the skipped
+/// events to the window. Not thread-safe.
 /// </summary>
 /// <param name="subscription">The subscription that has the lanes.</param>
 /// <param name="services">The node's services.</param>
@@ -19,7 +22,10 @@ internal sealed class LaneRefill(Subscription subscription, SubscriptionServices
 
     EventPlace IEventSink.NextNeeded => subscription.Inspect(static ledger => ledger.Window.Parked.Reached);
 
-    /// <summary>Reads a slice, if a lane needs one.</summary>
+    /// <summary>
+    /// Continues the running refill, or starts one for the parked lanes that are empty, and reads a bounded number of
+    /// changes.
+    /// </summary>
     /// <param name="firstReader">The revision that the window's first reader has reached.</param>
     /// <param name="cancellation">Cancelled when the subscription ends on this node.</param>
     /// <returns>Whether more can be read at once.</returns>
@@ -27,7 +33,9 @@ internal sealed class LaneRefill(Subscription subscription, SubscriptionServices
     {
         if (!IsRefilling())
         {
-            Dispose();
+            // The last refill has ended, and the next one starts at another position.
+            _reader?.Dispose();
+            _reader = null;
             if (subscription.Inspect(static ledger => ledger.Window.BeginRefill()) is not { } from)
             {
                 return false;

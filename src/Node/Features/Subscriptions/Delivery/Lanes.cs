@@ -108,13 +108,18 @@ internal sealed class Lanes
         }
     }
 
-    /// <summary>The oldest ready events, one of each lane.</summary>
+    /// <summary>
+    /// Selects the events for a worker's claim: the oldest ready ones, one of each lane. An event that must be sent
+    /// alone forms a claim by itself.
+    /// </summary>
     public List<PendingEvent> ForWorker(int maxCount) =>
         _ready.Min is { GoesAlone: true } first
             ? [first]
             : [.. _ready.TakeWhile(static one => !one.GoesAlone).Take(maxCount)];
 
-    /// <summary>The events of one request: one that has failed before, or several that have not.</summary>
+    /// <summary>
+    /// Selects the events for one webhook request: one that has failed before, or several that have not.
+    /// </summary>
     public List<PendingEvent> ForRequest(int maxCount)
     {
         if (_ready.Min is not { } first)
@@ -138,6 +143,8 @@ internal sealed class Lanes
     private static int ByDue(PendingEvent one, PendingEvent other) =>
         one.Due != other.Due ? one.Due.CompareTo(other.Due) : ByPlace(one, other);
 
+    // Removes a lane's first event from the ready or delayed set. It must be called before the event changes, because
+    // the sets are sorted by its fields.
     private void Withdraw(Lane lane)
     {
         if (lane.Claimed == 0 && lane.Events.TryPeek(out var head))
@@ -146,6 +153,8 @@ internal sealed class Lanes
         }
     }
 
+    // Drops a lane's finished events, and puts its first event into the ready or delayed set, unless the lane has a
+    // claimed event.
     private void Offer(ulong number, Lane lane)
     {
         while (lane.Events.TryPeek(out var finished) && finished.IsFinished)

@@ -60,6 +60,7 @@ internal sealed partial class Ledger
         {
             var head = Window.Lanes.HeadOf(pending);
             var isDying = pending.IsExpired || (pending.Due == PendingEvent.Never && !_definition.StopsOnFailure);
+            // Only unclaimed events in a lane whose first event has failed are affected.
             if (isDying || !head.HasFailed || head.Claim != 0 || pending.Claim != 0)
             {
                 continue;
@@ -115,6 +116,8 @@ internal sealed partial class Ledger
         Delay(pending, pause);
     }
 
+    // Counts a failed attempt and schedules the next, or stops retrying. mayBeLast is false if the event was sent in a
+    // batch.
     private void Fail(PendingEvent pending, string why, TimeSpan? after, bool mayBeLast = true)
     {
         RecordFailure(pending, why);

@@ -14,8 +14,10 @@ internal sealed record Verdict(EventPlace Place, bool IsDone, TimeSpan? After = 
 }
 
 /// <summary>
-/// The delivery state of one subscription: which events are claimed by which worker or push, and what follows from a
-/// success or a failure. It does no I/O, and is not thread-safe.
+/// The delivery state of one subscription: which events are claimed by which worker or webhook request (a push), and
+/// what follows from a success or a failure. A claim is a numbered, temporary right to some events: positive for a
+/// worker, negative for a push. The unfinished events themselves are in the <see cref="Window"/>. It does no I/O, and
+/// is not thread-safe.
 /// </summary>
 internal sealed partial class Ledger
 {
@@ -113,6 +115,7 @@ internal sealed partial class Ledger
     {
         foreach (var (claim, active) in _claims)
         {
+            // Only workers' claims expire. A push always reports its outcome.
             if (claim > 0 && _time.GetElapsedTime(active.Since) >= _definition.ClaimFor)
             {
                 // Count it as an attempt. Otherwise an event that crashes each worker would be delivered for ever.
@@ -148,6 +151,7 @@ internal sealed partial class Ledger
         var claim = isPush ? --_lastPush : ++LastClaim;
         events.ForEach(one => Window.Claim(one, claim));
         _claims[claim] = new ActiveClaim(events) { Since = _time.GetTimestamp() };
+        // The claim of a push is not saved, so it needs no new version.
         Version += isPush ? 0 : 1;
         return (claim, events);
     }
@@ -227,7 +231,7 @@ internal sealed partial class Ledger
         Pause ??= reason;
     }
 
-    /// <summary>Ends a pause, and has every event that waits for a retry tried now.</summary>
+    /// <summary>Ends a pause, and makes every event that waits for a retry ready now.</summary>
     public void Resume()
     {
         var waiting = Window.Events.Where(static one => one is { Claim: 0, Due: > 0 });
@@ -241,7 +245,7 @@ internal sealed partial class Ledger
         Version++;
     }
 
-    /// <summary>Has dead letters delivered again, each with all its attempts.</summary>
+    /// <summary>Queues dead letters for another delivery. Each starts with no failed attempts.</summary>
     public void Replay(IEnumerable<(EventPlace Place, EventFacts Facts)> letters)
     {
         foreach (var (position, facts) in letters.Where(letter => !RedeliveredLetters.Contains(letter.Place)))
@@ -304,6 +308,8 @@ internal sealed partial class Ledger
             ? why
             : why[..(char.IsHighSurrogate(why[MaxReasonLength - 1]) ? MaxReasonLength - 1 : MaxReasonLength)];
 
+    // A verdict is valid for an event of this claim, and as a duplicate: for an event that this claim already gave
+    // back, or that is already finished.
     private bool MaySettle(long claim, Verdict verdict) =>
         Window.Find(verdict.Place) is { } pending
             ? pending.Claim == claim || (pending.Returned == claim && !verdict.IsDone)
@@ -333,8 +339,8 @@ internal sealed partial class Ledger
         }
 
         FailingSince = 0;
-        Delivered = Delivered + 1;
-        Version = Version + 1;
+        Delivered++;
+        Version++;
     }
 
     private sealed class ActiveClaim(List<PendingEvent> events)

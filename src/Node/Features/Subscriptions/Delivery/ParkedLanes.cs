@@ -3,8 +3,10 @@ using RaftCluster.StateMachine.Subscriptions;
 namespace RaftCluster.Node.Features.Subscriptions;
 
 /// <summary>
-/// The lanes whose backlog stays in the change log while the window reads ahead, so that one blocked key does not fill
-/// it. When such a lane runs empty, a second reader goes back and refills it. Not thread-safe.
+/// Tracks a subscription's parked lanes. A lane is the ordered queue of one key's events, and the window is the limited
+/// set of events that the leader has in memory. So that one blocked key does not fill the window, its lane is parked:
+/// the first reader of the change log skips its events, and this class records from where. When the lane is empty, a
+/// second reader (<see cref="LaneRefill"/>) goes back and reads them. Not thread-safe.
 /// </summary>
 internal sealed class ParkedLanes
 {
@@ -29,6 +31,7 @@ internal sealed class ParkedLanes
     /// <summary>The first position that the second reader has not read.</summary>
     public EventPlace Reached => _reached;
 
+    // Each parked lane, with the first position whose events the window lacks.
     public IEnumerable<ParkedLane> All =>
         _from.Select(lane => new ParkedLane(
             lane.Key,
@@ -56,7 +59,7 @@ internal sealed class ParkedLanes
         }
     }
 
-    /// <summary>Called when a change has left its lane.</summary>
+    /// <summary>Called when an event has left its lane, which may now be empty and need a refill.</summary>
     public void OnLeft(ulong lane)
     {
         if (_from.ContainsKey(lane))
@@ -84,8 +87,8 @@ internal sealed class ParkedLanes
     public bool Accepts(ulong lane, EventPlace position) => _refilling.Contains(lane) && position >= _from[lane];
 
     /// <summary>
-    /// Records that the second reader has read all before a position. When it reaches the first reader, its lanes are
-    /// complete.
+    /// Records that the second reader has read everything before a position. When it catches up with the first reader,
+    /// its lanes lack nothing and are no longer parked.
     /// </summary>
     public void Advance(EventPlace position, EventPlace firstReader)
     {

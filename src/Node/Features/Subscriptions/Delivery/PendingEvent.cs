@@ -29,7 +29,10 @@ internal sealed class PendingEvent(EventPlace place, bool isLetter)
 
     public bool IsLetter { get; set; } = isLetter;
 
-    /// <summary>Null until a new leader has found the change again.</summary>
+    /// <summary>
+    /// The change's metadata. It is null for an event loaded from saved progress, until the leader has read its change
+    /// again.
+    /// </summary>
     public EventFacts? Facts { get; set; }
 
     /// <summary>How many attempts have failed.</summary>

@@ -9,13 +9,13 @@ internal sealed partial class Subscription
 {
     private const string ClearLetters = "replay or discard them, and resume it";
 
-    // The stored letters with those that are being written. Only the task that saves changes it.
+    // Counts the stored dead letters and those that are being written. Only the task that saves changes it.
     private readonly LetterTally _letters;
 
     // A transaction that changes letters was proposed, and is not known to be applied.
     private bool _mustRecount;
 
-    // The stored letters alone, under the lock.
+    // Counts only the dead letters that are stored, for the status. Guarded by _gate.
     private (int Count, long Bytes) _storedLetters;
 
     /// <summary>
@@ -58,7 +58,7 @@ internal sealed partial class Subscription
         && !ledger.RedeliveredLetters.Contains(position)
         && FindLetters([position]).Count > 0;
 
-    /// <summary>Counts the stored letters, and completes the replayed ones.</summary>
+    /// <summary>Counts the stored dead letters, and gives those that are being replayed their metadata.</summary>
     private void LoadLetters(IRowReader rows)
     {
         var count = 0;
@@ -104,7 +104,10 @@ internal sealed partial class Subscription
         return [.. places.Select(position => DeadLetters.Find(rows, Name, position)).OfType<DeadLetter>()];
     }
 
-    /// <summary>Renders some of the events that are to become dead letters. The others come later.</summary>
+    /// <summary>
+    /// Builds the rows for the next batch of events that are to become dead letters. It returns the events, their
+    /// letters, and the pieces of their changes. Events beyond the batch or the limits wait for a later call.
+    /// </summary>
     private (HashSet<PendingEvent> Events, List<DeadLetter> Letters, List<Operation.Put> Pieces) PrepareLetters(
         Reservation memory
     )
@@ -125,8 +128,13 @@ internal sealed partial class Subscription
         {
             // An event that already has a letter needs no more space.
             var stored = DeadLetters.Find(rows, Name, pending.Place);
-            isFull = isFull || (stored is null && !Change(CheckLetterLimit));
-            if ((stored is null && isFull) || renderer.ChangeOf(pending) is not { } change)
+            var isNew = stored is null;
+            if (isNew && !isFull)
+            {
+                isFull = !Change(CheckLetterLimit);
+            }
+
+            if ((isNew && isFull) || renderer.ChangeOf(pending) is not { } change)
             {
                 continue;
             }

@@ -58,7 +58,10 @@ internal sealed partial class Subscription : IEventSink
 
     void IEventSink.ReadUpTo(EventPlace position) => Change(ledger => ledger.Window.ReadUpTo(position));
 
-    /// <summary>Reads the ledger under the lock.</summary>
+    /// <summary>
+    /// Runs a function on the ledger under the lock. Unlike <see cref="Change{T}"/>, it neither handles timeouts nor
+    /// wakes waiters.
+    /// </summary>
     public T Inspect<T>(Func<Ledger, T> read)
     {
         lock (_gate)
@@ -67,6 +70,8 @@ internal sealed partial class Subscription : IEventSink
         }
     }
 
+    // The reading task. It fills the window, the unfinished events in memory, until that is full or the change log is
+    // read to its end, and then sleeps until it is needed.
     private async Task ReadAsync()
     {
         using var reader = new EventReader(Definition, _start, _services, this, _needed.Raise);
@@ -77,7 +82,8 @@ internal sealed partial class Subscription : IEventSink
             var needed = _needed.Next;
             var awaited = Volatile.Read(ref _awaited);
 
-            // The parked lanes come first: their events are the oldest.
+            // The parked lanes (keys whose events were skipped while they were blocked) come first, because their
+            // events are the oldest.
             var hasMore = HasCapacityToRead() && await refill.ReadAsync(reader.Next, Stopped);
             hasMore |= HasCapacityToRead() && await reader.ReadAsync(awaited, Stopped);
             if (hasMore)
@@ -105,7 +111,12 @@ internal sealed partial class Subscription : IEventSink
         }
     }
 
-    private bool HasCapacityToRead() => !Inspect(ledger => _waitsForCapacity = ledger.Window.IsFull);
+    private bool HasCapacityToRead() =>
+        Inspect(ledger =>
+        {
+            _waitsForCapacity = ledger.Window.IsFull;
+            return !_waitsForCapacity;
+        });
 
     /// <summary>
     /// Checks whether the history that it needs was dropped. A compaction may have raced with it, or was forced.
@@ -124,6 +135,8 @@ internal sealed partial class Subscription : IEventSink
         var events = ledger.Window.Events;
         var behind = Math.Max(0, rows.Position.Revision - next + 1);
         var isLost = !EventRenderer.Has(rows, next);
+        // The lag in seconds is the age of the oldest unfinished change: from the window if it is there, otherwise from
+        // the history.
         var oldest = ledger.Window.Oldest is { } first && first.Place.Revision == next ? first : null;
         var since = oldest?.Facts?.Time ?? (behind > 0 && !isLost ? ChangeTimes.Of(rows, next) : null);
         var now = _services.Consensus.Clock.GetUtcNow();
@@ -151,7 +164,7 @@ internal sealed partial class Subscription : IEventSink
         };
         if (next == SubscriptionProgress.Unknown.Next)
         {
-            const string Reason = "the backup does not tell where it stood at the restored revision";
+            const string Reason = "the backup does not record its position at the restored revision";
             return status with { State = SubscriptionState.Lost, Reason = Reason, Held = null };
         }
 

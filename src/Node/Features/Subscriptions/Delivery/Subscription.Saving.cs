@@ -142,6 +142,8 @@ internal sealed partial class Subscription
         }
     }
 
+    // Saves the progress together with new dead letters and the removal of redelivered ones. One transaction takes a
+    // limited number of letters, so it repeats until none is left.
     private async ValueTask<bool> SaveChangesAsync(CancellationToken cancellation)
     {
         while (true)
@@ -197,6 +199,7 @@ internal sealed partial class Subscription
                 return true;
             }
 
+            // The letters are stored now. Update the counts, and let their keys continue.
             _letters.Add(-revivedLetters.Count, -revivedLetters.Sum(static letter => (long)letter.Bytes));
             _mustRecount = false;
             Change(ledger =>
@@ -225,6 +228,7 @@ internal sealed partial class Subscription
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, Stopped);
         var transaction = EntryCodec.EncodeTransaction(Transaction.Of([save, .. rows]));
         var proposal = await _services.Consensus.ProposeAsync(transaction, Durability.Quorum, limit.Token);
+        // The definition has changed, so this instance is outdated and must be loaded again.
         if (proposal is Proposal.Done { Outcome: Outcome.Failed { Kind: FailureKind.TableChanged } })
         {
             End();

@@ -63,7 +63,7 @@ internal sealed partial class Subscription : IDeliveries
     private readonly Ledger _ledger;
     private readonly WindowBudget _windowBudget;
 
-    // _offered wakes the callers that wait for events, and _needed the task that reads them.
+    // The first signal wakes the callers that wait for events, and the second the task that reads them.
     private readonly Signal _offered = new();
     private readonly Signal _needed = new();
 
@@ -87,7 +87,8 @@ internal sealed partial class Subscription : IDeliveries
         _start = row.ReadProgress(rows);
         if (_start.Cluster != services.Cluster)
         {
-            // A copy of production must not call production's receivers, and the old cluster's workers are gone.
+            // The progress comes from another cluster's backup. Pause, because a copy of production must not call
+            // production's receivers, and drop the claims, because the old cluster's workers are gone.
             _start = _start with
             {
                 Cluster = services.Cluster,
@@ -100,7 +101,8 @@ internal sealed partial class Subscription : IDeliveries
         _letters = new LetterTally(Owner.HasQuota ? Owner.Token : null, Definition.Table);
         _windowBudget = new WindowBudget(services.Budgets.SubscriptionWindows);
 
-        // A retry that was timed by a wall clock which had jumped ahead would wait for as long as the jump.
+        // The ledger uses the cluster's clock. With this node's wall clock, a retry timed after a jump ahead would wait
+        // for as long as the jump.
         _ledger = new Ledger(row.Definition, _start, services.Consensus.Clock, _windowBudget);
 
         // The reader needs only the position to start at. The saved events would stay in memory outside the budget.
@@ -112,6 +114,7 @@ internal sealed partial class Subscription : IDeliveries
         };
         LoadLetters(rows);
         services.LetterQuota.Track(Name, _letters);
+        // A replayed letter without metadata is no longer stored, so it is finished.
         _ledger.Window.Letters.Where(static letter => letter.Facts is null).ToList().ForEach(_ledger.Window.Finish);
         PauseIfInvalid(rows);
     }
@@ -143,7 +146,7 @@ internal sealed partial class Subscription : IDeliveries
 
     private bool HasCapacityToPush => Volatile.Read(ref _pushedBytes) < MaxPushedBytes;
 
-    /// <summary>Reads its events and has them pushed, until <see cref="End"/>.</summary>
+    /// <summary>Runs the tasks that read events, save progress and send webhooks, until <see cref="End"/>.</summary>
     public Task RunAsync(IPusher? pusher) =>
         Task.WhenAll(
             GuardAsync(ReadAsync),
@@ -208,6 +211,8 @@ internal sealed partial class Subscription : IDeliveries
         }
 
         Volatile.Write(ref _deniedBytes, rendered.Count == 0 ? renderer.Denied : 0);
+        // Events that did not fit the batch or the memory, or whose history is gone, are given back without counting an
+        // attempt.
         if (rendered.Count < events.Count)
         {
             Change(ledger => ledger.Release(claim, from: rendered.Count));
@@ -252,7 +257,7 @@ internal sealed partial class Subscription : IDeliveries
             return true;
         });
 
-    /// <summary>Why it can't deliver as it is defined; null when it can.</summary>
+    /// <summary>Returns why the subscription can't deliver with its current definition; null if it can.</summary>
     public string? FindDefinitionError(IRowReader rows)
     {
         if (Definition.Push is not null && _secrets is null)
@@ -270,7 +275,7 @@ internal sealed partial class Subscription : IDeliveries
 
         if (table.Definition.Leaderless is not null)
         {
-            return $"{name} was made anew without a leader, so it has no change log";
+            return $"{name} was recreated without a leader, so it has no change log";
         }
 
         return Definition.CheckColumns(table.Definition) is { } unfit

@@ -91,7 +91,10 @@ internal sealed record SubscriptionDefinition
     /// <summary>The prefix in UTF-8.</summary>
     public byte[] PrefixBytes() => Encoding.UTF8.GetBytes(Prefix);
 
-    /// <summary>A number that changes when events may get other lanes.</summary>
+    /// <summary>
+    /// A hash of the options that assign events to lanes, the queues that are each delivered in order. When it changes,
+    /// saved lane numbers are invalid.
+    /// </summary>
     public ulong LaneRule() => XxHash3.HashToUInt64(Encoding.UTF8.GetBytes(By ?? ""), IsTotal ? 1 : 0);
 
     /// <summary>Checks the columns that it names against its table.</summary>

@@ -87,6 +87,8 @@ internal sealed class SubscriptionManager(SubscriptionServices services) : IAsyn
 
             using var rows = services.Hub.Store.Read();
             var row = SubscriptionRow.RowOf(rows, name);
+            // Keep the running instance if it has the current definition. Otherwise end it, and load the subscription
+            // again.
             if (
                 _served.TryGetValue(name, out found)
                 && found.Revision == row?.Revision
@@ -173,6 +175,8 @@ internal sealed class SubscriptionManager(SubscriptionServices services) : IAsyn
                     && await LeadsAsync(confirms: false, leadershipEnded)
                 )
                 {
+                    // Finding the subscriptions starts the new ones, reloads the changed ones and ends the deleted
+                    // ones.
                     _ = FindAll();
                 }
 

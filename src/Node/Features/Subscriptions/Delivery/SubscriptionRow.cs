@@ -27,8 +27,8 @@ internal sealed record SubscriptionRow(string Name, Row Row)
         ];
 
     /// <summary>
-    /// Reads its progress. A restore to a revision can leave none; it then starts from its creation, marked as another
-    /// cluster's.
+    /// Reads its saved progress. After a restore to a revision there may be none. It then starts from its creation,
+    /// with a cluster id of 0, which makes it pause like any restored subscription.
     /// </summary>
     public SubscriptionProgress ReadProgress(IRowReader rows) =>
         rows.ProgressOf(Name, ProgressPart.Position) is { } record

@@ -3,9 +3,10 @@ using RaftCluster.Node.Platform.Budgets;
 namespace RaftCluster.Node.Features.Subscriptions;
 
 /// <summary>
-/// One window's part of the memory that all windows share. Windows without consumers may fill half of it, and those
-/// with consumers three quarters. The rest gives every subscription a small window, so that none starves.
-/// For one thread.
+/// Limits the memory of one <see cref="EventWindow"/>, the unfinished events that the leader has loaded for a
+/// subscription. All windows share one pool. Windows without consumers may fill half of it, and those with consumers
+/// three quarters. The last quarter gives every subscription a small window, so that none starves. The pool can be
+/// overdrawn, which makes its available size negative. Not thread-safe.
 /// </summary>
 /// <param name="pool">The memory of all windows.</param>
 internal sealed class WindowBudget(MemoryBudget pool) : IDisposable
@@ -36,7 +37,8 @@ internal sealed class WindowBudget(MemoryBudget pool) : IDisposable
             return hasConsumers ? bytes < pool.Available - (Total / 4) : pool.Available > Total / 2;
         }
 
-        // One key may be far longer than a small window, so these have a limit too.
+        // A small window may grow even when the pool is short. But one key can be far longer than a small window, so
+        // there is a limit too.
         return pool.Available > (hasConsumers ? -Total : Total / 8);
     }
 

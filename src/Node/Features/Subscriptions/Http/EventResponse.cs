@@ -43,7 +43,7 @@ internal sealed class EventResponse
     /// <summary>Writes an event as the next value.</summary>
     public void Add(Utf8JsonWriter json, ReadOnlyMemory<byte> eventJson)
     {
-        // A single digit is the placeholder.
+        // Write one digit as a placeholder, and record its offset. The event's bytes are sent in its place.
         json.WriteNumberValue(0);
         _events.Add(((int)json.BytesCommitted + json.BytesPending - 1, eventJson));
     }

@@ -72,6 +72,7 @@ internal static class SubscriptionCalls
                 var word = reader.Kind("from") == JsonValueKind.String ? reader.Text("from") : null;
                 var from = reader.Integer("from", 0, Operation.Compact.HighestRaise);
                 reader.End();
+                // The body must have exactly one of "from" and "dead".
                 if (hasFrom == isDead || word is not (null or "now"))
                 {
                     reader.Fail("from", "is a revision, 0 for all rows, or \"now\"; or state \"dead\":true instead");
@@ -160,6 +161,7 @@ internal static class SubscriptionCalls
             : WithName(call, (request, name) => SubscriptionRequests.ListLettersAsync(request, name, after, max));
     }
 
+    // Authenticates the caller again after a long wait, in which its token may have been revoked.
     private static Problem? Recheck(Call call)
     {
         if (call.Api.Authenticator is not { } authenticator)
@@ -193,6 +195,8 @@ internal static class SubscriptionCalls
         }
     }
 
+    // Reads the subscription's name from the path, and rejects parameters and headers that don't apply to
+    // subscriptions.
     private static Problem? Check(Call call, out string name)
     {
         var rest = call.Target.Path.AsSpan(SubscriptionRoutes.Root.Length + 1);

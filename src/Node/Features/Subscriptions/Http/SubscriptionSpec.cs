@@ -19,7 +19,7 @@ internal static class SubscriptionSpec
     private static readonly Field _claim = Required(
         "claim",
         Long.AtLeast(1),
-        "The number that take has answered with."
+        "The claim's number, as take returned it."
     );
     private static readonly Field _secret = Optional(
         "secret",
@@ -33,11 +33,15 @@ internal static class SubscriptionSpec
         Optional(
             "headers",
             MapOf(Text.OrNull()).AtMost(PushInput.MaxHeaders),
-            "Headers of each request. Answers show null for each value, and null keeps the stored value."
+            "Headers of each request. Responses show null for each value, and null keeps the stored value."
         ),
         Optional("timeout", Period.Default("15s"), "How long a request may take."),
-        Optional("concurrency", Int.Between(1, PushInput.MaxConcurrency).Default(16), "The most requests at once."),
-        Optional("most", Int.Between(1, PushInput.MaxEvents).Default(1), "The most events in a request."),
+        Optional(
+            "concurrency",
+            Int.Between(1, PushInput.MaxConcurrency).Default(16),
+            "The maximum number of concurrent requests."
+        ),
+        Optional("most", Int.Between(1, PushInput.MaxEvents).Default(1), "The maximum number of events in a request."),
     ];
 
     private static readonly Field[] _options =
@@ -72,9 +76,13 @@ internal static class SubscriptionSpec
                 Optional(
                     "from",
                     Amount,
-                    "Of a new one: the first revision, or 0 for all rows. Left out, the next change."
+                    "Where a new subscription starts: a revision, or 0 for all rows. By default, at the next change."
                 ),
-                Optional("owner", Text, "The token that owns it, which admin may name. Left out, its maker or owner."),
+                Optional(
+                    "owner",
+                    Text,
+                    "The token that owns it; only an admin may name another. By default, its creator or current owner."
+                ),
                 Optional("push", ObjectOf([.. _push, _secret]).Closed(), "Left out, workers take the events."),
             ])
             .Closed()
@@ -120,7 +128,7 @@ internal static class SubscriptionSpec
             Optional(
                 "missed",
                 ObjectOf(Required("from", Long), Required("to", Long)),
-                "Of a lost one: the dropped revisions."
+                "For a lost subscription, the revisions that were dropped."
             ),
             Optional("failingSeconds", Number, "For how long every attempt has failed."),
             Optional("lastFailure", Text),
@@ -151,7 +159,7 @@ internal static class SubscriptionSpec
         )
     );
 
-    private static readonly Response _statusResponse = new(200, "How it stands.", Body.Json(_status));
+    private static readonly Response _statusResponse = new(200, "The subscription's status.", Body.Json(_status));
 
     public static EndpointSpec List() =>
         new("listSubscriptions", "The subscriptions that the token may see.")
@@ -162,7 +170,7 @@ internal static class SubscriptionSpec
             [
                 new(
                     200,
-                    "They, by name.",
+                    "The subscriptions, ordered by name.",
                     Body.Json(ObjectOf(Required("revision", Long), Required("items", ArrayOf(_status))))
                 ),
             ],
@@ -179,8 +187,8 @@ internal static class SubscriptionSpec
             Body = Body.Json(_newSubscription),
             Responses =
             [
-                new(201, "It is new.", Body.Json(_defined), Replayed),
-                new(200, "It was there.", Body.Json(_defined), Replayed),
+                new(201, "The subscription was created.", Body.Json(_defined), Replayed),
+                new(200, "The subscription already existed.", Body.Json(_defined), Replayed),
             ],
             Problems = [TableAbsent, Conflict, Compacted, NotSupported, DiskFull],
         };
@@ -197,7 +205,7 @@ internal static class SubscriptionSpec
     public static EndpointSpec Take() =>
         new("takeEvents", "Claims events for a worker: at most one of each key.")
         {
-            Description = $"With the parameter wait it waits so long for the first event. {Rights}",
+            Description = $"With the parameter wait it waits up to that long for the first event. {Rights}",
             Parameters =
             [
                 .. _ofLeader,
@@ -205,7 +213,7 @@ internal static class SubscriptionSpec
                 InQuery(
                     "most",
                     Int.Between(1, WorkerRequests.MaxEvents).Default(SubscriptionCalls.DefaultCount),
-                    "The most events."
+                    "The maximum number of events."
                 ),
             ],
             Responses =
@@ -244,7 +252,7 @@ internal static class SubscriptionSpec
                         Optional(
                             "release",
                             ArrayOf(Text).AtMost(WorkerRequests.MaxEvents),
-                            "Not begun: no attempt counts."
+                            "The ids of events that were not started. No attempt counts."
                         ),
                         Optional(
                             "again",
@@ -254,7 +262,7 @@ internal static class SubscriptionSpec
                                             Optional(
                                                 "after",
                                                 Period,
-                                                "The pause before the next attempt. Left out, that of retries."
+                                                "The pause before the next attempt. By default, the next pause in retries."
                                             ),
                                             Optional("why", Text, "For the status and the dead letter.")
                                         )
@@ -272,7 +280,11 @@ internal static class SubscriptionSpec
         OfLeader(
             "extendClaim",
             "Gives a claim its full time again.",
-            new(200, "It lasts.", Body.Json(ObjectOf(_claim, Required("until", Period), Required("open", Int))))
+            new(
+                200,
+                "The claim was extended.",
+                Body.Json(ObjectOf(_claim, Required("until", Period), Required("open", Int)))
+            )
         ) with
         {
             Body = Body.Json(ObjectOf(_claim).Closed()),
@@ -311,7 +323,7 @@ internal static class SubscriptionSpec
             [
                 new(
                     200,
-                    "Its definition; for dead letters, how it stands.",
+                    "Its definition; for dead letters, its status.",
                     Body.Json(AnyOf(_defined, _status)),
                     Replayed
                 ),
@@ -322,10 +334,10 @@ internal static class SubscriptionSpec
     public static EndpointSpec Secret() =>
         new("renewSubscriptionSecret", "Gives a push a new secret.")
         {
-            Description = "The old one signs too for 24 hours.",
+            Description = "Requests are also signed with the old secret for 24 hours.",
             Parameters = _ofWrite,
             Body = Body.Json(ObjectOf(_secret).Closed()) with { IsOptional = true },
-            Responses = [new(200, "The new one signs.", Body.Json(_defined), Replayed)],
+            Responses = [new(200, "Requests are now signed with the new secret.", Body.Json(_defined), Replayed)],
             Problems = [Absent, Conflict, DiskFull],
         };
 
@@ -340,9 +352,9 @@ internal static class SubscriptionSpec
                 InQuery(
                     "limit",
                     Int.Between(1, SubscriptionRequests.MaxLetters).Default(SubscriptionCalls.DefaultCount),
-                    "The most letters."
+                    "The maximum number of dead letters."
                 ),
-                InQuery("after", Text, "What the page before has as next."),
+                InQuery("after", Text, "The value of next in the previous page."),
             ],
             Responses =
             [
@@ -356,7 +368,7 @@ internal static class SubscriptionSpec
                                 ArrayOf(
                                     ObjectOf(
                                         Required("id", Text),
-                                        Required("at", Timestamp, "When it was given up."),
+                                        Required("at", Timestamp, "When it became a dead letter."),
                                         Required("attempts", Int),
                                         Required("why", Text),
                                         Required("event", _event)

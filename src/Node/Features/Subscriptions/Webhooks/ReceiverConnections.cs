@@ -77,6 +77,7 @@ internal sealed class ReceiverConnections(string name, int maximum, NodeBudgets 
             cancellation.ThrowIfCancellationRequested();
         }
 
+        // The pool has no connection, so wait in the node's queue for a first socket.
         var socket = await Sockets.ReserveAsync(1, name, cancellation);
         lock (_gate)
         {

@@ -103,7 +103,7 @@ internal sealed class WebhookSender : IDisposable
             HttpRequestError.ConnectionError when failed.InnerException is SocketException socket =>
                 $"the node can't connect to the receiver: {socket.Message}",
             HttpRequestError.InvalidResponse or HttpRequestError.ConfigurationLimitExceeded =>
-                "the receiver's answer is no valid HTTP",
+                "the receiver's response is not valid HTTP",
             _ => "the connection ended before the receiver answered",
         };
 

@@ -55,11 +55,11 @@ internal sealed class DiskMonitor(CopyParts services, ReplicaServer server)
     private readonly Lock _gate = new();
     private readonly Dictionary<string, Member> _members = new(StringComparer.Ordinal);
 
-    /// <summary>How many partitions each disk may fetch at a time.</summary>
+    /// <summary>How many partitions each disk may fetch at a time, and which disks are full.</summary>
     public MoveLimits Allowances { get; } = new(services.Time);
 
-    /// <summary>Polls the members that were not polled a moment ago.</summary>
-    /// <param name="isUrgent">Whether to poll those too.</param>
+    /// <summary>Polls each member, unless it was polled a moment ago.</summary>
+    /// <param name="isUrgent">Whether to poll recently polled members too.</param>
     /// <returns>Completes when all have responded or failed.</returns>
     public Task RefreshAsync(bool isUrgent = false)
     {
@@ -73,15 +73,14 @@ internal sealed class DiskMonitor(CopyParts services, ReplicaServer server)
 
             foreach (var node in all)
             {
+                // Stale data starts over, so that time in which this node did not poll does not count as silence.
                 if (!_members.TryGetValue(node, out var member) || Age(member.PolledAt) > _staleAfter)
                 {
                     _members[node] = member = new Member { RespondedAt = services.Time.GetTimestamp() };
                 }
 
-                if (
-                    member.Poll.IsCompleted
-                    && (isUrgent || member.PolledAt == 0 || Age(member.PolledAt) >= _pollInterval)
-                )
+                var isDue = isUrgent || member.PolledAt == 0 || Age(member.PolledAt) >= _pollInterval;
+                if (member.Poll.IsCompleted && isDue)
                 {
                     member.PolledAt = services.Time.GetTimestamp();
                     member.Poll = BackgroundTasks.QueueJobAsync("disk survey", () => PollAsync(node, member));
@@ -103,7 +102,7 @@ internal sealed class DiskMonitor(CopyParts services, ReplicaServer server)
         }
     }
 
-    /// <summary>Whether a disk has responded.</summary>
+    /// <summary>Whether the disk's member has responded recently, and still has that disk.</summary>
     public bool IsResponding(Disk disk) => Of(disk.Node)?.Id == disk.Id;
 
     /// <summary>The time since a member last responded.</summary>
@@ -151,6 +150,7 @@ internal sealed class DiskMonitor(CopyParts services, ReplicaServer server)
             settings = settings with { Members = settings.Members.RemoveRange(settings.Members.Keys.Except(all)) };
         }
 
+        // Older nodes don't know the flag for a full disk, so it is stored only once all are upgraded.
         var recordsFull = services.Layouts.Rows.StateVersion >= MemberPlace.MinStateVersionForFull;
         foreach (var node in all)
         {
@@ -224,6 +224,9 @@ internal sealed class DiskMonitor(CopyParts services, ReplicaServer server)
         }
     }
 
+    /// <summary>
+    /// The state of the polls of one member. Times are timestamps; a <see cref="PolledAt"/> of 0 means never.
+    /// </summary>
     private sealed class Member
     {
         public Task Poll { get; set; } = Task.CompletedTask;

@@ -7,8 +7,9 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
 /// Delivers hinted rows: rows on this node of partitions that it does not own. It sends them to all owners, and then
-/// removes them. Such a row is its own durable hint, so this serves stand-ins, former owners, and coordinators that
-/// keep a row for a silent owner.
+/// removes them here. Such rows come from standing in for an unreachable owner, from having owned the partition before
+/// a move, or from coordinating a write that an owner missed. Sets of owners are bit masks, with one bit for each index
+/// in the replica set.
 /// </summary>
 internal sealed class HintedRowDelivery(CopyParts services)
 {
@@ -18,8 +19,13 @@ internal sealed class HintedRowDelivery(CopyParts services)
     /// </summary>
     private static readonly TimeSpan _retryDelay = TimeSpan.FromSeconds(5);
 
-    /// <summary>For each partition that was found empty, its write counter at that time.</summary>
+    /// <summary>
+    /// For each partition that was found empty, its write counter at that time. It is not checked again until that
+    /// changes.
+    /// </summary>
     private readonly Dictionary<long, long> _empty = [];
+
+    /// <summary>For each partition, the last delivery that reached only some of the owners.</summary>
     private readonly Dictionary<long, Attempt> _partial = [];
     private volatile int _partitions;
 
@@ -27,18 +33,17 @@ internal sealed class HintedRowDelivery(CopyParts services)
     public int RemainingPartitions => _partitions;
 
     /// <summary>
-    /// Serves <see cref="ReplicaRequestKind.Strays"/>: the last sweep generation in which a replica had rows of a
-    /// partition.
+    /// Serves <see cref="ReplicaRequestKind.Strays"/>: returns the last sweep generation in which this replica had rows
+    /// of a partition. A tombstone sweep and a member's removal wait for such rows.
     /// </summary>
     public static CopyAnswer Respond(LocalReplica replica, long partition) =>
         CopyAnswer.WithRecord(
-            BitConverter.GetBytes(
-                HasRows(replica, partition) ? long.MaxValue : replica.LastRemovalGeneration(partition)
-            )
+            BitConverter.GetBytes(replica.HasRows(partition) ? long.MaxValue : replica.LastRemovalGeneration(partition))
         );
 
     /// <summary>
-    /// Reads that response: <see cref="long.MaxValue"/> if the replica has rows now, and -1 if it never had any.
+    /// Reads a response of <see cref="Respond"/>: <see cref="long.MaxValue"/> if the replica has rows now, and -1 if it
+    /// never had any.
     /// </summary>
     public static long GenerationOf(CopyAnswer response) => BitConverter.ToInt64(response.Record.Span);
 
@@ -52,33 +57,32 @@ internal sealed class HintedRowDelivery(CopyParts services)
         {
             var writes = replica.WritesIn(partition);
             var replicaSet = services.ReplicasOf(partition);
-            if (
-                replicaSet.LocalIndex >= 0
-                || replicaSet.Nodes.IsEmpty
-                || _empty.GetValueOrDefault(partition, -1) == writes
-                || services.Abandoned.Blocks(StorageKeys.TableOf(partition))
-            )
+            var isOwner = replicaSet.LocalIndex >= 0;
+            var isDropped = replicaSet.Nodes.IsEmpty;
+            var isStillEmpty = _empty.GetValueOrDefault(partition, -1) == writes;
+            if (isOwner || isDropped || isStillEmpty || services.Abandoned.Blocks(StorageKeys.TableOf(partition)))
             {
                 continue;
             }
 
-            if (!HasRows(replica, partition))
+            if (!replica.HasRows(partition))
             {
                 _empty[partition] = writes;
                 _partial.Remove(partition);
                 continue;
             }
 
-            var attempt = new Attempt(
-                replicaSet.Step,
-                await ProbeOwnersAsync(replicaSet, disks, stop).ConfigureAwait(false),
-                writes,
-                0
-            );
+            var reached = await ProbeOwnersAsync(replicaSet, disks, stop).ConfigureAwait(false);
+            var attempt = new Attempt(replicaSet.Step, reached, writes, At: 0);
             var reachedAll = attempt.Reached == HolderSet.MaskOfFirst(replicaSet.Nodes.Length);
-            var isDone =
-                IsDue(partition, attempt)
-                && await DeliverAsync(replica, partition, replicaSet, attempt.Reached, stop).ConfigureAwait(false);
+            var isDone = false;
+            if (IsDue(partition, attempt))
+            {
+                isDone = await DeliverAsync(replica, partition, replicaSet, reached, stop).ConfigureAwait(false);
+            }
+
+            // The rows stay here until all owners have them. Remember the delivery, so that each pass does not repeat
+            // it.
             if (isDone && !reachedAll)
             {
                 _partial[partition] = attempt with { At = services.Time.GetTimestamp() };
@@ -95,20 +99,31 @@ internal sealed class HintedRowDelivery(CopyParts services)
         }
     }
 
-    private static bool HasRows(LocalReplica replica, long partition) =>
-        PlaceRange.Of(partition) is var all && replica.LengthOf(all.From, all.To, 1, 0, descending: false) > 0;
-
     private bool IsGone(long partition) => services.Tables.IsGone(StorageKeys.TableOf(partition));
 
-    private bool IsDue(long partition, Attempt now) =>
-        now.Reached != 0
-        && (
-            !_partial.TryGetValue(partition, out var last)
-            || (last.Step, last.Reached) != (now.Step, now.Reached)
-            || (last.Writes != now.Writes && services.Time.GetElapsedTime(last.At) >= _retryDelay)
-        );
+    /// <summary>
+    /// Whether a delivery can achieve more than the last partial one: the owners or the reachable ones have changed, or
+    /// there are new rows.
+    /// </summary>
+    private bool IsDue(long partition, Attempt now)
+    {
+        if (now.Reached == 0)
+        {
+            return false;
+        }
 
-    /// <summary>The mask of the owners that respond. A pass probes each node once.</summary>
+        if (!_partial.TryGetValue(partition, out var last) || last.Step != now.Step || last.Reached != now.Reached)
+        {
+            return true;
+        }
+
+        return last.Writes != now.Writes && services.Time.GetElapsedTime(last.At) >= _retryDelay;
+    }
+
+    /// <summary>
+    /// Returns the mask of the owners that respond with the disk that the layout names. <paramref name="disks"/> caches
+    /// the probes, so that a pass probes each node once.
+    /// </summary>
     private async Task<ulong> ProbeOwnersAsync(
         HolderSet replicaSet,
         Dictionary<string, Task<CopyAnswer?>> disks,
@@ -135,6 +150,10 @@ internal sealed class HintedRowDelivery(CopyParts services)
         return reached;
     }
 
+    /// <summary>
+    /// Sends a partition's rows to the reached owners, page by page. If those are all of its owners, it also removes
+    /// each page here. It stops early if the owners change.
+    /// </summary>
     /// <returns>Whether the reached owners have all rows.</returns>
     private async Task<bool> DeliverAsync(
         LocalReplica replica,
@@ -144,14 +163,11 @@ internal sealed class HintedRowDelivery(CopyParts services)
         CancellationToken stop
     )
     {
-        Invariant.Holds(replicaSet.LocalIndex < 0, "a holder never hands its own partition over as strays");
+        Invariant.Holds(replicaSet.LocalIndex < 0, "an owner never delivers its own partition as hinted rows");
         var targets = Enumerable.Range(0, replicaSet.Nodes.Length).Where(at => (reached & (1ul << at)) != 0);
         var removes = reached == HolderSet.MaskOfFirst(replicaSet.Nodes.Length);
-        for (
-            var remaining = PlaceRange.Of(partition);
-            !remaining.IsEmpty && services.ReplicasOf(partition).Step == replicaSet.Step;
-
-        )
+        var remaining = PlaceRange.Of(partition);
+        while (!remaining.IsEmpty && services.ReplicasOf(partition).Step == replicaSet.Step)
         {
             var generation = services.Gossip.State.Generation;
             var page = CopyPage.Read(replica, remaining);
@@ -176,6 +192,10 @@ internal sealed class HintedRowDelivery(CopyParts services)
         return true;
     }
 
+    /// <summary>
+    /// Sends the owner with the index <paramref name="at"/> those of the rows that it lacks, and returns whether it now
+    /// has them all.
+    /// </summary>
     private async Task<bool> SendRowsAsync(
         HolderSet replicaSet,
         int at,
@@ -191,12 +211,14 @@ internal sealed class HintedRowDelivery(CopyParts services)
         }
 #endif
         var losses = services.Gossip.State.Losses;
+        // First find out which records the owner already has.
         var reads = rows.Select(row => CopyRequest.Read(row.StorageKey, row.Record));
         var remote = await services
             .Peers.RequestAllAsync(replicaSet.Nodes[at], reads, stop, keepsRecords: false)
             .ConfigureAwait(false);
 
-        // These responses may be the first to report that this disk was abandoned.
+        // Fail if another disk than the layout's responds, or if this disk may have been abandoned: these responses may
+        // be the first to report that.
         if (
             remote is null
             || !Array.TrueForAll(remote, response => replicaSet.IsFromExpectedDisk(at, response))
@@ -216,13 +238,16 @@ internal sealed class HintedRowDelivery(CopyParts services)
 
     /// <summary>
     /// Removes delivered rows, after storing the layout and recording the removal. Otherwise, after a crash, this node
-    /// could act as an owner, stamp with an origin whose rows it has lost, or tell a sweep that it had no hinted rows.
+    /// could act as an owner, stamp new versions with a writer id (origin) whose rows it has lost, or tell a sweep that
+    /// it had no hinted rows.
     /// </summary>
     private async Task RemoveAsync(LocalReplica replica, long partition, long step, IReadOnlyList<KeptRow> rows)
     {
         var generation = services.Gossip.State.Generation;
         await services.Layouts.PersistAsync(StorageKeys.TableOf(partition)).ConfigureAwait(false);
         await replica.RecordRemovalAsync(partition, generation).ConfigureAwait(false);
+        // An empty record removes the row. A row stays if it, the owners or the sweep generation have changed
+        // meanwhile.
         await replica
             .ApplyAsync([
                 .. rows.Select(row => new CopyWrite(
@@ -238,5 +263,9 @@ internal sealed class HintedRowDelivery(CopyParts services)
             .ConfigureAwait(false);
     }
 
+    /// <summary>
+    /// One delivery of a partition: the version of its replica set, the mask of the owners that were reached, its write
+    /// counter, and the timestamp.
+    /// </summary>
     private readonly record struct Attempt(long Step, ulong Reached, long Writes, long At);
 }

@@ -10,7 +10,10 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <param name="writesIn">A count that rises with each write of a partition, before the write is acknowledged.</param>
 internal sealed class KeyGaps(Func<long, long> writesIn)
 {
-    /// <summary>This many range reads can be at different keys of a partition.</summary>
+    /// <summary>
+    /// The number of gaps that are cached for a partition, so that this many range reads can be at different keys of
+    /// it.
+    /// </summary>
     private const int MaxPerPartition = 32;
     private const long MaxBytes = 4 << 20;
     private const int OverheadPerGap = 80;
@@ -19,7 +22,10 @@ internal sealed class KeyGaps(Func<long, long> writesIn)
     private readonly Dictionary<long, (long Writes, List<(byte[] From, byte[] To)> Gaps)> _partitions = [];
     private long _bytes;
 
-    /// <summary>The gaps for a read of some ranges. It must be called before the read takes its snapshot.</summary>
+    /// <summary>
+    /// Returns a view of the cache for one read of some ranges. It must be called before the read takes its snapshot,
+    /// so that a gap is never cached under a later write count.
+    /// </summary>
     public IKeyGaps For((byte[] From, byte[] To)[] ranges) =>
         new Reading(
             this,
@@ -40,6 +46,9 @@ internal sealed class KeyGaps(Func<long, long> writesIn)
 
     private static long SizeOf((byte[] From, byte[] To) gap) => gap.From.Length + gap.To.Length + OverheadPerGap;
 
+    /// <summary>
+    /// If a scan of a range starts in a known gap, returns the range without that gap; otherwise null.
+    /// </summary>
     private (byte[] From, byte[] To)? Narrow(byte[] from, byte[] to, bool descending)
     {
         var partition = StorageKeys.PartitionOf(from);
@@ -67,6 +76,10 @@ internal sealed class KeyGaps(Func<long, long> writesIn)
         }
     }
 
+    /// <summary>
+    /// Caches a gap that a read has found when the partition's write count was <paramref name="writes"/>, unless it was
+    /// written since.
+    /// </summary>
     private void Add(byte[] from, byte[] to, long writes)
     {
         var partition = StorageKeys.PartitionOf(from);
@@ -82,6 +95,7 @@ internal sealed class KeyGaps(Func<long, long> writesIn)
                 Clear();
             }
 
+            // The gaps from before the partition's last write are no longer valid.
             if (!_partitions.TryGetValue(partition, out var known) || known.Writes != writes)
             {
                 _bytes -= known.Gaps?.Sum(SizeOf) ?? 0;
@@ -100,6 +114,7 @@ internal sealed class KeyGaps(Func<long, long> writesIn)
         }
     }
 
+    /// <summary>The view of one read, with each partition's write count from before that read.</summary>
     private sealed class Reading(KeyGaps gaps, Dictionary<long, long> writes) : IKeyGaps
     {
         public (byte[] From, byte[] To)? Narrow(byte[] first, byte[] beyond, bool descending) =>

@@ -11,7 +11,7 @@ internal readonly record struct Disk(string Node, ulong Id);
 /// Which disks own one partition of a placed table. During a move it names both the current and the next owners, and
 /// requests need a quorum in each set.
 /// </summary>
-/// <param name="Step">The version of the table's layout in which this was last changed.</param>
+/// <param name="Step">The version of the table's layout in which this partition's layout last changed.</param>
 /// <param name="Owners">The disks that own it.</param>
 /// <param name="Next">The disks that own it after its move; empty when it is not moving.</param>
 internal sealed record Layout(long Step, ImmutableArray<Disk> Owners, ImmutableArray<Disk> Next)
@@ -23,8 +23,8 @@ internal sealed record Layout(long Step, ImmutableArray<Disk> Owners, ImmutableA
     public IEnumerable<Disk> All => Owners.Union(Next);
 
     /// <summary>
-    /// The disks that must fetch it for its move. When replicas become fewer, that is all next owners, because those
-    /// that stay may all lack a write.
+    /// The disks that must fetch the partition for its move: usually the new owners. If the move lowers the number of
+    /// replicas, it is all next owners, because those that stay may all lack a write.
     /// </summary>
     public IEnumerable<Disk> Fetchers
     {
@@ -40,12 +40,14 @@ internal sealed record Layout(long Step, ImmutableArray<Disk> Owners, ImmutableA
         }
     }
 
-    /// <summary>The smallest number of owners that overlaps every majority.</summary>
+    /// <summary>
+    /// The smallest number of owners that overlaps every majority, and so has every write that a majority acknowledged.
+    /// </summary>
     public int MinOverlap => (Owners.Length + 1) / 2;
 
     /// <summary>
-    /// Whether it may replace another layout in a step: it is unchanged, it keeps the owners, or it completes their
-    /// move.
+    /// Whether this layout may follow <paramref name="before"/> in the table's layout version <paramref name="step"/>:
+    /// it is unchanged, it keeps the owners, or it completes their move.
     /// </summary>
     public bool MayReplace(Layout before, long step)
     {
@@ -60,7 +62,8 @@ internal sealed record Layout(long Step, ImmutableArray<Disk> Owners, ImmutableA
     }
 
     /// <summary>
-    /// Converts it to the form in which quorums are counted, for the node with the disk <paramref name="localDisk"/>.
+    /// Converts the layout to a replica set, in which quorums are counted, for the node with the disk
+    /// <paramref name="localDisk"/>.
     /// </summary>
     public HolderSet ToReplicaSet(Disk localDisk)
     {

@@ -6,8 +6,9 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
 /// Caches the newest layout of each placed table (which disks own which partitions), from this node's Raft log, its
-/// disk and the responses of other replicas. A node whose log is behind learns of a move from the first replica that
-/// knows of it, so requests need no leader. Thread-safe.
+/// disk and the responses of other replicas. Each frame of requests for such a table also asks the receiver for a newer
+/// layout. So a node whose log is behind learns of a move from the first replica that knows of it, and requests need no
+/// leader. Thread-safe.
 /// </summary>
 internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaManager local)
 {
@@ -24,7 +25,7 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
     /// <summary>This node's disk.</summary>
     public Disk LocalDisk => new(node, local.Open().Origin);
 
-    /// <summary>The settings, as this node has applied them.</summary>
+    /// <summary>The placement settings (zones, weights and pauses), as far as this node has applied the log.</summary>
     public PlacementSettings Settings
     {
         get
@@ -38,12 +39,17 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
     public TableLayout? Of(long table) => Find(table)?.Layout;
 
     /// <summary>The replica set of a placed partition; empty when its table is dropped.</summary>
-    public HolderSet ReplicasOf(long partition) =>
-        Find(StorageKeys.TableOf(partition)) is { } known
-        && StorageKeys.NumberOf(partition) is var at
-        && at < known.Sets.Length
-            ? known.Sets[at] ??= known.Layout.Partitions[at].ToReplicaSet(LocalDisk)
-            : _emptySet;
+    public HolderSet ReplicasOf(long partition)
+    {
+        var known = Find(StorageKeys.TableOf(partition));
+        var at = StorageKeys.NumberOf(partition);
+        if (known is null || at >= known.Sets.Length)
+        {
+            return _emptySet;
+        }
+
+        return known.Sets[at] ??= known.Layout.Partitions[at].ToReplicaSet(LocalDisk);
+    }
 
     /// <summary>
     /// Builds the request that makes another replica store this node's layout and finish its pending writes.
@@ -51,7 +57,9 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
     public CopyRequest FenceRequest(long table) =>
         new(ReplicaRequestKind.Fence, StorageKeys.Of(StorageKeys.Partition(table, 0), []), 0, Find(table)?.Encoded);
 
-    /// <summary>Adopts a layout if it is newer.</summary>
+    /// <summary>
+    /// Adopts an encoded layout if it is newer than the cached one. An empty one only loads the layout from the disk.
+    /// </summary>
     public void Learn(long table, ReadOnlySpan<byte> encoded)
     {
         lock (_gate)
@@ -62,13 +70,12 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
             }
 
             var known = _known.GetValueOrDefault(table);
-            if (
-                !encoded.IsEmpty
-                && !encoded.SequenceEqual(known?.Encoded)
-                && TableLayout.Read(encoded) is var received
-                && received.Version > (known?.Layout.Version ?? 0)
-            )
+            var differs = !encoded.IsEmpty && !encoded.SequenceEqual(known?.Encoded);
+            var received = differs ? TableLayout.Read(encoded) : null;
+            if (received is not null && received.Version > (known?.Layout.Version ?? 0))
             {
+                // Earlier attempts of a retried write may have read other owners, so what is known of them no longer
+                // counts.
                 local.Attempts.ResetHorizon();
                 _known[table] = new CachedLayout(received, encoded.ToArray());
             }
@@ -117,14 +124,18 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
     public void AddLayoutRequests(List<CopyRequest> requests)
     {
         HashSet<long>? tables = null;
-        for (var (at, count) = (0, requests.Count); at < count; at++)
+        var count = requests.Count;
+        for (var at = 0; at < count; at++)
         {
             var partition = StorageKeys.PartitionOf(requests[at].StorageKey);
-            if (
-                StorageKeys.IsPlaced(partition)
-                && StorageKeys.TableOf(partition) is var table
-                && (tables ??= []).Add(table)
-            )
+            if (!StorageKeys.IsPlaced(partition))
+            {
+                continue;
+            }
+
+            var table = StorageKeys.TableOf(partition);
+            tables ??= [];
+            if (tables.Add(table))
             {
                 var known = (ulong)(Of(table)?.Version ?? 0);
                 requests.Add(CopyRequest.ForTable(ReplicaRequestKind.Layout, partition) with { Known = known });
@@ -158,6 +169,7 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
 
         for (var at = first; at < requests.Count; at++)
         {
+            // Each response has the disk's id, and a layout only if that is newer than this node's.
             if (responses[at].Record.Length > sizeof(ulong))
             {
                 Learn(StorageKeys.TableOf(requests[at].StorageKey), responses[at].Record.Span[sizeof(ulong)..]);
@@ -179,12 +191,14 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
             return known;
         }
 
-        // The store exposes a new table a moment before it raises its version.
+        // The state machine exposes a new table a moment before it raises its version, so read the log's rows anyway.
+        // Then try the layout on this node's disk.
         ReadLog();
         Learn(table, default);
         return _known.GetValueOrDefault(table);
     }
 
+    /// <summary>Reads the placement rows again if they have changed since the last time.</summary>
     private void FollowLog()
     {
         if (Volatile.Read(ref _version) != rows.Version)
@@ -214,6 +228,7 @@ internal sealed class LayoutCache(string node, PlacementRows rows, LocalReplicaM
 
         public byte[] Encoded => encoded;
 
+        /// <summary>The replica set of each partition, built on first use.</summary>
         public HolderSet?[] Sets { get; } = new HolderSet?[layout.Partitions.Length];
 
         public bool IsPersisted { get; set; }

@@ -9,7 +9,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// </summary>
 internal sealed class LeavingGate(CopyParts services, ReplicaServer server, DiskMonitor disks, Action wakeMaintenance)
 {
-    /// <summary>How long one request waits.</summary>
+    /// <summary>How long one removal request waits for the member to hand off its rows.</summary>
     private static readonly TimeSpan _timeLimit = TimeSpan.FromSeconds(2);
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(50);
 
@@ -27,6 +27,7 @@ internal sealed class LeavingGate(CopyParts services, ReplicaServer server, Disk
 
         var settings = disks.Update(services.Layouts.Settings);
         var others = services.Gossip.Members.Where(other => other != node).Select(settings.CandidateOf).ToList();
+        // A dead member can hand nothing off, so it may either go now or not at all.
         if (!isAlive)
         {
             return services
@@ -47,21 +48,16 @@ internal sealed class LeavingGate(CopyParts services, ReplicaServer server, Disk
         {
             // A member that has just died must not be marked as leaving, because then only an operator could abandon
             // it.
-            if (
-                await server
-                    .RequestAsync(
-                        node,
-                        [CopyRequest.ForTable(ReplicaRequestKind.Disk, 0)],
-                        cancellation,
-                        PeerChannel.CopyReads
-                    )
-                    .ConfigureAwait(false)
-                is null
-            )
+            CopyRequest[] probe = [CopyRequest.ForTable(ReplicaRequestKind.Disk, 0)];
+            var responses = await server
+                .RequestAsync(node, probe, cancellation, PeerChannel.CopyReads)
+                .ConfigureAwait(false);
+            if (responses is null)
             {
                 return new RemovalWait(why, IsFinal: false);
             }
 
+            // The weight 0 makes the leader move the member's partitions. Poll until it has no rows left.
             why = $"{node} is about to hand its partitions over, so retry";
             await services.Layouts.Rows.ChangeAsync(now => MarkLeaving(now, node), cancellation).ConfigureAwait(false);
             wakeMaintenance();
@@ -96,7 +92,10 @@ internal sealed class LeavingGate(CopyParts services, ReplicaServer server, Disk
             ? settings.With(node, settings.Of(node) with { Weight = 0, IsLeaving = true })
             : settings;
 
-    /// <summary>A dead member hands nothing off, so half of each partition's owners must remain.</summary>
+    /// <summary>
+    /// Rejects the removal of a dead member if a partition would keep less than half of its current or next owners;
+    /// otherwise null.
+    /// </summary>
     private RemovalWait? RejectIfRowsWouldBeLost(Table table, string node, List<Candidate> others)
     {
         var lost = services
@@ -117,6 +116,7 @@ internal sealed class LeavingGate(CopyParts services, ReplicaServer server, Disk
             );
     }
 
+    /// <summary>Describes why a leaving member still has rows that a placed table needs; null if it has none.</summary>
     private async Task<string?> DescribeRemainingRowsAsync(string node, CancellationToken stop)
     {
         var settings = services.Layouts.Settings;
@@ -139,6 +139,8 @@ internal sealed class LeavingGate(CopyParts services, ReplicaServer server, Disk
                     );
             }
 
+            // It owns no partition any more. Send it the newest layout, and check that it has no hinted rows either:
+            // the generation long.MaxValue means that it has some now.
             var requests = Partitions
                 .Of(table)
                 .Select(partition => CopyRequest.ForTable(ReplicaRequestKind.Strays, partition))

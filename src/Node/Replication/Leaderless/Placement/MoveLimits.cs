@@ -46,6 +46,7 @@ internal sealed class MoveLimits(TimeProvider time)
                 return;
             }
 
+            // If even a single move overflowed the disk, it is full, and the backoff doubles each time.
             var backoff = _pause;
             if (before is { Moves: 1 })
             {
@@ -69,7 +70,10 @@ internal sealed class MoveLimits(TimeProvider time)
 
     private bool IsBackingOff(Limit limit) => time.GetElapsedTime(limit.Since) < limit.Backoff;
 
-    /// <summary>A limit expires when the disk has not overflowed for a while after its backoff.</summary>
+    /// <summary>
+    /// Returns a disk's limit; null for none. A limit expires when the disk has not overflowed for a while after its
+    /// backoff.
+    /// </summary>
     private Limit? Find(Disk disk)
     {
         lock (_gate)
@@ -87,5 +91,9 @@ internal sealed class MoveLimits(TimeProvider time)
         }
     }
 
+    /// <summary>
+    /// A disk gets no moves for <paramref name="Backoff"/> after the timestamp <paramref name="Since"/>, and then
+    /// <paramref name="Moves"/> at a time.
+    /// </summary>
     private sealed record Limit(int Moves, long Since, TimeSpan Backoff);
 }

@@ -4,8 +4,9 @@ using RaftCluster.StateMachine.Copies;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// Runs long jobs on a partition at another node's request: fetching its rows for a move, or comparing it now. The
-/// other node polls by repeating its request, and gets the result once there is one.
+/// Runs long jobs on a partition at another node's request: a fill, which fetches its rows for a move, or a repair,
+/// which compares its replicas now. The other node polls by repeating its request, and gets the result once there is
+/// one.
 /// </summary>
 internal sealed class PartitionJobs(CopyParts services) : IAsyncDisposable
 {
@@ -21,8 +22,10 @@ internal sealed class PartitionJobs(CopyParts services) : IAsyncDisposable
     /// <summary>Builds the request for a job.</summary>
     /// <param name="kind"><see cref="ReplicaRequestKind.Fill"/> or <see cref="ReplicaRequestKind.Repair"/>.</param>
     /// <param name="partition">The partition.</param>
-    /// <param name="ticket">Distinguishes it from earlier jobs. For a fill, it is the step of the move.</param>
-    /// <param name="sources">The mask of the owners to compare with.</param>
+    /// <param name="ticket">
+    /// Distinguishes the job from earlier ones. For a fill, it is the layout version in which the move started.
+    /// </param>
+    /// <param name="sources">The owners to compare with, as a bit mask over their indexes in the replica set.</param>
     public static CopyRequest Request(ReplicaRequestKind kind, long partition, long ticket, ulong sources) =>
         new(kind, StorageKeys.Of(partition, []), (ulong)ticket, BitConverter.GetBytes(sources));
 
@@ -69,12 +72,14 @@ internal sealed class PartitionJobs(CopyParts services) : IAsyncDisposable
                 );
             }
 
+            // Start a job for a new ticket, or retry one that has failed.
             var isDue =
                 job?.Ticket != ticket
                 || (job.Work.IsCompleted && services.Time.GetElapsedTime(job.StartedAt) > _retryDelay);
             if (isDue && !_stopping.IsCancellationRequested)
             {
-                var next = _jobs[(kind, partition)] = new Job(ticket, services.Time.GetTimestamp());
+                var next = new Job(ticket, services.Time.GetTimestamp());
+                _jobs[(kind, partition)] = next;
                 next.Work = BackgroundTasks.QueueJobAsync(
                     "partition transfer",
                     async () => next.Result = await RunAsync(kind, partition, ticket, sources).ConfigureAwait(false)
@@ -83,6 +88,7 @@ internal sealed class PartitionJobs(CopyParts services) : IAsyncDisposable
                 _running.Add(next.Work);
             }
 
+            // An empty response means that the job is not finished.
             return CopyAnswer.WithRecord(default);
         }
     }
@@ -102,6 +108,7 @@ internal sealed class PartitionJobs(CopyParts services) : IAsyncDisposable
         _stopping.Dispose();
     }
 
+    /// <summary>Runs a job once it has a permit; null if the job has failed, or the node is stopping.</summary>
     private async Task<Compared?> RunAsync(ReplicaRequestKind kind, long partition, long ticket, ulong sources)
     {
         try
@@ -125,9 +132,9 @@ internal sealed class PartitionJobs(CopyParts services) : IAsyncDisposable
     }
 
     /// <summary>
-    /// Fetches a partition for a move. Each source is first fenced: it stores the move's layout. So either it
-    /// acknowledged a write before that, and this disk fetches the write; or afterwards, and the write's coordinator
-    /// learns of the move.
+    /// Fetches a partition for a move; null if that fails, or the move has ended. Each source first stores the move's
+    /// layout (it is fenced). So either it acknowledged a write before that, and this disk fetches the write; or
+    /// afterwards, and the write's coordinator learns of the move.
     /// </summary>
     private async Task<Compared?> FillAsync(long partition, long step, ulong sources)
     {
@@ -141,6 +148,9 @@ internal sealed class PartitionJobs(CopyParts services) : IAsyncDisposable
         return result;
     }
 
+    /// <summary>
+    /// Compares a partition with its other owners until all have the same rows; null if one does not respond.
+    /// </summary>
     private async Task<Compared?> RepairAsync(long partition, ulong sources)
     {
         var replicaSet = services.ReplicasOf(partition);
@@ -160,6 +170,10 @@ internal sealed class PartitionJobs(CopyParts services) : IAsyncDisposable
             : null;
     }
 
+    /// <summary>
+    /// Sends the layout to each owner in the mask <paramref name="sources"/>, and exchanges the rows that differ with
+    /// it; null if one does not respond with the disk that the layout names.
+    /// </summary>
     private async Task<Compared?> CompareAsync(
         long partition,
         HolderSet replicaSet,
@@ -177,10 +191,8 @@ internal sealed class PartitionJobs(CopyParts services) : IAsyncDisposable
             }
 
             var fence = services.Layouts.FenceRequest(StorageKeys.TableOf(partition));
-            if (
-                await services.Peers.RequestAllAsync(node, [fence], stop).ConfigureAwait(false) is not [var fenced]
-                || !replicaSet.IsFromExpectedDisk(at, fenced)
-            )
+            var responses = await services.Peers.RequestAllAsync(node, [fence], stop).ConfigureAwait(false);
+            if (responses is not [var fenced] || !replicaSet.IsFromExpectedDisk(at, fenced))
             {
                 return null;
             }

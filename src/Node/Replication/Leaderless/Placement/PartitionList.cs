@@ -5,15 +5,18 @@ using RaftCluster.StateMachine.Storage.Copies;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// The request and response that read a key range across several partitions of one replica, in key order. Their storage
-/// keys have no partition, as in a table that all voters store, so range reads and backups treat both kinds of tables
-/// alike.
+/// Encodes and serves <see cref="ReplicaRequestKind.List"/>, which reads a key range across several partitions of one
+/// replica, in key order. The storage keys in the response start with the table's id instead of a partition's, as in a
+/// table that all voters store. So range reads and backups treat both kinds of tables alike.
 /// </summary>
 internal static class PartitionList
 {
     private const int SetLength = StorageKeys.MaxPartitions / 8;
 
-    /// <summary>The request: its record is <c>descending:u8, a bit for each partition, the range's end</c>.</summary>
+    /// <summary>
+    /// Builds the request for the partitions with the given numbers. Its payload is <c>descending:u8, a bit for each
+    /// partition, the range's end</c>.
+    /// </summary>
     public static CopyRequest Request(PlaceRange range, IEnumerable<int> numbers)
     {
         var set = new byte[SetLength];
@@ -22,6 +25,7 @@ internal static class PartitionList
             set[number / 8] |= (byte)(1 << (number % 8));
         }
 
+        // The key names a partition, so that the receiver treats the table as placed.
         var first = Partitions.In(StorageKeys.Partition(StorageKeys.TableOf(range.From), 0), range.From);
         return new CopyRequest(
             ReplicaRequestKind.List,
@@ -62,7 +66,7 @@ internal static class PartitionList
         return CopyAnswer.WithRecord(output.WrittenMemory);
     }
 
-    /// <summary>Reads a response.</summary>
+    /// <summary>Decodes a response. If it is not complete, the page ends at its last row.</summary>
     public static CopyPage Read(PlaceRange range, CopyAnswer response)
     {
         var isComplete = response.Record.Span[0] == 1;
@@ -75,7 +79,10 @@ internal static class PartitionList
         return new CopyPage(isComplete ? range : range.UpTo(rows[^1].StorageKey), rows);
     }
 
-    /// <summary>Serves <see cref="ReplicaRequestKind.Conflicts"/> for all partitions of a table.</summary>
+    /// <summary>
+    /// Serves <see cref="ReplicaRequestKind.Conflicts"/> for all partitions of a table: returns the first keys whose
+    /// rows have several versions.
+    /// </summary>
     public static IEnumerable<byte[]> FindOpen(LocalReplica replica, byte[] from, int partitions)
     {
         var table = StorageKeys.TableOf(from);
@@ -90,7 +97,7 @@ internal static class PartitionList
             .Take(CopyPage.MaxRows);
     }
 
-    /// <summary>Maps a table's range to a partition.</summary>
+    /// <summary>Converts a key range of a table to the same range within one of its partitions.</summary>
     private static PlaceRange In(long partition, PlaceRange range) =>
         range with
         {

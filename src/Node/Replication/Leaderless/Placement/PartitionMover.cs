@@ -30,8 +30,13 @@ internal sealed partial class PartitionMover(
     /// <summary>A move is cancelled when one of its members is silent for this long.</summary>
     private static readonly TimeSpan _silenceTimeout = TimeSpan.FromSeconds(8);
 
-    /// <summary>For each table, the input of the last plan that had no move to start.</summary>
+    /// <summary>
+    /// For each table, the input of the last plan that had no move to start. It is not planned again until that
+    /// changes.
+    /// </summary>
     private readonly ConcurrentDictionary<long, (long Version, long Definition, List<Candidate> Members)> _idle = [];
+
+    /// <summary>For each table, the timestamp at which its layout was last committed.</summary>
     private readonly ConcurrentDictionary<long, long> _committedAt = [];
 
     /// <summary>Runs until nothing is moving, or this node is no longer the leader.</summary>
@@ -43,6 +48,10 @@ internal sealed partial class PartitionMover(
         }
     }
 
+    /// <summary>
+    /// Records the members' current disks in the log, and advances the moves of all tables once. Returns whether to
+    /// check again soon.
+    /// </summary>
     private async Task<bool> StepAsync(CancellationToken stop)
     {
         var rows = services.Layouts.Rows;
@@ -53,7 +62,8 @@ internal sealed partial class PartitionMover(
                 .RefreshAsync()
                 .WaitAsync(_pause, services.Time, stop)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            if (await rows.ChangeAsync(disks.Update, stop).ConfigureAwait(false) is not (null or Proposal.Done))
+            var proposal = await rows.ChangeAsync(disks.Update, stop).ConfigureAwait(false);
+            if (proposal is not (null or Proposal.Done))
             {
                 return false;
             }
@@ -64,6 +74,7 @@ internal sealed partial class PartitionMover(
         {
             if (row.Table == 0)
             {
+                // The layout's table was dropped.
                 _idle.Clear();
                 _committedAt.Clear();
                 await rows.RemoveAsync(row, stop).ConfigureAwait(false);
@@ -84,6 +95,7 @@ internal sealed partial class PartitionMover(
         return isBusy;
     }
 
+    /// <summary>Finishes and starts the moves of one table, and commits the resulting layout.</summary>
     /// <returns>Whether to check again soon.</returns>
     private async Task<bool> AdvanceAsync(Table table, LayoutRow row, CancellationToken stop)
     {
@@ -100,6 +112,7 @@ internal sealed partial class PartitionMover(
             return await services.Layouts.Rows.WriteAsync(table, row, known, stop).ConfigureAwait(false);
         }
 
+        // After a recovery, moves wait for an operator, because the other disks may still join.
         if (settings.AwaitsResume(known, services.Options.Epoch))
         {
             return false;
@@ -109,6 +122,7 @@ internal sealed partial class PartitionMover(
         var step = known.NextVersion(services.Options.Epoch);
         var layouts = known.Partitions.ToArray();
         var ended = await FinishMovesAsync(table, layouts, members, step, stop).ConfigureAwait(false);
+        // While some moves are running, commit only once per interval, so that many moves share a commit.
         if (
             Array.Exists(layouts, layout => layout.IsMoving)
             && services.Time.GetElapsedTime(_committedAt.GetValueOrDefault(table.Created)) < _betweenCommits
@@ -117,10 +131,8 @@ internal sealed partial class PartitionMover(
             return true;
         }
 
-        var begun =
-            settings.IsPaused || (ended == 0 && IsIdle(table, known, members))
-                ? 0
-                : StartMoves(table, known, layouts, members, step);
+        var mayStart = !settings.IsPaused && (ended > 0 || !IsIdle(table, known, members));
+        var begun = mayStart ? StartMoves(table, known, layouts, members, step) : 0;
         if (ended + begun == 0)
         {
             return Array.Exists(layouts, layout => layout.IsMoving);
@@ -141,12 +153,16 @@ internal sealed partial class PartitionMover(
         return isDone;
     }
 
+    /// <summary>Whether the last plan for the same layout, definition and members had no move to start.</summary>
     private bool IsIdle(Table table, TableLayout known, List<Candidate> members) =>
         _idle.TryGetValue(table.Created, out var last)
         && (last.Version, last.Definition) == (known.Version, table.Revision)
         && last.Members.SequenceEqual(members);
 
-    /// <summary>Completes the moves whose new owners have all rows, and cancels those that can't finish.</summary>
+    /// <summary>
+    /// Completes the moves whose new owners have all rows, and cancels those that can't finish. It changes
+    /// <paramref name="layouts"/> in place, and returns how many moves have ended.
+    /// </summary>
     private async Task<int> FinishMovesAsync(
         Table table,
         Layout[] layouts,
@@ -157,12 +173,14 @@ internal sealed partial class PartitionMover(
     {
         var moving = Enumerable.Range(0, layouts.Length).Where(at => layouts[at].IsMoving).ToList();
         var cancelled = moving.FindAll(at => CannotFinish(layouts[at], members));
+        // A disk that its moves have made low gets fewer of them from now on.
         var overflowing = cancelled.SelectMany(at => layouts[at].Next.Except(layouts[at].Owners)).Where(IsLow);
         foreach (var (disk, moves) in overflowing.CountBy(disk => disk))
         {
             disks.Allowances.ReportOverflow(disk, moves);
         }
 
+        // Ask each new owner to fetch its partitions, and learn which it has finished.
         var fills = moving
             .Except(cancelled)
             .SelectMany(at => layouts[at].Fetchers.Select(disk => (Disk: disk, At: at)));
@@ -178,7 +196,7 @@ internal sealed partial class PartitionMover(
         return cancelled.Count + filled.Count;
     }
 
-    /// <summary>Has a disk fetch some partitions.</summary>
+    /// <summary>Asks a disk to fetch some partitions, or to report on those that it is already fetching.</summary>
     /// <returns>The numbers of those that it does not have yet.</returns>
     private async Task<List<int>> FillAsync(
         Table table,
@@ -202,6 +220,7 @@ internal sealed partial class PartitionMover(
                 SourcesOf(layouts[at], members)
             )
         );
+        // The first request sends the layout with the moves, so the response for the partition at index i is at i + 1.
         var responses = await server
             .RequestAsync(
                 disk.Node,
@@ -223,6 +242,10 @@ internal sealed partial class PartitionMover(
 
     private bool IsLow(Disk disk) => disks.Of(disk.Node)?.IsLow == true;
 
+    /// <summary>
+    /// Whether a move must be cancelled or not started: too few of its owners remain, a next owner has left or has no
+    /// weight, a new owner's disk is low, or a disk that it needs is silent.
+    /// </summary>
     private bool CannotFinish(Layout layout, List<Candidate> members)
     {
         var sources = Present(layout.Owners, members);
@@ -232,7 +255,10 @@ internal sealed partial class PartitionMover(
             || sources.Concat(layout.Fetchers).Any(disk => disks.SilenceOf(disk.Node) > _silenceTimeout);
     }
 
-    /// <summary>Starts moves toward the plan, first for partitions that lack a replica.</summary>
+    /// <summary>
+    /// Starts moves toward the plan, first for partitions that lack a replica. It changes <paramref name="layouts"/> in
+    /// place, and returns how many moves it has started.
+    /// </summary>
     private int StartMoves(Table table, TableLayout known, Layout[] layouts, List<Candidate> members, long step)
     {
         var planner = new Planner(members, table.Definition.Leaderless!.N!.Value, table.Name);
@@ -244,18 +270,19 @@ internal sealed partial class PartitionMover(
             .OrderBy(at => Present(layouts[at].Owners, members).Count)
             .ToList();
         var begun = 0;
+        // A partition waits while the plan has found too few owners for it.
         foreach (var at in misplaced.Where(at => plan[at].Length == planner.Replicas && planner.Replicas > 0))
         {
             var move = new Layout(step, layouts[at].Owners, plan[at]);
-            if (
-                !CannotFinish(move, members)
-                && Present(move.Owners, members).Concat(move.Fetchers).All(disks.IsResponding)
-                && move.Fetchers.All(disk => waiting.GetValueOrDefault(disk) < AllowanceOf(disk, move))
-            )
+            if (CanStart(move))
             {
-                move.Fetchers.ToList().ForEach(disk => waiting[disk] = waiting.GetValueOrDefault(disk) + 1);
+                foreach (var fetcher in move.Fetchers)
+                {
+                    waiting[fetcher] = waiting.GetValueOrDefault(fetcher) + 1;
+                }
+
                 layouts[at] = move;
-                begun = begun + 1;
+                begun++;
 #if CHAOS
                 layouts[at] = StateMachine.Mutant.Is(StateMachine.PlacementMutants.SwitchWithoutJoint)
                     ? new(step, plan[at], [])
@@ -270,9 +297,18 @@ internal sealed partial class PartitionMover(
         }
 
         return begun;
+
+        // All disks that the move needs must respond, and each fetching disk must be below its limit of moves.
+        bool CanStart(Layout candidate) =>
+            !CannotFinish(candidate, members)
+            && Present(candidate.Owners, members).Concat(candidate.Fetchers).All(disks.IsResponding)
+            && candidate.Fetchers.All(disk => waiting.GetValueOrDefault(disk) < AllowanceOf(disk, candidate));
     }
 
-    /// <summary>A disk that already owns the partition needs no space for it, so its limit does not apply.</summary>
+    /// <summary>
+    /// How many moves may be pending for a disk. One that already owns the partition needs no space for it, so its
+    /// limit does not apply.
+    /// </summary>
     private int AllowanceOf(Disk disk, Layout move) =>
         move.Owners.Contains(disk) ? MoveLimits.Maximum : disks.Allowances.Of(disk);
 
@@ -281,8 +317,8 @@ internal sealed partial class PartitionMover(
         [.. disks.Where(disk => disk.Id != 0 && members.Exists(member => member.Disk == disk))];
 
     /// <summary>
-    /// The mask of the owners that a new owner reads: all that remain, because a write with <c>w=1</c> may be on only
-    /// one.
+    /// The bit mask of the owners that a new owner reads: all that remain, because a write with <c>w=1</c> may be on
+    /// only one.
     /// </summary>
     private static ulong SourcesOf(Layout layout, List<Candidate> members)
     {

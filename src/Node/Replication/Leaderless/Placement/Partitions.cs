@@ -30,7 +30,7 @@ internal static class Partitions
     /// <summary>A row's storage key: its partition's id, followed by its key.</summary>
     public static byte[] StorageKeyOf(Table table, ReadOnlySpan<byte> key) => StorageKeys.Of(Of(table, key), key);
 
-    /// <summary>The storage key of the same row key in another partition.</summary>
+    /// <summary>Returns the storage key that the same row key has in <paramref name="partition"/>.</summary>
     public static byte[] In(long partition, byte[] storageKey) =>
         StorageKeys.Of(partition, storageKey.AsSpan(StorageKeys.PrefixLength));
 }

@@ -5,13 +5,16 @@ using RaftCluster.StateMachine.Copies;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// Reads one page of a key range of a placed table. It picks a quorum of owners for each partition, and sends each node
-/// one request for all of its partitions.
+/// Reads one page of a key range of a placed table. The rows of a range are spread over all partitions. So it picks a
+/// quorum of owners for each partition, and sends each node one request for all of its partitions. The caller merges
+/// the nodes' <see cref="Pages"/>.
 /// </summary>
 /// <param name="services">The shared services.</param>
 /// <param name="server">Sends requests to any replica.</param>
 /// <param name="table">The table.</param>
-/// <param name="range">The remaining range, as storage keys without a partition.</param>
+/// <param name="range">
+/// The remaining range, as storage keys that start with the table's id instead of a partition's.
+/// </param>
 /// <param name="options">How many owners of each partition must respond.</param>
 internal sealed class PlacedPage(
     CopyParts services,
@@ -27,7 +30,10 @@ internal sealed class PlacedPage(
     private readonly Progress[] _partitions = new Progress[Partitions.CountOf(table)];
     private readonly List<Asked> _pending = [];
 
-    /// <summary>An empty page of the complete range, and the pages of the nodes that have responded.</summary>
+    /// <summary>
+    /// The pages of the nodes that have responded. The first is an empty page of the complete range, so that the list
+    /// can always be merged.
+    /// </summary>
     public List<CopyPage> Pages { get; } = [new(range, [])];
 
     /// <summary>The error if some partition has too few responses for these options; otherwise null.</summary>
@@ -36,7 +42,8 @@ internal sealed class PlacedPage(
         foreach (var (replicaSet, done) in _partitions.Select(one => (one.ReplicaSet, one.Done)))
         {
             var quorum = asked.QuorumOf(replicaSet, isWrite: false);
-            if (!quorum.IsReachedBy(done) && !(quorum.IsSloppy && (done & replicaSet.Current) != 0))
+            var isMetSloppily = quorum.IsSloppy && (done & replicaSet.Current) != 0;
+            if (!quorum.IsReachedBy(done) && !isMetSloppily)
             {
                 return new RowOutcome.TooFewCopies(quorum.Count(done), quorum.Needed, replicaSet.Replicas);
             }
@@ -50,18 +57,14 @@ internal sealed class PlacedPage(
     /// <param name="cancellation">Cancels the wait.</param>
     public async Task ReadAsync(RecordReservation? reservation, CancellationToken cancellation)
     {
-        while (
-            !SendRequests()
-            && _pending.Count > 0
-            && !cancellation.IsCancellationRequested
-            && !(CheckQuorums(options) is null && _pending.TrueForAll(one => IsDown(one.Node)))
-        )
+        while (!SendRequests() && IsWorthWaiting(cancellation))
         {
             Task any = Task.WhenAny(_pending.Select(one => one.Response));
             await any.WaitAsync(_lateAfter, services.Time, cancellation)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (!any.IsCompleted)
             {
+                // The queried owners are late. Stop counting on them, so that the next iteration queries others.
                 Array.ForEach(_partitions, one => one.Expected = 0);
             }
 
@@ -106,6 +109,8 @@ internal sealed class PlacedPage(
                     .Prepend(replicaSet.LocalIndex)
             )
             {
+                // The local index is -1 if this node is no owner. An owner that seems down is tried, but not counted
+                // on.
                 if (at >= 0 && (one.Tried & (1ul << at)) == 0 && !quorum.IsReachedBy(one.Done | one.Expected))
                 {
                     one.Tried |= 1ul << at;
@@ -127,6 +132,21 @@ internal sealed class PlacedPage(
         return isReached;
     }
 
+    /// <summary>
+    /// Whether a response may still come that the read needs. A sloppy read that has enough does not wait for nodes
+    /// that seem down.
+    /// </summary>
+    private bool IsWorthWaiting(CancellationToken cancellation)
+    {
+        if (_pending.Count == 0 || cancellation.IsCancellationRequested)
+        {
+            return false;
+        }
+
+        return CheckQuorums(options) is not null || !_pending.TrueForAll(one => IsDown(one.Node));
+    }
+
+    /// <summary>Counts a node's response for each partition that it was queried for, and keeps its page.</summary>
     private void Receive(Asked asked, CopyAnswer[]? responses)
     {
         foreach (var (partition, at) in asked.Partitions)
@@ -145,6 +165,9 @@ internal sealed class PlacedPage(
     private bool IsDown(string node) =>
         node != services.Options.Node && services.Peers.QueueTo(node, PeerChannel.CopyReads).IsDown;
 
+    /// <summary>
+    /// A request to one node, with the partitions that it covers and the node's index among the owners of each.
+    /// </summary>
     private sealed record Asked(
         string Node,
         List<(Progress Partition, int At)> Partitions,
@@ -152,7 +175,8 @@ internal sealed class PlacedPage(
     );
 
     /// <summary>
-    /// The owners of a partition, as masks: those that were queried, are expected to respond soon, and have responded.
+    /// The owners of a partition, as bit masks over their indexes in the replica set: those that were queried, are
+    /// expected to respond soon, and have responded.
     /// </summary>
     private sealed class Progress(int number, HolderSet replicaSet)
     {

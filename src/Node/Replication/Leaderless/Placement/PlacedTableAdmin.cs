@@ -5,16 +5,24 @@ using RaftCluster.StateMachine.Copies;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// Counts and compares the replicas of a placed table, for the operators' commands in <see cref="ReplicaAdmin"/>.
+/// Counts and compares the replicas of a placed table (one whose partitions are each stored on only some members), for
+/// the operators' commands in <see cref="ReplicaAdmin"/>. It also finds the disks that still respond, for
+/// <see cref="Placement.AcceptLossAsync"/>.
 /// </summary>
 internal sealed class PlacedTableAdmin(CopyParts services, ReplicaServer server)
 {
+    /// <summary>While comparisons run, every this many polls check that all owners still respond.</summary>
+    private const int PollsPerOwnerCheck = 40;
+
     /// <summary>This many pages are counted per frame.</summary>
     private const int PagesAtOnce = 16;
 
     private static readonly TimeSpan _pause = TimeSpan.FromMilliseconds(50);
 
-    /// <summary>The statistics of a member's rows of a table; null if it does not respond.</summary>
+    /// <summary>
+    /// Counts a member's rows of a table, page by page; null if it does not respond. Rows of partitions that it does
+    /// not own are counted separately, as hinted rows.
+    /// </summary>
     public async Task<CopyState?> CountAsync(string node, Table table, CancellationToken stop)
     {
         var owned = new CopyState(0, 0, 0, IsComplete: true);
@@ -38,6 +46,8 @@ internal sealed class PlacedTableAdmin(CopyParts services, ReplicaServer server)
             foreach (var (range, response) in ranges.Zip(responses))
             {
                 var replicaSet = services.ReplicasOf(StorageKeys.PartitionOf(range.From));
+                // The disk ids that the layout names for this node. They differ from the responding disk's if the node
+                // has lost its disk.
                 var named = replicaSet.Disks.Where((id, at) => replicaSet.Nodes[at] == node && id != 0).ToList();
                 byte[] next;
                 if (named.Contains(response.Disk))
@@ -49,8 +59,14 @@ internal sealed class PlacedTableAdmin(CopyParts services, ReplicaServer server)
                     hinted = hinted.With(response, out next);
                 }
 
-                owned = named.TrueForAll(id => id == response.Disk) ? owned : owned with { IsComplete = false };
-                if (range with { From = next } is { IsEmpty: false } rest)
+                // The node should have this partition, but on a disk that it no longer has.
+                if (named.Exists(id => id != response.Disk))
+                {
+                    owned = owned with { IsComplete = false };
+                }
+
+                var rest = range with { From = next };
+                if (!rest.IsEmpty)
                 {
                     remaining.Enqueue(rest);
                 }
@@ -68,34 +84,15 @@ internal sealed class PlacedTableAdmin(CopyParts services, ReplicaServer server)
     public async Task<(string Node, Compared Result)[]> CompareAsync(Table table, CancellationToken stop)
     {
         var layout = services.Layouts.Of(table.Created);
+        // The ticket tells this command's jobs from those of earlier ones.
         var ticket = services.Options.Machine.NextId();
         var layouts = layout?.Partitions ?? [];
         var all = layouts.SelectMany(one => one.Owners).Distinct().ToList();
         var responding = await FindRespondingAsync(table, all, stop).ConfigureAwait(false);
         var work = layouts.Index().ToLookup(one => one.Item.Owners.FirstOrDefault(responding.Contains));
-        var results = await Task.WhenAll(
-                all.Select(async disk =>
-                {
-                    var requests = work[disk]
-                        .Select(one =>
-                            PartitionJobs.Request(
-                                ReplicaRequestKind.Repair,
-                                StorageKeys.Partition(table.Created, one.Index),
-                                ticket,
-                                one.Item.Owners.Index()
-                                    .Where(holder => responding.Contains(holder.Item))
-                                    .Aggregate(0ul, (set, holder) => set | (1ul << holder.Index))
-                            )
-                        );
-                    return (
-                        disk.Node,
-                        Result: responding.Contains(disk)
-                            ? await PollJobsAsync(table, disk, [.. requests], responding, stop).ConfigureAwait(false)
-                            : default
-                    );
-                })
-            )
-            .ConfigureAwait(false);
+        var results = await Task.WhenAll(all.Select(CompareOnAsync)).ConfigureAwait(false);
+
+        // A node may have several disks in the layout, so add up their results.
         return
         [
             .. results
@@ -103,26 +100,51 @@ internal sealed class PlacedTableAdmin(CopyParts services, ReplicaServer server)
                 .OrderBy(node => node.Key, StringComparer.Ordinal)
                 .Select(node => (node.Key, node.Aggregate((total, one) => total.With(one)))),
         ];
+
+        // Runs the jobs of the partitions whose first responding owner is this disk.
+        async Task<(string Node, Compared Result)> CompareOnAsync(Disk disk)
+        {
+            if (!responding.Contains(disk))
+            {
+                // The default result counts as unfinished.
+                return (disk.Node, default(Compared));
+            }
+
+            var requests = work[disk].Select(one => RepairRequest(one.Index, one.Item)).ToList();
+            return (disk.Node, await PollJobsAsync(table, disk, requests, responding, stop).ConfigureAwait(false));
+        }
+
+        CopyRequest RepairRequest(int number, Layout partitionLayout)
+        {
+            // One bit for each responding owner, at its index among the owners.
+            var sources = partitionLayout
+                .Owners.Index()
+                .Where(owner => responding.Contains(owner.Item))
+                .Aggregate(0ul, (mask, owner) => mask | (1ul << owner.Index));
+            var partition = StorageKeys.Partition(table.Created, number);
+            return PartitionJobs.Request(ReplicaRequestKind.Repair, partition, ticket, sources);
+        }
     }
 
-    /// <summary>Sends this node's layout to some disks, and returns those that respond.</summary>
+    /// <summary>
+    /// Sends this node's layout to the members of some disks, and returns the disks that respond. A member that
+    /// responds with another disk does not count.
+    /// </summary>
     public async Task<HashSet<Disk>> FindRespondingAsync(Table table, IEnumerable<Disk> disks, CancellationToken stop)
     {
-        CopyRequest[] fence = [services.Layouts.FenceRequest(table.Created)];
+        CopyRequest[] sendLayout = [services.Layouts.FenceRequest(table.Created)];
+        var all = disks.ToList();
         var responses = await Task.WhenAll(
-                disks.Select(async disk =>
-                    (
-                        Disk: disk,
-                        Told: await server
-                            .RequestAsync(disk.Node, fence, stop, PeerChannel.CopyReads)
-                            .ConfigureAwait(false)
-                    )
-                )
+                all.Select(disk => server.RequestAsync(disk.Node, sendLayout, stop, PeerChannel.CopyReads))
             )
             .ConfigureAwait(false);
-        return [.. responses.Where(one => one.Told?[0].Disk == one.Disk.Id).Select(one => one.Disk)];
+        return [.. all.Where((disk, at) => responses[at]?[0].Disk == disk.Id)];
     }
 
+    /// <summary>
+    /// Repeats job requests to a disk until each has its result, and adds those up. The total is unfinished if an owner
+    /// stops responding.
+    /// </summary>
     private async Task<Compared> PollJobsAsync(
         Table table,
         Disk disk,
@@ -139,14 +161,15 @@ internal sealed class PlacedTableAdmin(CopyParts services, ReplicaServer server)
                 .RequestAsync(disk.Node, remaining, stop, PeerChannel.CopyReads)
                 .ConfigureAwait(false);
 
+            if (responses is null)
+            {
+                return total with { IsFinished = false };
+            }
+
             // Without this check, a job whose other owner has stopped responding would be retried forever.
             if (
-                responses is null
-                || (
-                    polls % 40 == 0
-                    && (await FindRespondingAsync(table, responding, stop).ConfigureAwait(false)).Count
-                        < responding.Count
-                )
+                polls % PollsPerOwnerCheck == 0
+                && (await FindRespondingAsync(table, responding, stop).ConfigureAwait(false)).Count < responding.Count
             )
             {
                 return total with { IsFinished = false };

@@ -18,7 +18,10 @@ internal sealed class Placement(CopyParts services, DiskMonitor disks, PlacedTab
     /// <summary>How long a new table waits for the responses of all members.</summary>
     private static readonly TimeSpan _timeoutForAll = TimeSpan.FromSeconds(2);
 
-    /// <summary>How many members have a weight, as far as they have responded.</summary>
+    /// <summary>
+    /// How many members have a weight above 0, and so may own partitions. One that has not reported its weight counts
+    /// with the default.
+    /// </summary>
     public int MembersWithWeight =>
         disks.Candidates(disks.Update(services.Layouts.Settings)).Count(member => member.Weight > 0);
 
@@ -67,9 +70,10 @@ internal sealed class Placement(CopyParts services, DiskMonitor disks, PlacedTab
     }
 
     /// <summary>
-    /// Counts the partitions of all tables: those that this node owns, that are moving, and that lack an owner.
+    /// Counts the partitions of all tables: those that this node owns, that are moving, and that have an owner whose
+    /// disk no member has.
     /// </summary>
-    public (int Held, int Moving, int Degraded) Count()
+    public (int Owned, int Moving, int Degraded) Count()
     {
         var all = services
             .Tables.Placed.SelectMany(table => services.Layouts.Of(table.Created)?.Partitions ?? [])
@@ -83,7 +87,10 @@ internal sealed class Placement(CopyParts services, DiskMonitor disks, PlacedTab
         );
     }
 
-    /// <summary>Whether a table's layout still names a disk that this node has lost.</summary>
+    /// <summary>
+    /// Whether a table's layout still names a disk that this node has lost, so that moves have yet to refill its new
+    /// disk.
+    /// </summary>
     public bool NeedsRefill(Table table)
     {
         var layout = services.Layouts.Of(table.Created);
@@ -96,7 +103,10 @@ internal sealed class Placement(CopyParts services, DiskMonitor disks, PlacedTab
     /// <summary>The greatest number of owners that a partition of a table has or is about to have.</summary>
     public int MaxReplicasOf(Table table) => services.Layouts.Of(table.Created)?.MaxReplicas ?? 0;
 
-    /// <summary>Finds a row's partition, owners and stand-ins; null when its table is dropped.</summary>
+    /// <summary>
+    /// Finds a row's partition, its owners, and the stand-ins that accept sloppy writes when those are down; null when
+    /// its table is dropped.
+    /// </summary>
     public (int Partition, Layout Layout, string[] StandIns)? Locate(Table table, ReadOnlySpan<byte> key)
     {
         var partition = Partitions.Of(table, key);
@@ -110,8 +120,8 @@ internal sealed class Placement(CopyParts services, DiskMonitor disks, PlacedTab
     }
 
     /// <summary>
-    /// Finds a responding owner to stamp a write of a row. Only a node that keeps the row can keep using one origin for
-    /// it.
+    /// Finds a responding owner to which a write of a row can be forwarded. A new version names its writer by an id
+    /// (origin), and only a node that keeps the row can keep using the same id for it.
     /// </summary>
     /// <returns>Null when this node is an owner, or none responds.</returns>
     public async ValueTask<string?> FindWriterAsync(Table table, byte[] key, CancellationToken cancellation)
@@ -122,6 +132,7 @@ internal sealed class Placement(CopyParts services, DiskMonitor disks, PlacedTab
             return null;
         }
 
+        // Send an empty read, and take the first owner that responds.
         var quorum = new Quorum(holders, Needed: 1, NeededNext: 0, IsSloppy: true);
         var round = new ReadRound(
             quorum,
@@ -154,12 +165,14 @@ internal sealed class Placement(CopyParts services, DiskMonitor disks, PlacedTab
     public TableLayout? FirstLayout(int n, int partitions, string table)
     {
         var members = disks.Candidates(disks.Update(Settings));
+        // Every partition starts without owners.
         var plan = new Planner(members, n, table).Plan(Enumerable.Repeat(ImmutableArray<Disk>.Empty, partitions));
         if (Array.Exists(plan, holders => holders.Length < n))
         {
             plan = new Planner(members.Select(member => member with { AcceptsPartitions = true }), n, table).Plan(plan);
         }
 
+        // A member that has never responded has the disk id 0.
         return Array.TrueForAll(plan, holders => holders.Count(disk => disk.Id != 0) > n / 2)
             ? TableLayout.First(services.Options.Epoch, plan)
             : null;
@@ -180,7 +193,9 @@ internal sealed class Placement(CopyParts services, DiskMonitor disks, PlacedTab
             : null;
     }
 
-    /// <summary>Gives a member a zone or a weight.</summary>
+    /// <summary>
+    /// Gives a member a zone or a weight. Setting a weight also cancels the member's pending removal.
+    /// </summary>
     /// <inheritdoc cref="PlacementRows.ChangeAsync"/>
     public Task<Proposal?> SetAsync(string node, string? zone, int? weight, CancellationToken stop) =>
         services.Layouts.Rows.ChangeAsync(
@@ -227,12 +242,14 @@ internal sealed class Placement(CopyParts services, DiskMonitor disks, PlacedTab
     public async Task<bool> AcceptLossAsync(Table table, CancellationToken stop)
     {
         services.Gossip.ExpectReturningRows();
+        // Find the disks that still respond: the owners, and the other members, which may take over lost partitions.
         var named = services.Layouts.Of(table.Created)?.Partitions.SelectMany(layout => layout.All).Distinct() ?? [];
         var responding = await admin.FindRespondingAsync(table, named, stop).ConfigureAwait(false);
         await disks.RefreshAsync(isUrgent: true).WaitAsync(stop).ConfigureAwait(false);
         var living = disks.Candidates(disks.Update(Settings)).Where(member => disks.IsResponding(member.Disk)).ToList();
         responding.UnionWith(living.Select(member => member.Disk));
         List<AcceptedLoss> losses = [];
+        // Commit the new layout, and then spread the list of abandoned disks through the gossip state.
         if (living.Count == 0 || !await ChangeAsync(table, AbandonLostDisks, stop).ConfigureAwait(false))
         {
             return false;
@@ -247,6 +264,7 @@ internal sealed class Placement(CopyParts services, DiskMonitor disks, PlacedTab
 
         return true;
 
+        // Builds the new layout, and as a side effect fills the list of losses.
         TableLayout AbandonLostDisks(TableLayout known, long step)
         {
             var nodes = known
@@ -278,6 +296,7 @@ internal sealed class Placement(CopyParts services, DiskMonitor disks, PlacedTab
         Layout LayoutOfSurvivors(Layout layout, int number, long step)
         {
             ImmutableArray<Disk> survivors = [.. layout.Owners.Where(responding.Contains)];
+            // Prefer a member that accepts partitions. The rank spreads the partitions over the members.
             var replacement = living.MaxBy(member =>
                 (member.AcceptsPartitions && member.Weight > 0, Planner.Rank(number, member.Disk.Node))
             );
@@ -285,7 +304,10 @@ internal sealed class Placement(CopyParts services, DiskMonitor disks, PlacedTab
         }
     }
 
-    /// <summary>Why these rows are not from the backup that the tables wait for; null if they may be loaded.</summary>
+    /// <summary>
+    /// Checks that rows are from the backup that the restored tables wait for. Returns the reason if they are not, and
+    /// otherwise null.
+    /// </summary>
     /// <param name="rows">
     /// Some of the backup's rows. Its first row has the table 0, and holds the backup's time.
     /// </param>
@@ -294,11 +316,12 @@ internal sealed class Placement(CopyParts services, DiskMonitor disks, PlacedTab
         var awaited = services
             .Tables.Placed.Select(table => services.Layouts.Of(table.Created)?.AwaitedBackup ?? 0)
             .FirstOrDefault(ticks => ticks != 0);
-        return
+        var isOtherBackup =
             awaited != 0
             && rows.Any(row =>
                 StorageKeys.TableOf(row.StorageKey) == 0 && !row.Record.SequenceEqual(BitConverter.GetBytes(awaited))
-            )
+            );
+        return isOtherBackup
             ? "this is not the last file that the restore was given: that one was made at "
                 + $"{new DateTime(awaited, DateTimeKind.Utc):s}Z"
             : null;
@@ -336,14 +359,21 @@ internal sealed class Placement(CopyParts services, DiskMonitor disks, PlacedTab
         var isDone = Array.TrueForAll(results, one => one.IsReached);
         foreach (var table in byIsEndMarker[true].Select(row => tables[StorageKeys.TableOf(row.StorageKey)]))
         {
-            isDone =
-                isDone
-                && await ChangeAsync(table, (known, _) => known with { AwaitedBackup = 0 }, stop).ConfigureAwait(false);
+            if (isDone)
+            {
+                isDone = await ChangeAsync(table, (known, _) => known with { AwaitedBackup = 0 }, stop)
+                    .ConfigureAwait(false);
+            }
         }
 
         return isDone ? results.Length : null;
     }
 
+    /// <summary>
+    /// Commits a change of a table's layout, and retries after concurrent changes. <paramref name="change"/> gets the
+    /// current layout and the next version. Returns false if this node is no longer the leader, or the table is
+    /// dropped.
+    /// </summary>
     private async Task<bool> ChangeAsync(
         Table table,
         Func<TableLayout, long, TableLayout> change,

@@ -66,6 +66,8 @@ internal sealed record PlacementReport(
         var planner = new Planner(members, n, table.Name);
         var all = layout.Partitions;
         var plan = planner.Plan(all.Select(one => one.IsMoving ? one.Next : one.Owners));
+        // A partition waits for a move if the plan has other owners for it, or one of its owners has never reported a
+        // disk.
         var waiting = all.Where(
                 (one, at) =>
                     !one.IsMoving
@@ -94,7 +96,8 @@ internal sealed record PlacementReport(
             );
         }
 
-        if (all.Count(one => PartitionMover.Present(one.Owners, members).Count < one.MinOverlap) is > 0 and var lost)
+        var lost = all.Count(one => PartitionMover.Present(one.Owners, members).Count < one.MinOverlap);
+        if (lost > 0)
         {
             warnings.Add(
                 $"{lost} partitions have lost most of their owners: bring those disks back, or continue with what "
@@ -109,7 +112,9 @@ internal sealed record PlacementReport(
             );
         }
 
-        if (waiting > 0 && members.Find(member => member is { Disk.Id: 0, Weight: > 0 }).Disk.Node is { } unmet)
+        // The disk id 0 means that the member has never responded.
+        var unmet = members.Find(member => member is { Disk.Id: 0, Weight: > 0 }).Disk.Node;
+        if (waiting > 0 && unmet is not null)
         {
             warnings.Add($"{unmet} has not responded to the leader yet, so its share waits");
         }
@@ -129,6 +134,10 @@ internal sealed record PlacementReport(
         };
     }
 
+    /// <summary>
+    /// Warns if one zone has half of a row's replicas or more, or if spreading over zones gives a member much more than
+    /// its share.
+    /// </summary>
     private static IEnumerable<string> WarnOfZones(
         Planner planner,
         ImmutableArray<Disk>[] plan,
@@ -144,6 +153,7 @@ internal sealed record PlacementReport(
         }
 
         var weights = members.Sum(member => member.Weight);
+        // If each member has a zone of its own, zones don't constrain the plan.
         foreach (
             var member in members.Where(member => member.Weight > 0 && zones < members.Count(one => one.Weight > 0))
         )

@@ -12,7 +12,7 @@ internal interface IPlacementLog
     /// <summary>Whether this node is the leader.</summary>
     bool IsLeader { get; }
 
-    /// <summary>The cluster's state version.</summary>
+    /// <summary>The cluster's state version: the newest format of log entries that every member can apply.</summary>
     int StateVersion { get; }
 
     /// <summary>Proposes a transaction on this node.</summary>
@@ -115,7 +115,7 @@ internal sealed class PlacementRows(IStateMachine store, IPlacementLog? log)
                 .ConfigureAwait(false)
         );
 
-    /// <summary>Removes the layout of a table that is dropped.</summary>
+    /// <summary>Removes the layout of a table that was dropped.</summary>
     public Task RemoveAsync(LayoutRow row, CancellationToken stop) =>
         ProposeAsync(row.Key, row.Revision, new Operation.Delete(SystemTables.Placement, row.Key), stop);
 
@@ -141,10 +141,14 @@ internal sealed class PlacementRows(IStateMachine store, IPlacementLog? log)
         }
     }
 
-    /// <summary>Whether a proposal has changed its row.</summary>
+    /// <summary>Whether a proposal has changed its row: it is committed, and its condition held.</summary>
     public static bool IsDone(Proposal proposal) =>
         proposal is Proposal.Done { Outcome: Outcome.Transacted { Succeeded: true } };
 
+    /// <summary>
+    /// Proposes a change that applies only if the row still has <paramref name="revision"/>, where 0 means that it is
+    /// absent.
+    /// </summary>
     private async Task<Proposal> ProposeAsync(
         byte[] key,
         long revision,
@@ -170,9 +174,9 @@ internal sealed class PlacementRows(IStateMachine store, IPlacementLog? log)
     }
 }
 
-/// <summary>The row of a layout.</summary>
+/// <summary>A table's layout as it is stored in <c>$placement</c>.</summary>
 /// <param name="Key">The table's name.</param>
 /// <param name="Revision">The row's revision.</param>
-/// <param name="Table">The revision that created its table; 0 if that was dropped.</param>
-/// <param name="Value">The layout.</param>
+/// <param name="Table">The table's id, which is the revision that created it; 0 if the table was dropped.</param>
+/// <param name="Value">The encoded <see cref="TableLayout"/>.</param>
 internal sealed record LayoutRow(byte[] Key, long Revision, long Table, byte[] Value);

@@ -22,7 +22,7 @@ internal sealed record MemberPlace(ulong Disk = 0, string? Zone = null, int? Wei
     /// <summary>The greatest weight.</summary>
     public const int MaxWeight = 10_000;
 
-    /// <summary>The oldest state version in which <see cref="IsFull"/> is written.</summary>
+    /// <summary>The oldest state version (format of log entries) in which <see cref="IsFull"/> is written.</summary>
     public const int MinStateVersionForFull = 6;
 
     /// <summary>Whether the leader has found that no further partition fits on its disk.</summary>
@@ -32,7 +32,9 @@ internal sealed record MemberPlace(ulong Disk = 0, string? Zone = null, int? Wei
 /// <summary>The settings that apply to all placed tables: the row <c>$members</c> of <c>$placement</c>.</summary>
 /// <param name="Members">The members that the leader knows, by name.</param>
 /// <param name="IsPaused">Whether an operator has paused the moves.</param>
-/// <param name="ResumedIn">The epoch in which an operator last resumed them.</param>
+/// <param name="ResumedIn">
+/// The epoch in which an operator last resumed them. Each recovery or restore starts a new epoch.
+/// </param>
 internal sealed record PlacementSettings(
     ImmutableSortedDictionary<string, MemberPlace> Members,
     bool IsPaused = false,
@@ -57,7 +59,8 @@ internal sealed record PlacementSettings(
         };
 
     /// <summary>
-    /// Returns a copy with the disks that a new layout names, but the leader has not recorded here yet.
+    /// Returns a copy in which members without a recorded disk get the one that the layouts name. A new table's layout
+    /// may name disks that the leader has not recorded here yet.
     /// </summary>
     public PlacementSettings WithDisksOf(IEnumerable<Layout> layouts) =>
         layouts
@@ -76,7 +79,7 @@ internal sealed record PlacementSettings(
     public Candidate CandidateOf(string node) =>
         new(new Disk(node, Of(node).Disk), Of(node).Zone ?? node, Of(node).Weight ?? MemberPlace.DefaultWeight);
 
-    /// <summary>Writes them as JSON.</summary>
+    /// <summary>Encodes the settings as JSON. The weight -1 means none.</summary>
     public byte[] Encode() =>
         JsonText.Write(json =>
         {

@@ -19,13 +19,15 @@ internal readonly record struct Candidate(Disk Disk, string Zone, int Weight, bo
 /// </summary>
 internal sealed class Planner
 {
+    // Members are identified by their index in this array, and partitions by their number.
     private readonly Candidate[] _members;
     private readonly SortedSet<int>[] _partitionsOfMember;
     private readonly List<List<int>> _owners = [];
     private readonly long _seed;
 
     /// <summary>
-    /// How many zones may have <see cref="MaxInZone"/> replicas of a row, when all others have their share.
+    /// How many zones may have <see cref="MaxInZone"/> replicas of a row. The others have one less, or as many as they
+    /// have members.
     /// </summary>
     private readonly int _fullZones;
 
@@ -40,6 +42,7 @@ internal sealed class Planner
         _partitionsOfMember = Array.ConvertAll(_members, _ => new SortedSet<int>());
         Replicas = Math.Min(n, _members.Length);
         var zones = _members.CountBy(member => member.Zone).Select(zone => zone.Value).ToList();
+        // Raise the limit per zone until the zones together can hold all replicas of a row.
         while (zones.Sum(size => Math.Min(MaxInZone, size)) < Replicas)
         {
             MaxInZone++;
@@ -54,6 +57,9 @@ internal sealed class Planner
     /// <summary>The maximum number of replicas of a row in one zone.</summary>
     public int MaxInZone { get; } = 1;
 
+    /// <summary>
+    /// Whether the table has fewer replicas in total than there are members, so that some members get none.
+    /// </summary>
     private bool IsSparse => _owners.Count * Replicas < _members.Length;
 
     /// <summary>A hash that orders a partition's preference for members, as in rendezvous hashing.</summary>
@@ -78,6 +84,9 @@ internal sealed class Planner
         return [.. _owners.Select(owners => owners.Select(member => _members[member].Disk).ToImmutableArray())];
     }
 
+    /// <summary>
+    /// Assigns each partition to those of its current owners that still have a weight and satisfy the zone rule.
+    /// </summary>
     private void KeepCurrentOwners(IEnumerable<ImmutableArray<Disk>> current)
     {
         var indexes = _members
@@ -99,6 +108,7 @@ internal sealed class Planner
         }
     }
 
+    /// <summary>Gives each partition that has too few owners the least loaded members that fit.</summary>
     private void FillGaps()
     {
         for (var partition = 0; partition < _owners.Count; partition++)
@@ -110,6 +120,7 @@ internal sealed class Planner
         }
     }
 
+    /// <summary>The member that fits a partition and would have the lowest load with it; -1 if none fits.</summary>
     private int MinLoaded(int partition) =>
         Enumerable
             .Range(0, _members.Length)
@@ -117,6 +128,9 @@ internal sealed class Planner
             .OrderBy(member => (Load(member, 1), RankOf(member, partition)))
             .FirstOrDefault(-1);
 
+    /// <summary>
+    /// Moves one replica from a more loaded member to a less loaded one; false if no move improves the balance.
+    /// </summary>
     private bool MoveOne()
     {
         var members = Enumerable.Range(0, _members.Length).ToList();
@@ -158,6 +172,9 @@ internal sealed class Planner
             && RankOf(receiver, 0) < RankOf(giver, 0)
         );
 
+    /// <summary>
+    /// A member's rank for a partition; the lowest is preferred. A sparse table ranks members alike for all partitions.
+    /// </summary>
     private ulong RankOf(int member, int partition) =>
         Rank(unchecked(_seed + (IsSparse ? 0 : partition)), _members[member].Disk.Node);
 
@@ -165,14 +182,15 @@ internal sealed class Planner
     {
         Invariant.Holds(
             _owners[partition].Count < Replicas && !_owners[partition].Contains(member),
-            "a partition has at most n holders, and each is another member"
+            "a partition has at most n owners, and each is another member"
         );
         _owners[partition].Add(member);
         _partitionsOfMember[member].Add(partition);
     }
 
     /// <summary>
-    /// Whether a member may own a partition: zones differ by at most one replica, unless a zone has too few members.
+    /// Whether a member may own a partition, once the owner <paramref name="without"/> has left it: the zones' numbers
+    /// of replicas differ by at most one, unless a zone has too few members.
     /// </summary>
     private bool Fits(int member, int partition, int without = -1)
     {
@@ -188,9 +206,13 @@ internal sealed class Planner
             return inZone <= MaxInZone;
         }
 
+        // The member would bring its zone to the maximum, which only so many zones may have.
         return zones.CountBy(zone => zone).Count(zone => zone.Value == MaxInZone) < _fullZones;
     }
 
+    /// <summary>
+    /// A member's partitions per unit of weight, if it had <paramref name="more"/> partitions in addition.
+    /// </summary>
     private double Load(int member, int more = 0) =>
         (double)(_partitionsOfMember[member].Count + more) / _members[member].Weight;
 }

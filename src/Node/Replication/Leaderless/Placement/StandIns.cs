@@ -48,6 +48,7 @@ internal sealed class StandIns(CopyParts services)
             )
             .ToList();
         Task all = Task.WhenAll(pending);
+        // Wait in short intervals, so that a first record ends the wait for slow stand-ins.
         while (true)
         {
             await all.WaitAsync(_lateAfter, services.Time, cancellation)
@@ -97,6 +98,7 @@ internal sealed class StandIns(CopyParts services)
             var stored = (await Task.WhenAll(ended).ConfigureAwait(false)).Count(isStored => isStored);
             pending.RemoveAll(ended.Contains);
             acknowledged += stored;
+            // Replace each stand-in that has failed. If none has responded in time, try one more.
             SendToNext(ended.Count == 0 ? 1 : ended.Count - stored);
         }
 
@@ -118,6 +120,7 @@ internal sealed class StandIns(CopyParts services)
             || services.Peers.QueueTo(node, PeerChannel.CopyReads).IsDown
         );
 
+    /// <summary>Writes a row to one stand-in, which may be this node, and returns whether it is on that disk.</summary>
     private async Task<bool> WriteAsync(string node, CopyRequest write)
     {
         if (node != services.Options.Node)

@@ -7,7 +7,9 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// The layouts of all partitions of a placed table: which disks own each. Nodes exchange only committed ones, and the
 /// highest version wins.
 /// </summary>
-/// <param name="Version">The cluster's epoch in the upper bits, and a count that rises with each change.</param>
+/// <param name="Version">
+/// Rises with each change. Its upper bits are the cluster's epoch, which a recovery raises, and its lower bits a count.
+/// </param>
 /// <param name="Partitions">The layouts, by the partitions' numbers.</param>
 internal sealed record TableLayout(long Version, ImmutableArray<Layout> Partitions)
 {
@@ -26,14 +28,14 @@ internal sealed record TableLayout(long Version, ImmutableArray<Layout> Partitio
     /// </summary>
     public int MaxReplicas { get; } = Partitions.Max(layout => Math.Max(layout.Owners.Length, layout.Next.Length));
 
-    /// <summary>The epoch in which it was made.</summary>
+    /// <summary>The epoch in which this layout was made.</summary>
     public int Epoch => (int)(Version >> CountBits);
 
-    /// <summary>The first layout of an epoch.</summary>
+    /// <summary>Builds the first layout of an epoch from the owners of each partition.</summary>
     public static TableLayout First(int epoch, IEnumerable<ImmutableArray<Disk>> owners) =>
         new(FirstOf(epoch), [.. owners.Select(disks => new Layout(FirstOf(epoch), disks, []))]);
 
-    /// <summary>The version of what <see cref="Encode"/> wrote.</summary>
+    /// <summary>Reads only the version from an encoded layout.</summary>
     public static long VersionOf(ReadOnlySpan<byte> encoded) => BitConverter.ToInt64(encoded[1..]);
 
     /// <summary>
@@ -41,7 +43,10 @@ internal sealed record TableLayout(long Version, ImmutableArray<Layout> Partitio
     /// </summary>
     public long NextVersion(int epoch) => Math.Max(Version + 1, FirstOf(epoch));
 
-    /// <summary>Writes it, as docs/internals/formats/copies.md describes.</summary>
+    /// <summary>
+    /// Encodes the layout, as docs/internals/formats/copies.md describes. Each disk is written once, and the partitions
+    /// refer to it by its index.
+    /// </summary>
     public byte[] Encode()
     {
         var disks = Partitions.SelectMany(layout => layout.All).Distinct().ToList();

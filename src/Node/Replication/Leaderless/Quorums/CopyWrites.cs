@@ -1,11 +1,13 @@
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// Computes a row's new record. It runs on the replica's writer, so no other write comes between its read and its
-/// write.
+/// Computes a row's new record (its encoded versions). It runs on the replica's writer thread, so no other write comes
+/// between its read and its write.
 /// </summary>
 /// <param name="stored">The stored record; empty if there is none.</param>
-/// <returns>The new record, or <paramref name="stored"/> itself when nothing changes.</returns>
+/// <returns>
+/// The new record; <paramref name="stored"/> itself when nothing changes; or an empty one to remove the row.
+/// </returns>
 internal delegate ReadOnlyMemory<byte> RecordChange(ReadOnlyMemory<byte> stored);
 
 /// <summary>A change of one row in this node's replica.</summary>

@@ -4,8 +4,8 @@ using RaftCluster.StateMachine.Versions;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// Changes when the versions of a row expire. The versions keep their stamps, so a write or delete that replaces one of
-/// them also replaces it with its new expiry.
+/// Builds the record that changes when a row of a table without a leader expires. The row's versions keep their stamps
+/// (time and writer), so a write or delete that replaces one of them also replaces it with its new expiry.
 /// </summary>
 internal static class ExpiryMove
 {
@@ -17,6 +17,8 @@ internal static class ExpiryMove
     /// <param name="now">A time at which the row is live.</param>
     public static byte[] BuildRecord(ConflictRule rule, RowVersions row, long ttlMs, ReplicaClock clock, long now)
     {
+        // A merged row (one whose columns merge concurrent writes) keeps its expiry in heads: the metadata of the
+        // writes that it consists of.
         if (row.Merged is { } merged)
         {
             return ReplicaRecord.Encode(
@@ -36,6 +38,7 @@ internal static class ExpiryMove
             ? ReplicaRecord.Encode(moved.First())
             : ReplicaRecord.Encode(RowVersions.Of(row.Seen, moved));
 
+        // The time of the change decides between concurrent changes of the same version's expiry.
         CopyValue Move(Stamp stamp, CopyValue content) =>
             content.WithExpiry(ttlMs == 0 ? null : now + (1000 * ttlMs), stamp.Time) with
             {

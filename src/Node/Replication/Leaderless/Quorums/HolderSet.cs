@@ -5,11 +5,12 @@ using RaftCluster.Node.Consensus;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// The nodes that store the replicas of a partition. Subsets are bit masks, with one bit for each index in
-/// <paramref name="Nodes"/>.
+/// The nodes that store the replicas of a partition of a table without a leader. Subsets are bit masks, with one bit
+/// for each index in <paramref name="Nodes"/>.
 /// </summary>
 /// <param name="Step">
-/// A version number that rises when the set changes. A response counts only for the step under which it was requested.
+/// A number that rises when the set changes. A response counts only for the version of the set under which it was
+/// requested.
 /// </param>
 /// <param name="Nodes">Their names.</param>
 /// <param name="LocalIndex">This node's index among them; -1 when it is none of them.</param>
@@ -20,8 +21,13 @@ internal sealed record HolderSet(long Step, ImmutableArray<string> Nodes, int Lo
     /// <summary>The disk id that each node must respond with; default when any disk counts.</summary>
     public ImmutableArray<ulong> Disks { get; init; }
 
-    /// <summary>Whether the partition is one of a placed table.</summary>
+    /// <summary>
+    /// Whether the partition belongs to a placed table, whose rows are each stored on only some of the members.
+    /// </summary>
     public bool IsPlaced => !Disks.IsDefault;
+
+    /// <summary>Whether the partition is moving to other owners.</summary>
+    public bool IsMoving => Next != 0;
 
     /// <summary>How many replicas a row has now.</summary>
     public int Replicas => BitOperations.PopCount(Current);
@@ -36,7 +42,10 @@ internal sealed record HolderSet(long Step, ImmutableArray<string> Nodes, int Lo
     /// <summary>The mask of the first <paramref name="count"/> nodes.</summary>
     public static ulong MaskOfFirst(int count) => count == 0 ? 0 : ulong.MaxValue >> (64 - count);
 
-    /// <summary>Whether a response comes from the disk that the layout names.</summary>
+    /// <summary>
+    /// Whether a response comes from the disk that the layout names. A node that has lost its disk responds with
+    /// another id, and must not count.
+    /// </summary>
     public bool IsFromExpectedDisk(int replicaIndex, in CopyAnswer response)
     {
 #if CHAOS

@@ -1,3 +1,4 @@
+using RaftCluster.Node.Consensus;
 using RaftCluster.Node.Core.Tables;
 using RaftCluster.StateMachine.Copies;
 using RaftCluster.StateMachine.Versions;
@@ -5,17 +6,28 @@ using RaftCluster.StateMachine.Versions.Merging;
 
 namespace RaftCluster.Node.Replication.Leaderless;
 
-/// <content>The checks that reject a write after its read phase.</content>
+/// <content>The checks that reject a request, or spare a write, after its read phase.</content>
 internal sealed partial class LeaderlessRows
 {
+    /// <summary>
+    /// Rejects an attempt of a write if this node or a replica has learned of a later attempt; otherwise null.
+    /// </summary>
     private RowOutcome.Superseded? RejectSuperseded(QuorumRecords records, RowOptions options) =>
         records.IsSuperseded || (options.Attempt is { } attempt && services.Local.Attempts.IsSuperseded(attempt))
             ? new RowOutcome.Superseded()
             : null;
 
+    /// <summary>
+    /// Rejects a retry that could undo a later write, and reports whether such a write is known to have replaced the
+    /// row.
+    /// </summary>
     private RowOutcome.NotRepeated RejectRetry(TableDefinition table, Repetition retry, RowVersions row) =>
         new(table.Conflicts == ConflictRule.Newest && retry.IsOvertaken(row, services.Clock.Now));
 
+    /// <summary>
+    /// Returns the reason why a write must not be applied to the row that was read; null if it may.
+    /// <paramref name="live"/> is the number of the row's versions that are neither deleted nor expired.
+    /// </summary>
     private RowOutcome? CheckWrite(in VersionedWrite write, RowVersions row, QuorumRecords records, int live)
     {
         if (!write.Request.IsDelete && services.Options.IsDiskLow())
@@ -23,6 +35,7 @@ internal sealed partial class LeaderlessRows
             return new RowOutcome.DiskLow();
         }
 
+        // The client has stopped waiting, and may have retried on another node.
         if (write.Request.Abandoned.IsCancellationRequested)
         {
             return new RowOutcome.NotRepeated();
@@ -35,22 +48,19 @@ internal sealed partial class LeaderlessRows
 
         if (write.Replaced is not { } seen)
         {
+            // Without a context, the write does not say which of several versions it replaces.
+            var needsContext = live > 1 && (write.Request.IsDelete || write.Table.Conflicts == ConflictRule.Prompt);
+
             // One of the open versions may come from an earlier attempt of this write, and then "nothing was done"
             // would be wrong.
-            return
-                live > 1
-                && (write.Request.IsDelete || write.Table.Conflicts == ConflictRule.Prompt)
-                && !write.MayRepeatEarlierAttempt(exists: true, hasChanged: false)
+            return needsContext && !write.MayRepeatEarlierAttempt(exists: true, hasChanged: false)
                 ? new RowOutcome.ConflictOpen(live)
                 : null;
         }
 
         // A context from the far future would replace writes that have not happened yet.
-        if (
-            Tombstones.Latest(seen) is var latest
-            && latest > Tombstones.Latest(row.Seen)
-            && services.Clock.IsFarAhead(latest)
-        )
+        var latest = Tombstones.Latest(seen);
+        if (latest > Tombstones.Latest(row.Seen) && services.Clock.IsFarAhead(latest))
         {
             return new RowOutcome.WrongContext();
         }
@@ -59,8 +69,8 @@ internal sealed partial class LeaderlessRows
     }
 
     /// <summary>
-    /// Whether the client's context covers writes of a merged row that were not read now, and that are too recent to be
-    /// forgotten tombstones.
+    /// Whether the client has seen writes of a row with merged columns that the replicas did not return now, and that
+    /// are too recent to be forgotten tombstones.
     /// </summary>
     private bool IsBehindContext(RowVersions row, ReadContext? read) =>
         read is not null
@@ -79,8 +89,36 @@ internal sealed partial class LeaderlessRows
         }
 
         var live = ShownRow.Live(row, services.Clock.Now);
-        return requested.Value is { } value
-            ? live is not [var only] || !only.Value.Span.SequenceEqual(value.Span)
-            : !requested.IsDelete || live.Count > 0;
+        if (requested.Value is { } value)
+        {
+            var hasValueAlready = live is [var only] && only.Value.Span.SequenceEqual(value.Span);
+            return !hasValueAlready;
+        }
+
+        var isDeletedAlready = requested.IsDelete && live.Count == 0;
+        return !isDeletedAlready;
     }
+
+    /// <summary>Whether this node is a voter that the leader is about to make a learner.</summary>
+    private bool IsLosingVote(CopyHolders members) => members.LocalIndex >= 0 && transition.IsPending(members);
+
+    /// <summary>
+    /// Whether a row has only deletes, and no abandoned disk can bring back a version that a new tombstone would cover.
+    /// </summary>
+    private bool NeedsNoTombstone(Table table, RowVersions row) =>
+        row.Versions.All(static one => one.IsDelete)
+        && !(table.Definition.Conflicts == ConflictRule.Newest && services.Gossip.State.MayRowsReturn);
+
+    private static RowOutcome.TooFewCopies? TooFew(QuorumRecords records) =>
+        records.IsEnough ? null : TooFew(records.Responded, records.Quorum);
+
+    /// <summary>
+    /// The error if too few replicas responded in a write's read phase; otherwise null. A write reads from at most a
+    /// majority, but the error reports as many replicas as its w requires.
+    /// </summary>
+    private static RowOutcome.TooFewCopies? TooFewToWrite(QuorumRecords records, RowOptions options) =>
+        records.IsEnough ? null : TooFew(records.Responded, options.QuorumOf(records.Quorum.ReplicaSet, isWrite: true));
+
+    private static RowOutcome.TooFewCopies TooFew(int responded, Quorum quorum) =>
+        new(responded, quorum.Needed, quorum.ReplicaSet.Replicas);
 }

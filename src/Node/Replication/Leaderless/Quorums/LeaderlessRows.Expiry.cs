@@ -6,7 +6,10 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <content>Moving a row's expiry.</content>
 internal sealed partial class LeaderlessRows
 {
-    /// <summary>Changes when a row expires, without writing a value.</summary>
+    /// <summary>
+    /// Changes when a row expires, without writing a value. Like any write, it reads the row from a quorum, and then
+    /// writes the changed record to a quorum.
+    /// </summary>
     /// <param name="table">Its table.</param>
     /// <param name="key">Its key.</param>
     /// <param name="ttlMs">The new TTL, from now; 0 for no expiry.</param>
@@ -25,15 +28,19 @@ internal sealed partial class LeaderlessRows
         var arrivedAt = services.Time.GetTimestamp();
         var storageKey = Partitions.StorageKeyOf(table, key);
         var replica = await services.OpenAsync(table, cancellation).ConfigureAwait(false);
-        if (
-            (services.Check(table, options) ?? (services.Options.IsDiskLow() ? new RowOutcome.DiskLow() : null)) is
-            { } invalid
-        )
+        var invalid = services.Check(table, options);
+        if (invalid is null && services.Options.IsDiskLow())
+        {
+            invalid = new RowOutcome.DiskLow();
+        }
+
+        if (invalid is not null)
         {
             return services.Metrics.Count(invalid);
         }
 
         options = options.WithDefaultsOf(table);
+        // If this is a retry, make the replicas reject its earlier attempts, and learn what those have done.
         retry = await _retries
             .RunAsync(table.Name, storageKey, retry, options, arrivedAt, cancellation)
             .ConfigureAwait(false);
@@ -42,11 +49,9 @@ internal sealed partial class LeaderlessRows
             table.Definition.Conflicts,
             replica.LengthOf(storageKey)
         );
-        if (
-            await ReadQuorumAsync(replica, storageKey, options, isWrite: true, reservation, cancellation)
-                .ConfigureAwait(false)
-            is not { } records
-        )
+        var records = await ReadQuorumAsync(replica, storageKey, options, isWrite: true, reservation, cancellation)
+            .ConfigureAwait(false);
+        if (records is null)
         {
             return services.Metrics.Count(new RowOutcome.Busy());
         }
@@ -62,12 +67,14 @@ internal sealed partial class LeaderlessRows
 
         if (row is null || ShownRow.Live(row, now).Count == 0)
         {
+            // There is no row to change. Finish like a read, so that no later read can find an older version.
             var missing = row is null ? (RowOutcome)new RowOutcome.Unreadable() : new RowOutcome.Absent();
             return services.Metrics.Count(
                 await ReadRepairAsync(replica, storageKey, records, cancellation).ConfigureAwait(false) ?? missing
             );
         }
 
+        // A retry must not undo a write that followed its first attempt.
         if (
             retry?.MayBeOvertaken(row, records.Merged.Span, services.Clock, services.Gossip.State.TimestampFloor)
             == true

@@ -20,7 +20,7 @@ internal sealed partial class LeaderlessRows(CopyParts services, Quorums quorums
     /// <summary>The maximum number of concurrent versions that writes may give a row.</summary>
     public const int MaxVersions = 32;
 
-    /// <summary>Reads a row.</summary>
+    /// <summary>Reads a row from a quorum, and repairs the replicas that lack its newest version.</summary>
     public async ValueTask<RowOutcome> ReadAsync(
         Table table,
         byte[] key,
@@ -36,23 +36,22 @@ internal sealed partial class LeaderlessRows(CopyParts services, Quorums quorums
             return services.Metrics.Count(invalid);
         }
 
-        // A voter that is losing its vote may be the last to know, and then gets no more writes. So it also reads
-        // another replica.
+        // The table's defaults apply to what the request leaves open. A voter that is losing its vote may be the last
+        // to know, and then gets no more writes. So it also reads another replica.
         options = options.WithDefaultsOf(table);
-        options =
-            options.R == 1 && !Partitions.ArePlaced(table) && all.LocalIndex >= 0 && transition.IsPending(all)
-                ? new RowOptions(R: 2, Sloppy: true)
-                : options;
+        if (options.R == 1 && !Partitions.ArePlaced(table) && IsLosingVote(all))
+        {
+            options = new RowOptions(R: 2, Sloppy: true);
+        }
+
         using var reservation = new RecordReservation(
             services.Memory,
             table.Definition.Conflicts,
             replica.LengthOf(storageKey)
         );
-        if (
-            await ReadQuorumAsync(replica, storageKey, options, isWrite: false, reservation, cancellation)
-                .ConfigureAwait(false)
-            is not { } records
-        )
+        var records = await ReadQuorumAsync(replica, storageKey, options, isWrite: false, reservation, cancellation)
+            .ConfigureAwait(false);
+        if (records is null)
         {
             return services.Metrics.Count(new RowOutcome.Busy());
         }
@@ -65,7 +64,10 @@ internal sealed partial class LeaderlessRows(CopyParts services, Quorums quorums
         );
     }
 
-    /// <summary>Writes a row.</summary>
+    /// <summary>
+    /// Writes a row: checks the request, reads the row from a quorum, builds the new version from what it found, and
+    /// writes that to a quorum.
+    /// </summary>
     /// <param name="table">Its table.</param>
     /// <param name="key">Its key.</param>
     /// <param name="requested">The requested change.</param>
@@ -83,14 +85,9 @@ internal sealed partial class LeaderlessRows(CopyParts services, Quorums quorums
         var storageKey = Partitions.StorageKeyOf(table, key);
         var replica = await services.OpenAsync(table, cancellation).ConfigureAwait(false);
         var write = PrepareWrite(table.Definition, requested, storageKey);
-        if (
-            (
-                requested.Context is not null && write.Replaced is null
-                    ? new RowOutcome.WrongContext()
-                    : services.Check(table, options)
-            ) is
-            { } invalid
-        )
+        var hasInvalidContext = requested.Context is not null && write.Replaced is null;
+        var invalid = hasInvalidContext ? new RowOutcome.WrongContext() : services.Check(table, options);
+        if (invalid is not null)
         {
             return services.Metrics.Count(invalid);
         }
@@ -98,6 +95,7 @@ internal sealed partial class LeaderlessRows(CopyParts services, Quorums quorums
         options = options.WithDefaultsOf(table);
         if (requested.Retry is { Kind: RetryKind.Repeat } retry)
         {
+            // Make the replicas reject the earlier attempts of this write, and learn what those have done.
             var known = await _retries
                 .RunAsync(table.Name, storageKey, retry, options, arrivedAt, cancellation)
                 .ConfigureAwait(false);
@@ -116,11 +114,9 @@ internal sealed partial class LeaderlessRows(CopyParts services, Quorums quorums
             replica.LengthOf(storageKey) + addedLength
         );
         // Phase 1: read the row from a quorum, to learn the versions that this write must supersede.
-        if (
-            await ReadQuorumAsync(replica, storageKey, options, isWrite: true, reservation, cancellation)
-                .ConfigureAwait(false)
-            is not { } records
-        )
+        var records = await ReadQuorumAsync(replica, storageKey, options, isWrite: true, reservation, cancellation)
+            .ConfigureAwait(false);
+        if (records is null)
         {
             return services.Metrics.Count(new RowOutcome.Busy());
         }
@@ -129,6 +125,7 @@ internal sealed partial class LeaderlessRows(CopyParts services, Quorums quorums
         var row = readable ?? RowVersions.None;
         if (IsBehindContext(row, write.Read) && records.IsEnough)
         {
+            // The client has seen writes that this quorum lacks. Another replica may have them.
             row =
                 await ReadAllReplicasAsync(replica, storageKey, records, reservation, cancellation)
                     .ConfigureAwait(false)
@@ -136,22 +133,20 @@ internal sealed partial class LeaderlessRows(CopyParts services, Quorums quorums
         }
 
         var live = ShownRow.Live(row, services.Clock.Now).Count;
-        if (
-            (
-                services.RejectIfDropped(table)
-                ?? RejectSuperseded(records, options)
-                ?? (write.MayBeBlind(records.Quorum) ? null : TooFewToWrite(records, options))
-                ?? CheckWrite(write, row, records, live)
-            ) is
-            { } rejection
-        )
+        var rejection =
+            services.RejectIfDropped(table)
+            ?? RejectSuperseded(records, options)
+            ?? (write.MayBeBlind(records.Quorum) ? null : TooFewToWrite(records, options))
+            ?? CheckWrite(write, row, records, live);
+        if (rejection is not null)
         {
             return services.Metrics.Count(rejection);
         }
 
         if (readable is null && requested.Steps is not null)
         {
-            // Steps modify the stored row. Starting from defaults instead would silently reset its sums.
+            // The stored record is unreadable, and steps (changes of single columns) need it. Starting from defaults
+            // instead would silently reset its sums.
             var tooFew = await ReadRepairAsync(replica, storageKey, records, cancellation).ConfigureAwait(false);
             return services.Metrics.Count(tooFew ?? new RowOutcome.Unreadable());
         }
@@ -162,14 +157,8 @@ internal sealed partial class LeaderlessRows(CopyParts services, Quorums quorums
             IsStandIn = records.Quorum.ReplicaSet is { IsPlaced: true, LocalIndex: < 0 },
         };
         var isAbsent = requested.IsDelete && live == 0 && readable is not null && records.IsEnough;
-        if (
-            isAbsent
-            && requested.Context is null
-            && write.HasMajority
-            && options.W is null
-            && row.Versions.All(static one => one.IsDelete)
-            && !(table.Definition.Conflicts == ConflictRule.Newest && services.Gossip.State.MayRowsReturn)
-        )
+        var isPlainDelete = requested.Context is null && options.W is null;
+        if (isAbsent && isPlainDelete && write.HasMajority && NeedsNoTombstone(table, row))
         {
             // The row is already deleted, so finish like a read: no later read may find it. A new tombstone is needed
             // instead if a replica that was not read or a lost disk may have the row, or if it has only expired by this
@@ -180,6 +169,8 @@ internal sealed partial class LeaderlessRows(CopyParts services, Quorums quorums
             );
         }
 
+        // Build the new record. Where the newest version wins, it replaces the row; otherwise it joins the concurrent
+        // versions.
         var stamped =
             table.Definition.Conflicts == ConflictRule.Newest
                 ? write.Replace(row, replica.Origin, services.Gossip.State.TimestampFloor)
@@ -213,18 +204,6 @@ internal sealed partial class LeaderlessRows(CopyParts services, Quorums quorums
         );
     }
 
-    private static RowOutcome.TooFewCopies? TooFew(QuorumRecords records) =>
-        records.IsEnough ? null : TooFew(records.Responded, records.Quorum);
-
-    /// <summary>
-    /// A write reads from at most a majority, but the error reports as many replicas as its w requires.
-    /// </summary>
-    private static RowOutcome.TooFewCopies? TooFewToWrite(QuorumRecords records, RowOptions options) =>
-        records.IsEnough ? null : TooFew(records.Responded, options.QuorumOf(records.Quorum.ReplicaSet, isWrite: true));
-
-    private static RowOutcome.TooFewCopies TooFew(int responded, Quorum quorum) =>
-        new(responded, quorum.Needed, quorum.ReplicaSet.Replicas);
-
     private static ShownRow ToResult(in Stamped stamped) =>
         stamped.OtherVersions == 0
             ? ShownRow.Of(stamped.Version!)
@@ -233,6 +212,10 @@ internal sealed partial class LeaderlessRows(CopyParts services, Quorums quorums
                 Conflicts = stamped.OtherVersions,
             };
 
+    /// <summary>
+    /// Decodes the client's context (the token for the versions that it has read). An invalid one leaves
+    /// <see cref="VersionedWrite.Replaced"/> null.
+    /// </summary>
     private VersionedWrite PrepareWrite(TableDefinition table, WantedWrite requested, byte[] storageKey)
     {
         var write = new VersionedWrite(table, requested, services.Clock, RecordReservation.MaxItems(services.Memory));
@@ -261,6 +244,7 @@ internal sealed partial class LeaderlessRows(CopyParts services, Quorums quorums
         CancellationToken cancellation
     )
     {
+        // If a replica's record is larger than the reservation, wait for more memory and read again.
         while (await reservation.AcquireAsync(cancellation).ConfigureAwait(false))
         {
             var records = await quorums
@@ -299,7 +283,7 @@ internal sealed partial class LeaderlessRows(CopyParts services, Quorums quorums
 
     /// <summary>Writes a row's new record to the replicas.</summary>
     /// <returns>The error if too few stored it; how many stored it; and whether that is the full quorum.</returns>
-    private async ValueTask<(RowOutcome? Unconfirmed, CopyCount Copies, bool IsEnough)> WriteQuorumAsync(
+    private async ValueTask<(RowOutcome? Unconfirmed, CopyCount Replicas, bool IsEnough)> WriteQuorumAsync(
         Table table,
         byte[] storageKey,
         ReadOnlyMemory<byte> record,
@@ -314,6 +298,7 @@ internal sealed partial class LeaderlessRows(CopyParts services, Quorums quorums
             .WriteAsync(replica, request, options, read: null, cancellation)
             .ConfigureAwait(false);
         var quorum = result.Quorum;
+        // This disk may be the only one with the write, and its node is about to lose its vote.
         if (
             result.Acknowledged == 1
             && quorum.ReplicaSet is { LocalIndex: >= 0, IsPlaced: false }
@@ -346,9 +331,9 @@ internal sealed partial class LeaderlessRows(CopyParts services, Quorums quorums
     }
 
     /// <summary>
-    /// Adds a version that is stamped with this replica's origin (its id in version vectors), and stores it locally
-    /// before sending it. A stamp promises that its origin has all of its own earlier writes of the row. For the same
-    /// reason, a learner keeps the rows that it writes.
+    /// Adds a version that is stamped with this replica's origin (its writer id in version vectors), and stores it
+    /// locally before sending it. A stamp promises that its origin has all of its own earlier writes of the row. For
+    /// the same reason, a learner keeps the rows that it writes.
     /// </summary>
     private async ValueTask<Stamped> AddVersionAsync(
         LocalReplica replica,
@@ -359,6 +344,7 @@ internal sealed partial class LeaderlessRows(CopyParts services, Quorums quorums
         RowOptions options
     )
     {
+        // This error remains if the records are outdated by the time that the writer thread runs the change.
         var stamped = new Stamped(TooFew(0, options.QuorumOf(records.Quorum.ReplicaSet, isWrite: true)));
         var received = write.Read is null || known.Merged is null ? records.Merged : ReplicaRecord.Encode(known);
         await replica
@@ -373,6 +359,7 @@ internal sealed partial class LeaderlessRows(CopyParts services, Quorums quorums
                         }
                         else if (!services.Gossip.IsOutdated(records.Generation))
                         {
+                            // Another write may have changed the local record since it was read.
                             var row = stored.Span.SequenceEqual(records.Merged.Span)
                                 ? known
                                 : ReplicaRecord.TryRead(ReplicaRecord.Merge(stored, received)) ?? RowVersions.None;
@@ -392,16 +379,16 @@ internal sealed partial class LeaderlessRows(CopyParts services, Quorums quorums
     }
 
     /// <summary>
-    /// The origin for a new stamp. If this replica may have been rolled back, it uses a different one, or the write
-    /// would claim to have seen writes that were lost. A majority read does not rule that out, because this replica is
-    /// part of it. Each origin stays in the row forever, so no other case gets a new one.
+    /// The origin (writer id) for a new stamp. If this replica may have been rolled back, it uses a different one, or
+    /// the write would claim to have seen writes that were lost. A majority read does not rule that out, because this
+    /// replica is part of it. Each origin stays in the row forever, so no other case gets a new one.
     /// </summary>
     private ulong OriginOf(LocalReplica replica, byte[] storageKey) =>
         replica.OriginOf(StorageKeys.PartitionOf(storageKey)) ^ (services.Witnesses.MayBeRolledBack ? _processId : 0);
 
     /// <summary>
-    /// Sends a write to a second replica. This node is about to lose its vote, so the write must not stay only on its
-    /// disk.
+    /// Sends a write to a second replica, and returns how many have it. This node is about to lose its vote, so the
+    /// write must not stay only on its disk.
     /// </summary>
     private async ValueTask<int> WriteToSecondReplicaAsync(
         LocalReplica replica,
@@ -414,6 +401,7 @@ internal sealed partial class LeaderlessRows(CopyParts services, Quorums quorums
             .ConfigureAwait(false);
         if (acknowledged < 2)
         {
+            // The node must deliver its rows once more before it may lose its vote.
             transition.Reset();
         }
 
@@ -447,6 +435,7 @@ internal sealed partial class LeaderlessRows(CopyParts services, Quorums quorums
         var mustWait = records.Quorum.Needed >= records.Quorum.ReplicaSet.Majority && !records.HasStandInRecord;
         var write = CopyRequest.Write(storageKey, records.Merged, records.Generation);
         var options = new RowOptions(Sloppy: records.Quorum.IsSloppy);
+        // A cancelled token ends only the wait, so the repair then continues in the background.
         var result = await quorums
             .WriteAsync(
                 replica,
@@ -458,6 +447,7 @@ internal sealed partial class LeaderlessRows(CopyParts services, Quorums quorums
             .ConfigureAwait(false);
         if (mustWait && !result.IsMet && !cancellation.IsCancellationRequested)
         {
+            // A replica with a low disk rejects repairs, unless it is told that a read waits for them.
             result = await quorums
                 .WriteAsync(replica, write.AwaitedByRead(), options, records, cancellation)
                 .ConfigureAwait(false);
@@ -466,6 +456,9 @@ internal sealed partial class LeaderlessRows(CopyParts services, Quorums quorums
         return mustWait && !result.IsMet ? TooFew(result.Acknowledged, result.Quorum) : null;
     }
 
+    /// <summary>
+    /// Decodes a merged record into the result of a read, with the context that a later write sends back.
+    /// </summary>
     private RowOutcome ToResult(Table table, byte[] storageKey, ReadOnlyMemory<byte> record)
     {
         if (services.Metrics.Read(record) is not { } row)
@@ -486,12 +479,14 @@ internal sealed partial class LeaderlessRows(CopyParts services, Quorums quorums
                 : new RowOutcome.Found(live[0], live, context);
         }
 
-        return live.Count == 0
-            ? new RowOutcome.Absent { Revision = latest }
-            : new RowOutcome.Found(
-                live[0],
-                live,
-                table.Definition.Conflicts.KeepsConcurrentVersions() ? ContextToken.Write(row.Seen, storageKey) : ""
-            );
+        if (live.Count == 0)
+        {
+            return new RowOutcome.Absent { Revision = latest };
+        }
+
+        var token = table.Definition.Conflicts.KeepsConcurrentVersions()
+            ? ContextToken.Write(row.Seen, storageKey)
+            : "";
+        return new RowOutcome.Found(live[0], live, token);
     }
 }

@@ -7,11 +7,13 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
 /// Computes the new record for a write to a row of a table with <c>"conflicts":"merge"</c>, whose columns merge as
-/// CRDTs. It applies a put, a delete or a list of steps, and checks the row's limits.
+/// CRDTs (sums, sets and maps). It applies a put, a delete or a list of steps (changes of single columns), and checks
+/// the row's limits. Such a row has a head with its creation time, write count and expiry. In the newer record format,
+/// each concurrent write keeps its own branch of the row, with its own head.
 /// </summary>
 /// <param name="write">The write.</param>
 /// <param name="known">The row, merged from this node's replica and those that responded.</param>
-/// <param name="stamp">The write's stamp.</param>
+/// <param name="stamp">The write's stamp: its time and its writer's id.</param>
 internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, Stamp stamp)
 {
     /// <summary>Builds the row's new record, or a rejection.</summary>
@@ -41,6 +43,7 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
             };
         }
 
+        // A put or steps: check the request, and apply it to the columns.
         if (Check(row) is { } rejection)
         {
             return new Stamped(rejection);
@@ -62,6 +65,8 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
             return new Stamped(new RowOutcome.SumTooLong());
         }
 
+        // Build the new head, and check the limits. A row that already exceeds one may still be written, if it does not
+        // grow.
         var before = row.Exists ? MergedRowExpiry.VersionOf(row) : null;
         var head = write.HeadAfter(before, stamp);
         if (before is not null && requested is { Steps: not null, TtlMs: null, MayBranch: true })
@@ -89,9 +94,10 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
     }
 
     /// <summary>
-    /// Whether a put sets its sums absolutely instead of adding the difference. That holds for a put with majorities
-    /// and without a context, regardless of concurrent writers. It also holds for one that may be sent twice, because
-    /// its attempts may reach replicas that don't know of each other.
+    /// Whether a put sets its sums to the given values, instead of adding the difference to what it has read. A put
+    /// that has read a majority and has no context does so, regardless of concurrent writers. So does one that may be
+    /// sent twice, because its attempts may reach replicas that don't know of each other, and would each add the
+    /// difference.
     /// </summary>
     private bool AssignsSums => IsPossiblyRetriedPut || (write.HasMajority && write.Read is null);
 
@@ -99,6 +105,7 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
 
     private static int LengthOf(RowVersion version) => CopyValue.Read(version.Content).Value.Length;
 
+    /// <summary>Applies a step, and returns the resulting sum; empty for a step that adds to no sum.</summary>
     private static ReadOnlyMemory<byte> ApplyStep(MergedEdit edit, RowStep step)
     {
         switch (step.Kind)
@@ -129,15 +136,15 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
             hasChanged: row.Exists ? write.Read?.HasSeen(row) == false : write.Read?.Seen.Origins.Length > 0
         );
 
+    /// <summary>Returns the reason why a put or steps must not be applied to the row; null if they may.</summary>
     private RowOutcome? Check(MergedRow row)
     {
         var requested = write.Request;
         var hasSums = write.Table.Forms.Values.Any(static form => form.Rule == ColumnRule.Sum);
-        if (
-            requested.Retry is { MayBeRetry: true }
-            && hasSums
-            && (!AssignsSums || requested.Steps?.Any(static step => step.Kind == StepKind.Add) == true)
-        )
+
+        // A retry that adds to a sum could count twice.
+        var addsToSums = !AssignsSums || requested.Steps?.Any(static step => step.Kind == StepKind.Add) == true;
+        if (requested.Retry is { MayBeRetry: true } && hasSums && addsToSums)
         {
             return new RowOutcome.NotRepeated();
         }
@@ -157,10 +164,12 @@ internal readonly struct MergedWrite(VersionedWrite write, RowVersions known, St
         return write.Read?.Fits(row, write.Table.Forms) == false ? new RowOutcome.StaleContext() : null;
     }
 
+    /// <summary>Whether the request names more than <paramref name="max"/> set elements and map members.</summary>
     private bool HasMoreItemsThan(long max)
     {
         var requested = write.Request;
         var items = 0L;
+        // A value has fewer items than bytes, so a short one need not be parsed.
         items += requested.Value is { } value && value.Length > max ? SharedLimits.Count(write.Table, value) : 0;
         foreach (var step in requested.Steps ?? [])
         {

@@ -12,7 +12,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <param name="IsSloppy">Whether one is enough when the others seem down.</param>
 internal readonly record struct Quorum(HolderSet ReplicaSet, int Needed, int NeededNext, bool IsSloppy)
 {
-    /// <summary>Returns a copy that needs no more than a majority of each set.</summary>
+    /// <summary>This quorum, lowered to no more than a majority of each set.</summary>
     public Quorum AtMostMajority =>
         this with
         {
@@ -38,8 +38,8 @@ internal readonly record struct Quorum(HolderSet ReplicaSet, int Needed, int Nee
     public bool IsMetBy(int responses) => responses >= Needed || (IsSloppy && responses > 0);
 
     /// <summary>
-    /// Whether a replica's rows count. A newcomer may lack a write that all earlier voters have, so it counts only in a
-    /// majority.
+    /// Whether a replica's response counts for a read. One that may have lost writes never does. A newcomer, which got
+    /// its vote recently, may lack a write that all earlier voters have, so it counts only in a majority.
     /// </summary>
     public bool Trusts(Completeness completeness) =>
         completeness == Completeness.Complete

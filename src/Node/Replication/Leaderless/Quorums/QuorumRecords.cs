@@ -12,7 +12,7 @@ internal sealed class QuorumRecords
 
     /// <summary>Merges the records.</summary>
     /// <param name="quorum">The quorum that was required.</param>
-    /// <param name="generation">The sweep generation from before the first request was sent.</param>
+    /// <param name="generation">The generation of tombstone sweeps from before the first request was sent.</param>
     /// <param name="records">The records by replica index; null for a replica that has not responded.</param>
     public QuorumRecords(Quorum quorum, long generation, ReadOnlyMemory<byte>?[] records)
     {
@@ -33,7 +33,10 @@ internal sealed class QuorumRecords
     /// <summary>The quorum that was required.</summary>
     public Quorum Quorum { get; }
 
-    /// <summary>The sweep generation in which the records were read.</summary>
+    /// <summary>
+    /// The generation of tombstone sweeps in which the records were read. Replicas reject a write that is based on too
+    /// old a generation.
+    /// </summary>
     public long Generation { get; }
 
     /// <summary>How many of the responding replicas count toward the quorum.</summary>
@@ -42,13 +45,18 @@ internal sealed class QuorumRecords
     /// <summary>The merge of all records; empty when no replica has the row.</summary>
     public ReadOnlyMemory<byte> Merged { get; private set; }
 
-    /// <summary>Whether a stand-in has the row.</summary>
+    /// <summary>Whether a stand-in, which stores rows for unreachable owners, has the row.</summary>
     public bool HasStandInRecord { get; private set; }
 
-    /// <summary>Whether a replica knows a later attempt of the write that read them.</summary>
+    /// <summary>
+    /// Whether these records were read for a write that its client has since retried, so that this attempt must stop.
+    /// </summary>
     public bool IsSuperseded { get; init; }
 
-    /// <summary>Whether enough replicas have responded for the request to continue.</summary>
+    /// <summary>
+    /// Whether the request may continue: it has its quorum, or it is sloppy and has a stand-in's record or one owner's
+    /// response.
+    /// </summary>
     public bool IsEnough =>
         Responded >= Quorum.Needed
         || HasStandInRecord

@@ -42,7 +42,7 @@ internal abstract class QuorumRound(Quorum quorum, int awaited = -1)
         }
     }
 
-    /// <summary>Makes a token end the wait. The requests continue.</summary>
+    /// <summary>Makes a token's cancellation complete this round's task early. The requests continue.</summary>
     public CancellationTokenRegistration EndWith(CancellationToken cancellation) =>
         Task.IsCompleted
             ? default
@@ -52,13 +52,23 @@ internal abstract class QuorumRound(Quorum quorum, int awaited = -1)
     /// <returns>How many have succeeded, including this one; 0 if this one has failed.</returns>
     protected int Count(int replicaIndex, bool isSuccess)
     {
-        var succeeded = isSuccess ? BitOperations.PopCount(Interlocked.Or(ref _succeeded, 1ul << replicaIndex)) + 1 : 0;
+        var succeeded = 0;
+        if (isSuccess)
+        {
+            var succeededBefore = Interlocked.Or(ref _succeeded, 1ul << replicaIndex);
+            succeeded = BitOperations.PopCount(succeededBefore) + 1;
+        }
+
         var endedBefore = Interlocked.Or(ref _ended, 1ul << replicaIndex);
         Invariant.Holds((endedBefore & (1ul << replicaIndex)) == 0, "a replica counts once in a quorum");
         CompleteIfFinished();
         return succeeded;
     }
 
+    /// <summary>
+    /// Completes the task if the quorum is reached and the awaited replica has responded, or if no replica is left to
+    /// wait for.
+    /// </summary>
     private void CompleteIfFinished()
     {
         var ended = Volatile.Read(ref _ended);

@@ -12,13 +12,17 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <param name="StandIns">How many stand-ins have stored it.</param>
 internal readonly record struct Spread(Quorum Quorum, int Acknowledged, bool IsReached, int StandIns = 0)
 {
-    /// <summary>Whether the write can be acknowledged, allowing for sloppiness.</summary>
+    /// <summary>
+    /// Whether the write can be acknowledged: it has its quorum, or it is sloppy and at least one disk has it.
+    /// </summary>
     public bool IsMet => IsReached || (Quorum.IsSloppy && Acknowledged + StandIns > 0);
 }
 
 /// <summary>
 /// The two quorum phases from which <see cref="LeaderlessRows"/> builds its requests: reading a row's records from the
-/// replicas, and writing a record to them. A phase starts over if the partition's owners changed while it ran.
+/// replicas, and writing a record to them. A phase starts over if the partition's owners changed while it ran. A sloppy
+/// request to a placed table turns to <see cref="StandIns"/> when owners are unreachable. A write leaves a hint for
+/// each replica that misses it, and is reported to <see cref="IsolatedWrites"/> if it reaches no majority.
 /// </summary>
 internal sealed class Quorums(CopyParts services, HintedHandoff handOff)
 {
@@ -50,8 +54,8 @@ internal sealed class Quorums(CopyParts services, HintedHandoff handOff)
                 ? options.QuorumOf(replicaSet, isWrite).AtMostMajority
                 : options.QuorumOf(replicaSet, isWrite);
 
-            // With less than a majority, the clock orders the write anyway. So a replica that is being refilled still
-            // counts for writes.
+            // The local replica counts if it is complete enough for this quorum. For a write with less than a majority,
+            // even one that is being refilled counts: the clock orders such a write, and not what it reads.
             var localCounts =
                 replicaSet.LocalIndex >= 0
                 && (
@@ -59,11 +63,14 @@ internal sealed class Quorums(CopyParts services, HintedHandoff handOff)
                     || (isWrite && quorum.Needed < replicaSet.Majority)
                 );
             var localRecord = replica.Find(storageKey);
+            // Record that this attempt of a write has read the row. That fails if its client has already retried the
+            // write.
             var isSuperseded =
                 options.Attempt is { } attempt && !services.Local.Attempts.TryRead(attempt, localRecord.Span);
             ReadOnlyMemory<byte>?[] records;
             if (localCounts && quorum.IsReachedBy(1ul << replicaSet.LocalIndex))
             {
+                // The local replica alone is the quorum.
                 records = new ReadOnlyMemory<byte>?[replicaSet.Nodes.Length];
                 records[replicaSet.LocalIndex] = localRecord;
             }
@@ -86,15 +93,14 @@ internal sealed class Quorums(CopyParts services, HintedHandoff handOff)
             // forgotten.
             if (services.ReplicasOf(partition).Step == replicaSet.Step && !services.Gossip.IsOutdated(generation))
             {
-                return
-                    quorum.IsSloppy
-                    && replicaSet.IsPlaced
-                    && collected.Responded < quorum.Needed
-                    && !reservation.IsTooSmall
-                    && !isSuperseded
-                    ? await AddStandInRecordsAsync(replica, storageKey, collected, isWrite, reservation, cancellation)
-                        .ConfigureAwait(false)
-                    : collected;
+                var needsStandIns = quorum.IsSloppy && replicaSet.IsPlaced && collected.Responded < quorum.Needed;
+                if (!needsStandIns || reservation.IsTooSmall || isSuperseded)
+                {
+                    return collected;
+                }
+
+                return await AddStandInRecordsAsync(replica, storageKey, collected, isWrite, reservation, cancellation)
+                    .ConfigureAwait(false);
             }
         }
     }
@@ -131,7 +137,10 @@ internal sealed class Quorums(CopyParts services, HintedHandoff handOff)
         {
             var quorum = options.QuorumOf(services.ReplicasOf(partition), isWrite: true);
             var round = new WriteRound(quorum, write, services, handOff, isMeasured: read is null);
-            Start(round, quorum, replica, write, read?.Quorum.ReplicaSet.Step == quorum.ReplicaSet.Step ? read : null);
+
+            // The read's records are by replica index, so they apply only while the owners are the same.
+            var sameOwnersRead = read?.Quorum.ReplicaSet.Step == quorum.ReplicaSet.Step ? read : null;
+            Start(round, quorum, replica, write, sameOwnersRead);
             using (round.EndWith(cancellation))
             {
                 await round.Task.ConfigureAwait(false);
@@ -146,6 +155,7 @@ internal sealed class Quorums(CopyParts services, HintedHandoff handOff)
                 continue;
             }
 
+            // During a move, one disk may count as none toward the quorum. A sloppy write still counts it.
             var acknowledged = Math.Max(quorum.Count(done), quorum.IsSloppy && done != 0 ? 1 : 0);
             var result = new Spread(quorum, acknowledged, quorum.IsReachedBy(done));
 #if CHAOS
@@ -161,12 +171,10 @@ internal sealed class Quorums(CopyParts services, HintedHandoff handOff)
                 return new Spread(quorum, acknowledged, acknowledged >= quorum.Needed);
             }
 #endif
-            if (
-                !quorum.IsSloppy
-                || !quorum.ReplicaSet.IsPlaced
-                || read is not null
-                || (unreachable == 0 && result.IsReached)
-            )
+
+            // Stand-ins replace unreachable owners, but only for a new sloppy write to a placed table.
+            var mayUseStandIns = quorum.IsSloppy && quorum.ReplicaSet.IsPlaced && read is null;
+            if (!mayUseStandIns || (unreachable == 0 && result.IsReached))
             {
                 return result;
             }
@@ -196,11 +204,10 @@ internal sealed class Quorums(CopyParts services, HintedHandoff handOff)
     )
     {
         var canContinue = isWrite || collected.IsEnough;
-        (
-            await _standIns
-                .FindAsync(storageKey, collected.Quorum.ReplicaSet, canContinue, cancellation)
-                .ConfigureAwait(false)
-        ).ForEach(collected.AddStandInRecord);
+        var found = await _standIns
+            .FindAsync(storageKey, collected.Quorum.ReplicaSet, canContinue, cancellation)
+            .ConfigureAwait(false);
+        found.ForEach(collected.AddStandInRecord);
         if (canContinue || collected.IsEnough)
         {
             return collected;
@@ -212,6 +219,9 @@ internal sealed class Quorums(CopyParts services, HintedHandoff handOff)
         return last.IsEnough ? last : collected;
     }
 
+    /// <summary>
+    /// Sends a write to each replica. One that <paramref name="read"/> found up to date counts as acknowledged instead.
+    /// </summary>
     private void Start(WriteRound round, Quorum quorum, LocalReplica replica, CopyRequest write, QuorumRecords? read)
     {
         var replicaSet = quorum.ReplicaSet;
@@ -230,9 +240,10 @@ internal sealed class Quorums(CopyParts services, HintedHandoff handOff)
             );
         }
 
-        // Only as many writes as the quorum needs are sent at once. The others may wait briefly, to share a frame.
-        var urgent =
-            replicaSet.Next != 0 ? replicaSet.Nodes.Length : quorum.Needed - (replicaSet.LocalIndex < 0 ? 0 : 1);
+        // Only as many writes as the quorum needs are sent at once; all of them while the partition moves. The others
+        // may wait briefly, to share a frame.
+        var neededFromOthers = quorum.Needed - (replicaSet.LocalIndex < 0 ? 0 : 1);
+        var urgent = replicaSet.IsMoving ? replicaSet.Nodes.Length : neededFromOthers;
         foreach (var at in services.Peers.OrderByPreference(replicaSet, PeerChannel.CopyWrites))
         {
             if (read?.IsUpToDate(at) == true)
@@ -256,7 +267,8 @@ internal sealed class Quorums(CopyParts services, HintedHandoff handOff)
 
     /// <summary>
     /// Collects the acknowledgements of one write, and leaves a hint for each replica that fails. With w=1 it waits for
-    /// the local disk, so that r=1 on this node returns the write.
+    /// the local disk, so that r=1 on this node returns the write. <paramref name="isMeasured"/> is false for a read
+    /// repair, which is neither timed nor tracked as an isolated write.
     /// </summary>
     private sealed class WriteRound(
         Quorum quorum,
@@ -305,6 +317,7 @@ internal sealed class Quorums(CopyParts services, HintedHandoff handOff)
             var done = Count(replica, isDone);
             if (done == Quorum.ReplicaSet.Majority)
             {
+                // A majority still has the table, so this node's earlier writes without a majority preceded any drop.
                 services.Isolated.Confirm(StorageKeys.TableOf(write.StorageKey), _time);
             }
 
@@ -314,14 +327,16 @@ internal sealed class Quorums(CopyParts services, HintedHandoff handOff)
             }
         }
 
+        /// <summary>
+        /// Counts a failed replica. Once a majority is out of reach for a write that is acknowledged without one, it is
+        /// tracked, so that its row is saved if the table turns out to have been dropped.
+        /// </summary>
         private void RecordFailure()
         {
             var replicaSet = Quorum.ReplicaSet;
             var needsMajority = !Quorum.IsSloppy && Quorum.Needed >= replicaSet.Majority;
-            if (
-                !needsMajority
-                && Interlocked.Increment(ref _failed) == replicaSet.Nodes.Length - replicaSet.Majority + 1
-            )
+            var failuresThatPreventMajority = replicaSet.Nodes.Length - replicaSet.Majority + 1;
+            if (!needsMajority && Interlocked.Increment(ref _failed) == failuresThatPreventMajority)
             {
                 var stamp = Tombstones.Latest(ReplicaRecord.TryRead(write.Record)?.Seen ?? VersionVector.Empty);
                 services.Isolated.Add(StorageKeys.TableOf(write.StorageKey), Math.Min(stamp, _time));

@@ -27,7 +27,9 @@ internal sealed class ReadRound(
     private int _requested;
     private volatile bool _isSuperseded;
 
-    /// <summary>Whether a replica knows a later attempt of the write that is reading.</summary>
+    /// <summary>
+    /// Whether a replica has rejected the read, because it belongs to a write that its client has since retried.
+    /// </summary>
     public bool IsSuperseded => _isSuperseded;
 
     /// <summary>
@@ -45,7 +47,9 @@ internal sealed class ReadRound(
         }
     }
 
-    /// <summary>Sends the first requests.</summary>
+    /// <summary>
+    /// Sends the first requests. <paramref name="localCounts"/> says whether the local record counts toward the quorum.
+    /// </summary>
     public void Start(bool localCounts)
     {
         if (Quorum.ReplicaSet.LocalIndex >= 0)
@@ -54,7 +58,8 @@ internal sealed class ReadRound(
             Count(Quorum.ReplicaSet.LocalIndex, localCounts);
         }
 
-        RequestMore(Quorum.ReplicaSet.Next != 0 ? _order.Length : Quorum.Needed - Quorum.Count(Succeeded));
+        // A moving partition needs a quorum among both the current and the next owners, so all are queried.
+        RequestMore(Quorum.ReplicaSet.IsMoving ? _order.Length : Quorum.Needed - Quorum.Count(Succeeded));
     }
 
     /// <inheritdoc/>
@@ -66,6 +71,8 @@ internal sealed class ReadRound(
             && Quorum.ReplicaSet.IsFromExpectedDisk(replicaIndex, received)
         )
         {
+            // Don't keep a large record that comes too late, or has no memory. In the second case, the caller reserves
+            // more and reads again.
             if (
                 received.Record.Length > RecordReservation.SmallRecordBytes
                 && (Task.IsCompleted || reservation?.TryCover(received.Record.Length) == false)
@@ -100,6 +107,7 @@ internal sealed class ReadRound(
         RequestMore(_order.Length);
     }
 
+    /// <summary>Queries up to <paramref name="more"/> further replicas, in the order of preference.</summary>
     private void RequestMore(int more)
     {
         for (; more > 0 && !Task.IsCompleted; more--)

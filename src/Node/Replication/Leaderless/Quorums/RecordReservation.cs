@@ -20,13 +20,13 @@ internal sealed class RecordReservation(MemoryBudget pool, ConflictRule rule, lo
     private const int RecordsPerRequest = 3;
 
     /// <summary>
-    /// A decoded merged record has several objects for each element, so it uses this many times its length.
+    /// A record with merged columns decodes to several objects for each element, so it uses this many times its length.
     /// </summary>
     private const int MergedWeight = 8;
 
     /// <summary>
-    /// The memory that a write needs for one element or member, when concurrent writes have left the row with several
-    /// branches.
+    /// The memory that a write needs for one set element or map member, in the worst case that concurrent writes have
+    /// each left their own branch of the row.
     /// </summary>
     private const int PerItem = 2 << 10;
 
@@ -36,7 +36,10 @@ internal sealed class RecordReservation(MemoryBudget pool, ConflictRule rule, lo
     private long _covered;
     private bool _isAcquired;
 
-    /// <summary>Whether it has met a record for which it had no memory.</summary>
+    /// <summary>
+    /// Whether the request has met a record for which it had no memory, so that it must call <see cref="AcquireAsync"/>
+    /// and read again.
+    /// </summary>
     public bool IsTooSmall
     {
         get
@@ -49,7 +52,7 @@ internal sealed class RecordReservation(MemoryBudget pool, ConflictRule rule, lo
     }
 
     /// <summary>
-    /// The maximum number of elements and members that a write may give a merged row, so that one request fits the
+    /// The maximum number of set elements and map members that a write may give a row, so that one request fits the
     /// budget.
     /// </summary>
     public static int MaxItems(MemoryBudget pool) => (int)(pool.Maximum / PerItem);
@@ -99,11 +102,13 @@ internal sealed class RecordReservation(MemoryBudget pool, ConflictRule rule, lo
             }
 
             _required = Math.Max(_required, recordLength);
-            if (
-                !_isAcquired
-                || pool.HasWaiters
-                || !(_memory ??= pool.Open()).TryResize(CostOf(recordLength), Admission.OrAlone)
-            )
+            if (!_isAcquired || pool.HasWaiters)
+            {
+                return false;
+            }
+
+            _memory ??= pool.Open();
+            if (!_memory.TryResize(CostOf(recordLength), Admission.OrAlone))
             {
                 return false;
             }
@@ -124,6 +129,7 @@ internal sealed class RecordReservation(MemoryBudget pool, ConflictRule rule, lo
         }
     }
 
+    /// <summary>The memory that a request needs for records of this length, but no more than the budget has.</summary>
     private long CostOf(long bytes) =>
         Math.Min(RecordsPerRequest * bytes * (rule == ConflictRule.Merge ? MergedWeight : 1), pool.Maximum);
 }

@@ -7,7 +7,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <summary>Whether a write had earlier attempts.</summary>
 internal enum RetryKind
 {
-    /// <summary>There was none.</summary>
+    /// <summary>This is the first attempt.</summary>
     First,
 
     /// <summary>
@@ -15,7 +15,7 @@ internal enum RetryKind
     /// </summary>
     Maybe,
 
-    /// <summary>One may have been applied.</summary>
+    /// <summary>This is a retry, and an earlier attempt may have been applied.</summary>
     Repeat,
 }
 
@@ -39,11 +39,12 @@ internal sealed record Repetition(RetryKind Kind)
     public bool HasSameKey { get; init; }
 
     /// <summary>
-    /// The <see cref="ReplicaRecord.StateOf"/> of the row at each replica that an earlier attempt read.
+    /// For each replica at which an earlier attempt read the row, the row's state then: a number that each write
+    /// changes (<see cref="ReplicaRecord.StateOf"/>).
     /// </summary>
     public IReadOnlyList<long> StatesBefore { get; init; } = [];
 
-    /// <summary>Whether those replicas are a majority.</summary>
+    /// <summary>Whether <see cref="StatesBefore"/> comes from a majority of the replicas.</summary>
     public bool AreStatesFromMajority { get; init; }
 
     /// <summary>Whether an earlier attempt may have been applied.</summary>
@@ -84,6 +85,7 @@ internal sealed record Repetition(RetryKind Kind)
     {
         var now = clock.Now;
         var latest = Tombstones.Latest(row.Seen);
+        // The client knows the row's revision from before its first attempt.
         if (Revision is { } revision)
         {
             return latest > revision;
@@ -93,13 +95,20 @@ internal sealed record Repetition(RetryKind Kind)
         if (StatesBefore.Count > 0)
         {
             var isUnchanged = StatesBefore.Contains(ReplicaRecord.StateOf(record));
+            // A row that is still missing proves nothing: a tombstone may have been written and forgotten meanwhile.
             if (!isUnchanged || latest > 0)
             {
                 return !isUnchanged;
             }
         }
 
-        return FirstAttemptAt(now) is { } first && (latest == 0 ? floor >= first : latest >= first - clock.Skew);
+        if (FirstAttemptAt(now) is not { } first)
+        {
+            return false;
+        }
+
+        // For a missing row, only the forgotten tombstones can be later than the first attempt.
+        return latest == 0 ? floor >= first : latest >= first - clock.Skew;
     }
 
     /// <summary>
@@ -110,7 +119,8 @@ internal sealed record Repetition(RetryKind Kind)
     {
         var latest = Tombstones.Latest(row.Seen);
 
-        // A single replica may have lacked an earlier write when it was read.
+        // A single replica may have lacked an earlier write when it was read, so without a majority the row's time must
+        // also be after the first attempt.
         return StatesBefore.Count > 0
             && latest > StatesBefore.Max()
             && (AreStatesFromMajority || latest >= FirstAttemptAt(now));

@@ -11,6 +11,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 internal sealed class ReplicaClock(TimeProvider time, TimeSpan skew)
 {
     private readonly long _skew = skew.Ticks / TimeSpan.TicksPerMicrosecond;
+
+    // The first and the last timestamp that this process has assigned.
     private long _first = long.MaxValue;
     private long _last;
 
@@ -59,12 +61,11 @@ internal sealed class ReplicaClock(TimeProvider time, TimeSpan skew)
             return 0;
         }
 
-        if (ttlMs - (Math.Max(0, stamp - Now) / 1000) is not 0 and var adjusted)
-        {
-            return adjusted;
-        }
+        var aheadMs = Math.Max(0, stamp - Now) / 1000;
+        var adjusted = ttlMs - aheadMs;
 
-        return 1;
+        // A TTL of 0 would mean that the row never expires.
+        return adjusted == 0 ? 1 : adjusted;
     }
 
     /// <summary>
@@ -73,6 +74,14 @@ internal sealed class ReplicaClock(TimeProvider time, TimeSpan skew)
     /// <param name="expiry">When it expires.</param>
     /// <param name="localStamp">Its time, if this node stamped it; otherwise 0.</param>
     /// <param name="isConfirmed">Whether this node reaches a majority, whose clock it then follows.</param>
-    public bool IsCertainlyExpired(long expiry, long localStamp, bool isConfirmed) =>
-        localStamp >= Volatile.Read(ref _first) ? expiry <= Now : isConfirmed && expiry <= Now - _skew;
+    public bool IsCertainlyExpired(long expiry, long localStamp, bool isConfirmed)
+    {
+        // This process stamped the version, so its expiry is by this very clock.
+        if (localStamp >= Volatile.Read(ref _first))
+        {
+            return expiry <= Now;
+        }
+
+        return isConfirmed && expiry <= Now - _skew;
+    }
 }

@@ -20,7 +20,8 @@ internal interface IReplicaWaiter
 
 /// <summary>
 /// Batches the requests to one other replica on one channel. Only one frame is in flight at a time, and the requests
-/// that arrive meanwhile share the next frame.
+/// that arrive meanwhile share the next frame. The queue also tracks whether that node is late or down, and applies
+/// what each response frame reports: the gossip state, newer layouts and dropped tables.
 /// </summary>
 internal sealed class ReplicaQueue
 {
@@ -69,6 +70,8 @@ internal sealed class ReplicaQueue
     private readonly Reservation _memory;
     private List<Pending>? _inFlight;
     private long _waitingBytes;
+
+    /// <summary>Whether the waiting requests should be sent as soon as no frame is in flight.</summary>
     private bool _isDue;
     private bool _isSendTimerSet;
     private volatile bool _isLate;
@@ -116,8 +119,8 @@ internal sealed class ReplicaQueue
     public void Ask(in CopyRequest request, IReplicaWaiter waiter, int replicaIndex, bool isUrgent = true)
     {
         List<Pending>? batch = null;
-        bool hasCapacity,
-            isHealthy;
+        bool hasCapacity;
+        bool isHealthy;
         lock (_gate)
         {
             hasCapacity = _waiting.Count == 0 || TryReserve(_waitingBytes + request.Length);
@@ -130,6 +133,7 @@ internal sealed class ReplicaQueue
             }
         }
 
+        // Waiters are called outside the lock. A full queue fails the request at once.
         if (!hasCapacity)
         {
             waiter.OnResponse(replicaIndex, null);
@@ -157,6 +161,7 @@ internal sealed class ReplicaQueue
         _waiting.Enqueue(pending);
     }
 
+    /// <summary>Sends the requests whose delay has ended.</summary>
     private void Start()
     {
         List<Pending>? batch;
@@ -171,7 +176,8 @@ internal sealed class ReplicaQueue
     }
 
     /// <summary>
-    /// Dequeues the next frame's requests if it should be sent now; otherwise null. Called under the lock.
+    /// Dequeues the next frame's requests if it should be sent now. Otherwise it returns null, and sets the timer for
+    /// requests that are not due yet. Called under the lock.
     /// </summary>
     private List<Pending>? DequeueFrame()
     {
@@ -201,7 +207,8 @@ internal sealed class ReplicaQueue
         AddWaiting(-bytes);
         _isDue = _waiting.Count > 0;
         _lateTimer.Change(_lateAfter, Timeout.InfiniteTimeSpan);
-        return _inFlight = batch;
+        _inFlight = batch;
+        return batch;
     }
 
     private void Send(List<Pending>? batch)
@@ -212,6 +219,7 @@ internal sealed class ReplicaQueue
         }
     }
 
+    /// <summary>Sends a frame, with one retry, and passes each response to its waiter.</summary>
     private async Task SendAsync(List<Pending> batch)
     {
         var wasDown = IsDown;
@@ -233,6 +241,7 @@ internal sealed class ReplicaQueue
                 _tables.RecordDropped(StorageKeys.TableOf(batch[at].Request.StorageKey));
             }
 
+            // A request whose response did not fit into the frame is queued again, so its waiter keeps waiting.
             if (responses is null || !responses[at].IsRejected(ReplicaRejection.TooMuch))
             {
                 batch[at].Waiter.OnResponse(batch[at].ReplicaIndex, responses?[at]);
@@ -240,6 +249,10 @@ internal sealed class ReplicaQueue
         }
     }
 
+    /// <summary>
+    /// Sends a frame once, and returns the responses; null if that fails. The timeout is <paramref name="seconds"/>,
+    /// plus one for each MiB.
+    /// </summary>
     private async ValueTask<CopyAnswer[]?> TrySendAsync(List<Pending> batch, int seconds)
     {
         CopyAnswer[]? responses = null;
@@ -262,6 +275,7 @@ internal sealed class ReplicaQueue
                         CancellationToken.None
                     )
                     .ConfigureAwait(false);
+                // Check the sender and merge its gossip state, before any response is used.
                 _guard.RememberMark(await _guard.ReceiveAsync(gossipState).ConfigureAwait(false));
                 _layouts.ReceiveLayouts(requests, responses, batch.Count);
             }
@@ -276,6 +290,10 @@ internal sealed class ReplicaQueue
         return responses;
     }
 
+    /// <summary>
+    /// Ends the frame in flight, and returns the next one if it is due. Requests that must fail with this frame are
+    /// added to <paramref name="batch"/>.
+    /// </summary>
     private List<Pending>? Finish(List<Pending> batch, CopyAnswer[]? responses)
     {
         lock (_gate)
@@ -308,6 +326,7 @@ internal sealed class ReplicaQueue
         }
     }
 
+    /// <summary>Tells all waiters that the frame in flight is late, so that they can turn to other replicas.</summary>
     private void ReportDelay()
     {
         Pending[] delayed;

@@ -6,7 +6,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
 /// Announces the retry of a write to the replicas before it runs. They reject its earlier attempts from then on, and
-/// report whether one of those has already read the row, and so may have written it.
+/// report whether one of those has already read the row, and so may have written it. It logs a warning, at most once a
+/// minute, whenever a delayed attempt could still replace a later write.
 /// </summary>
 /// <seealso cref="AttemptLog"/>
 internal sealed class RetryAnnouncer(CopyParts services)
@@ -57,6 +58,10 @@ internal sealed class RetryAnnouncer(CopyParts services)
         }
     }
 
+    /// <summary>
+    /// Sends the announcement to the row's replicas. Returns the retry with what they know if a majority has responded,
+    /// and otherwise unchanged.
+    /// </summary>
     private async ValueTask<Repetition> AnnounceAsync(
         string table,
         byte[] storageKey,
@@ -86,6 +91,7 @@ internal sealed class RetryAnnouncer(CopyParts services)
         var partition = StorageKeys.PartitionOf(storageKey);
         var replicaSet = services.ReplicasOf(partition);
         var quorum = options.QuorumOf(replicaSet, isWrite: true).AtMostMajority;
+        // The age of the first attempt includes the time that this retry has waited here. The sum must not overflow.
         var waited = (long)services.Time.GetElapsedTime(arrivedAt).TotalMilliseconds;
         var age = Math.Min(attempt.AgeMs, long.MaxValue - waited) + waited;
         byte[] payload = [.. attempt.Encode(), .. BitConverter.GetBytes(age)];
@@ -95,7 +101,10 @@ internal sealed class RetryAnnouncer(CopyParts services)
         var isMajority = !quorum.IsSloppy && quorum.Needed >= replicaSet.Majority;
         foreach (var node in replicaSet.Nodes.Where(node => node != services.Options.Node))
         {
-            BackgroundTasks.StartJob("repeat", () => NotifyAsync(table, node, request, isNeeded: !isMajority));
+            BackgroundTasks.StartJob(
+                "retry announcement",
+                () => NotifyAsync(table, node, request, isNeeded: !isMajority)
+            );
         }
 
         var round = new ReadRound(quorum, services.Peers, request, services.Local.Attempts.Announce(payload));
@@ -109,6 +118,7 @@ internal sealed class RetryAnnouncer(CopyParts services)
         var responded = responses
             .Index()
             .Aggregate(0ul, (set, one) => one.Item is null ? set : set | (1ul << one.Index));
+        // The responses prove something only if they overlap the quorum of every earlier attempt.
         var overlaps =
             retry.HasSameKey
             && isMajority
@@ -134,6 +144,9 @@ internal sealed class RetryAnnouncer(CopyParts services)
         }
     }
 
+    /// <summary>
+    /// Whether a warning may be logged now, because the last one is old enough. If so, it records the time.
+    /// </summary>
     private bool IsDue(ref long warnedAt)
     {
         var last = Volatile.Read(ref warnedAt);
@@ -142,14 +155,18 @@ internal sealed class RetryAnnouncer(CopyParts services)
     }
 
     /// <summary>
-    /// Whether the decision rests on the age that the client reported, which excludes the unbounded time in transit. An
-    /// attempt that no replica remembers may be a forgotten one, and a row that an attempt found missing may have had a
-    /// tombstone since.
+    /// Whether the decision rests on the age that the client reported, which excludes the unbounded time in transit.
+    /// That is so in two cases: no replica remembers an attempt, which may only have been forgotten; or no attempt is
+    /// known to have found the row, which may have had a tombstone since.
     /// </summary>
     private static bool DependsOnAge(Repetition known) =>
         known.Kind == RetryKind.First
         || (known is { AgeMs: not null, Revision: null } && known.StatesBefore.DefaultIfEmpty().Contains(0));
 
+    /// <summary>
+    /// Adds what the replicas know of earlier attempts. Each response is <c>trace:u8, state:i64</c>, from
+    /// <see cref="AttemptLog.Announce"/>.
+    /// </summary>
     private static Repetition ApplyTraces(Repetition retry, List<ReadOnlyMemory<byte>> responses)
     {
         if (responses.TrueForAll(response => response.Span[0] == (byte)AttemptTrace.None))

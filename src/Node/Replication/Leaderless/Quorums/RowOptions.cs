@@ -68,6 +68,7 @@ internal readonly record struct RowOptions(int? W = null, int? R = null, bool? S
         {
             null or Majority => (replicas / 2) + 1,
             All => replicas,
+            // Both cases below apply only while the partition has more owners than n: all of n, and a majority of n.
             > 1 when replicas > N && requested == N => replicas,
             { } count when replicas > N && count > N / 2 => Math.Max(count, (replicas / 2) + 1),
             { } count => Math.Min(count, replicas),

@@ -10,7 +10,9 @@ internal readonly record struct CopyCount(int Acknowledged, int Total)
 }
 
 /// <summary>
-/// The result of a request for one row of a table without a leader. The API layer turns each case into a response.
+/// The result of a request for one row of a table without a leader. The API layer turns each case into a response. A
+/// context is the token for the versions that a read showed, which a write sends back to replace them. A merged table
+/// or row is one whose columns merge concurrent writes.
 /// </summary>
 internal abstract record RowOutcome
 {
@@ -104,7 +106,10 @@ internal abstract record RowOutcome
     /// <summary>The client has sent a later attempt of this write. This one did nothing.</summary>
     public sealed record Superseded : RowOutcome;
 
-    /// <summary>This node has yet to set aside its rows from before an accepted loss. Nothing was done.</summary>
+    /// <summary>
+    /// The table has continued without this node's disk (<c>--accept-loss</c>), and the node has yet to set its rows
+    /// aside. Nothing was done.
+    /// </summary>
     public sealed record GivenUp : RowOutcome;
 
     /// <summary>The request needs more replicas than there are. Nothing was done.</summary>
@@ -130,7 +135,10 @@ internal abstract record RowOutcome
     /// <summary>The table is dropped, though this node may have yet to apply that. Nothing was done.</summary>
     public sealed record TableDropped : RowOutcome;
 
-    /// <summary>This node has yet to adopt its folder from before a recovery. Nothing was done.</summary>
+    /// <summary>
+    /// This node's folder is from before a recovery, and it does not know yet which of its tables still exist. Nothing
+    /// was done.
+    /// </summary>
     public sealed record FormerHistory : RowOutcome;
 
     /// <summary>

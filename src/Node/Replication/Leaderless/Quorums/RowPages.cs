@@ -11,7 +11,10 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <param name="Rest">The remaining key range; null when there is none.</param>
 internal sealed record RowPage(IReadOnlyList<(byte[] Key, ShownRow Row)> Rows, KeyRange? Rest)
 {
-    /// <summary>The work spent on dead rows: one for each row, plus one for each KiB.</summary>
+    /// <summary>
+    /// The work spent on deleted, expired and unreadable rows, which the page leaves out: one for each row, plus one
+    /// for each KiB.
+    /// </summary>
     public long Skipped { get; init; }
 }
 
@@ -48,6 +51,7 @@ internal sealed class RowPages(CopyParts services, ReplicaServer server)
         var replica = await services.OpenAsync(table, cancellation).ConfigureAwait(false);
         var length = Partitions.ArePlaced(table) ? CopyPage.MaxBytes : CopyPage.LengthOf(replica, range);
         using var reservation = new RecordReservation(services.Memory, table.Definition.Conflicts, length);
+        // If a replica's page is larger than the reservation, wait for more memory and read again.
         while (await reservation.AcquireAsync(cancellation).ConfigureAwait(false))
         {
             var (pages, rejection) = await ReadFromQuorumAsync(table, range, options, reservation, cancellation)
@@ -61,7 +65,10 @@ internal sealed class RowPages(CopyParts services, ReplicaServer server)
         return (null, new RowOutcome.Busy());
     }
 
-    /// <summary>Merges the pages of several replicas, over the range that all of them cover.</summary>
+    /// <summary>
+    /// Merges the pages of several replicas. Each may end at another key, so the result covers only the range that all
+    /// of them cover.
+    /// </summary>
     public static CopyPage Merge(List<CopyPage> pages)
     {
         var covered = pages[0].Range.Descending
@@ -103,12 +110,11 @@ internal sealed class RowPages(CopyParts services, ReplicaServer server)
         {
             var page = new PlacedPage(services, server, table, range, options.WithDefaultsOf(table));
             await page.ReadAsync(reservation, cancellation).ConfigureAwait(false);
-            return
-                (services.RejectIfDropped(table) ?? page.CheckQuorums(options.WithDefaultsOf(table))) is { } rejection
-                ? (null, rejection)
-                : (page.Pages, null);
+            var rejection = services.RejectIfDropped(table) ?? page.CheckQuorums(options.WithDefaultsOf(table));
+            return rejection is not null ? (null, rejection) : (page.Pages, null);
         }
 
+        // All voters store the table. Start over if they change while the page is read.
         while (true)
         {
             var replicaSet = services.ReplicasOf(table.Created);
@@ -132,6 +138,10 @@ internal sealed class RowPages(CopyParts services, ReplicaServer server)
         }
     }
 
+    /// <summary>
+    /// Adds the pages of other replicas to <paramref name="pages"/> until the quorum is reached. It queries one more
+    /// replica after each response or short delay. Returns no pages if the memory reservation is too small.
+    /// </summary>
     private async Task<List<CopyPage>> GatherAsync(
         Quorum quorum,
         CopyPage localPage,
@@ -152,12 +162,9 @@ internal sealed class RowPages(CopyParts services, ReplicaServer server)
             {
                 pending.Add((node, FetchAsync(quorum, node, localPage)));
             }
-            else if (
-                pending.TrueForAll(one =>
-                    quorum.IsMetBy(pages.Count) && services.Peers.QueueTo(one.Node, PeerChannel.CopyReads).IsDown
-                )
-            )
+            else if (pending.Count == 0 || (quorum.IsMetBy(pages.Count) && pending.TrueForAll(one => IsDown(one.Node))))
             {
+                // No replica is left to query or to wait for, or a sloppy read has a page and the rest seem down.
                 break;
             }
 
@@ -182,19 +189,18 @@ internal sealed class RowPages(CopyParts services, ReplicaServer server)
         return pages;
     }
 
+    private bool IsDown(string node) => services.Peers.QueueTo(node, PeerChannel.CopyReads).IsDown;
+
     /// <summary>
     /// Fetches another replica's records that differ from a local page, as far as one response covers it; null if it
-    /// does not respond.
+    /// does not respond, or does not count for this quorum.
     /// </summary>
     private async Task<CopyPage?> FetchAsync(Quorum quorum, string node, CopyPage localPage)
     {
-        if (
-            await services
-                .Peers.RequestAsync(node, localPage.ToCompareRequest(), PeerChannel.CopyReads)
-                .ConfigureAwait(false)
-                is not { IsDone: true } response
-            || !quorum.Trusts(response.Completeness)
-        )
+        var reply = await services
+            .Peers.RequestAsync(node, localPage.ToCompareRequest(), PeerChannel.CopyReads)
+            .ConfigureAwait(false);
+        if (reply is not { IsDone: true } response || !quorum.Trusts(response.Completeness))
         {
             return null;
         }
@@ -216,6 +222,7 @@ internal sealed class RowPages(CopyParts services, ReplicaServer server)
             };
     }
 
+    /// <summary>Decodes the live rows of a merged page, and computes the key range that remains after it.</summary>
     private RowPage ToRowPage(KeyRange keys, PlaceRange range, CopyPage page)
     {
         var live = new List<(byte[], ShownRow)>(page.Rows.Count);

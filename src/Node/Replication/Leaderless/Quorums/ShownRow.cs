@@ -26,7 +26,7 @@ internal sealed record ShownRow(
     /// <summary>The milliseconds that were left when it was read, rounded up; null if it never expires.</summary>
     public long? TtlMs { get; private init; }
 
-    /// <summary>How many other versions are open, if it is the one that reads return.</summary>
+    /// <summary>How many other concurrent versions the row has; set only on the version that reads return.</summary>
     public int Conflicts { get; init; }
 
     /// <summary>Decodes a version that is no delete.</summary>
@@ -45,11 +45,12 @@ internal sealed record ShownRow(
     }
 
     /// <summary>
-    /// The versions that are live at a time. Versions with equal values count as one: the newest, with the latest
-    /// expiry among them.
+    /// Returns the versions that are neither deleted nor expired at a time, the newest first. Versions with equal
+    /// values count as one: the newest, with the latest expiry among them.
     /// </summary>
     public static List<ShownRow> Live(RowVersions row, long now)
     {
+        // A row whose columns merge concurrent writes always shows as a single version.
         if (row.Merged is { } merged)
         {
             return MergedRowExpiry.At(merged, now) is { Exists: true } current
@@ -85,5 +86,6 @@ internal sealed record ShownRow(
         return live;
     }
 
+    /// <summary>Returns a copy whose <see cref="TtlMs"/> counts from a time.</summary>
     private ShownRow At(long now) => Expires is { } expires ? this with { TtlMs = (expires - now + 999) / 1000 } : this;
 }

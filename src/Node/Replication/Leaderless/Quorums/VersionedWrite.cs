@@ -21,22 +21,25 @@ internal readonly record struct Stamped(
     VersionVector? SoleVersionContext = null
 )
 {
-    /// <summary>How many versions of other writers remain in the row.</summary>
+    /// <summary>How many concurrent versions of other writers remain in the row.</summary>
     public int OtherVersions { get; init; }
 
-    /// <summary>For each of its steps, the resulting sum; empty for a step that adds to none.</summary>
+    /// <summary>For each step of the write, the resulting sum; empty for a step that adds to no sum.</summary>
     public IReadOnlyList<ReadOnlyMemory<byte>>? Sums { get; init; }
 }
 
 /// <summary>
 /// Turns a client's write into a new version of a row in a table without a leader, once the row was read from a quorum.
-/// <see cref="Replace"/> serves tables in which the newest version wins. <see cref="Add"/> serves those that keep
-/// concurrent versions or merge them.
+/// Each version has a stamp: a time, and the id of the replica that wrote it (its origin). <see cref="Replace"/> serves
+/// tables in which the newest version wins. <see cref="Add"/> serves those that keep concurrent versions or merge their
+/// columns.
 /// </summary>
 /// <param name="Table">Its table's definition.</param>
 /// <param name="Request">The client's write.</param>
 /// <param name="Clock">Assigns timestamps.</param>
-/// <param name="MaxItems">The maximum number of elements and members that it may give a merged row.</param>
+/// <param name="MaxItems">
+/// The maximum number of set elements and map members that it may give a row with merged columns.
+/// </param>
 internal readonly record struct VersionedWrite(
     TableDefinition Table,
     WantedWrite Request,
@@ -44,13 +47,18 @@ internal readonly record struct VersionedWrite(
     int MaxItems
 )
 {
-    /// <summary>A write that was delayed for more than this many microseconds is stamped with its start time.</summary>
+    /// <summary>
+    /// A write that was delayed for more than this many microseconds is stamped with its start time, so that it loses
+    /// to the writes that overtook it.
+    /// </summary>
     private const long MaxDelay = 100_000;
 
-    /// <summary>The versions that the client has read, from its context; null without a context.</summary>
+    /// <summary>
+    /// The versions that the client has read and wants to replace, from its context token; null without a context.
+    /// </summary>
     public VersionVector? Replaced { get; init; }
 
-    /// <summary>What the client has read of a merged row; null without a context.</summary>
+    /// <summary>What the client has read of a row with merged columns; null without a context.</summary>
     public ReadContext? Read { get; init; }
 
     /// <summary>The time at which its read phase started.</summary>
@@ -59,12 +67,15 @@ internal readonly record struct VersionedWrite(
     /// <summary>Whether a majority of the replicas responded in the read phase.</summary>
     public bool HasMajority { get; init; }
 
-    /// <summary>Whether this node does not own the row, and so needs a new origin after each handoff.</summary>
+    /// <summary>
+    /// Whether this node does not own the row. It then needs a new origin each time that it has handed the row to the
+    /// owners.
+    /// </summary>
     public bool IsStandIn { get; init; }
 
     /// <summary>
-    /// Whether it may go to stand-ins although no reachable replica knows the row. A write that depends on the row may
-    /// not: a patch, and a delete that removes only what it has seen.
+    /// Whether the write may go to stand-ins although no owner responded in the read phase. A write that depends on the
+    /// stored row may not: a patch, and a delete that removes only what it has seen.
     /// </summary>
     public bool MayBeBlind(Quorum quorum) =>
         quorum is { IsSloppy: true, ReplicaSet.IsPlaced: true }
@@ -75,17 +86,30 @@ internal readonly record struct VersionedWrite(
         );
 
     /// <summary>
-    /// Whether the client can't tell if this is a retry, and the row may reflect an earlier attempt. A second attempt
-    /// would undo what others did since. A put without a context counts as one whose client found no row.
+    /// Whether the client can't tell if this is a retry, and the row may already reflect an earlier attempt. Applying
+    /// the write again would then undo what others did since. A put without a context is treated as if its client had
+    /// found no row.
     /// </summary>
     /// <param name="exists">Whether the row exists.</param>
     /// <param name="hasChanged">Whether it was written or deleted since the context was read.</param>
-    public bool MayRepeatEarlierAttempt(bool exists, bool hasChanged) =>
-        Request is { Retry.Kind: RetryKind.Maybe, Steps: null }
-        && (Request.IsDelete ? exists && hasChanged : hasChanged || (exists && Replaced is null));
+    public bool MayRepeatEarlierAttempt(bool exists, bool hasChanged)
+    {
+        if (Request is not { Retry.Kind: RetryKind.Maybe, Steps: null })
+        {
+            return false;
+        }
+
+        if (Request.IsDelete)
+        {
+            return exists && hasChanged;
+        }
+
+        return hasChanged || (exists && Replaced is null);
+    }
 
     /// <summary>
-    /// Builds the row's only version, with a time after the row's and after <paramref name="floor"/>.
+    /// Builds the row's only version, with a time after the row's and after <paramref name="floor"/>, the latest time
+    /// of a forgotten tombstone.
     /// </summary>
     public Stamped Replace(RowVersions row, ulong origin, long floor)
     {
@@ -109,12 +133,16 @@ internal readonly record struct VersionedWrite(
         return new Stamped(null, version, ReplicaRecord.Encode(version));
     }
 
-    /// <summary>Adds a version next to the concurrent ones, or merges it into the columns.</summary>
+    /// <summary>
+    /// Adds a version next to the concurrent ones, or merges it into the columns. Its time is after everything that the
+    /// row and the client have seen, and after <paramref name="floor"/>.
+    /// </summary>
     public Stamped Add(RowVersions row, ulong origin, long floor)
     {
-        // Stand-ins leave half of the row's origins to its owners.
+        // A row remembers only so many origins. Stand-ins leave half of them to its owners.
         var max = IsStandIn ? ReplicaRecord.MaxOrigins / 2 : ReplicaRecord.MaxOrigins;
-        if (!Request.IsDelete && row.Seen.Origins.Length >= max && !row.Seen.Has(Stamp.At(1, origin)))
+        var isFull = !Request.IsDelete && row.Seen.Origins.Length >= max;
+        if (isFull && !row.Seen.Has(Stamp.At(1, origin)))
         {
             return new Stamped(new RowOutcome.TooManyWriters(max));
         }
@@ -157,6 +185,7 @@ internal readonly record struct VersionedWrite(
 
         var previous = ShownRow.Of(before);
         var head = new CopyValue(previous.Created, unchecked((uint)previous.Version + 1), ttl, default);
+        // Steps that specify no TTL keep the row's expiry.
         return Request is { Steps: not null, TtlMs: null } ? head.WithExpiry(previous.Expires, stamp.Time) : head;
     }
 
@@ -179,20 +208,17 @@ internal readonly record struct VersionedWrite(
     /// </summary>
     private Stamped AddConcurrent(RowVersions row, RowVersion version)
     {
+        // A delete without a context replaces every version that was read.
         var replaced = Replaced ?? (version.IsDelete ? row.Seen : VersionVector.Empty);
         var now = Clock.Now;
         var kept = new List<RowVersion>();
         foreach (var other in row.Versions.Where(other => !other.IsDelete && !replaced.Has(other.Stamp)))
         {
-            if (Request.Value is not { } value || !ShownRow.Of(other).Value.Span.SequenceEqual(value.Span))
+            var hasSameValue = Request.Value is { } value && ShownRow.Of(other).Value.Span.SequenceEqual(value.Span);
+            if (!hasSameValue)
             {
-                if (
-                    !Clock.IsCertainlyExpired(
-                        ExpiryOf(other),
-                        other.Stamp.Origin == version.Stamp.Origin ? other.Stamp.Time : 0,
-                        HasMajority
-                    )
-                )
+                var localStamp = other.Stamp.Origin == version.Stamp.Origin ? other.Stamp.Time : 0;
+                if (!Clock.IsCertainlyExpired(ExpiryOf(other), localStamp, HasMajority))
                 {
                     kept.Add(other);
                 }
@@ -207,12 +233,16 @@ internal readonly record struct VersionedWrite(
             }
         }
 
+        // If the row exceeds a limit, try again without the versions that have expired by this node's clock.
         var stamped = Encode(row, kept, replaced, version, now);
         return stamped.Rejection is null
             ? stamped
             : Encode(row, kept.FindAll(other => Tombstones.IsLive(other, now)), replaced, version, now);
     }
 
+    /// <summary>
+    /// Encodes the row with the new version and the remaining ones, or rejects it if it has too many versions or bytes.
+    /// </summary>
     private static Stamped Encode(
         RowVersions row,
         List<RowVersion> kept,

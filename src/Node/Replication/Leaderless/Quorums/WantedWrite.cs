@@ -1,6 +1,8 @@
 namespace RaftCluster.Node.Replication.Leaderless;
 
-/// <summary>What a step does to a merged row.</summary>
+/// <summary>
+/// What a step does to a row of a table with <c>"conflicts":"merge"</c>, whose columns merge concurrent writes.
+/// </summary>
 internal enum StepKind
 {
     /// <summary>Merges JSON into the row.</summary>
@@ -16,23 +18,30 @@ internal enum StepKind
     RemoveElement,
 }
 
-/// <summary>A change of a part of a merged row.</summary>
+/// <summary>A step: a change of some columns of a row in such a table, in place of a put of the complete row.</summary>
 /// <param name="Kind">What it does.</param>
 /// <param name="Column">To which column; empty for a patch.</param>
 /// <param name="Json">The patch, the amount or the element.</param>
 internal readonly record struct RowStep(StepKind Kind, string Column, ReadOnlyMemory<byte> Json);
 
 /// <summary>
-/// A client's write to a row of a table without a leader: a put, a list of steps, or with neither, a delete.
+/// A client's write to a row of a table without a leader: a put (<see cref="Value"/>), changes of single columns
+/// (<see cref="Steps"/>), or with neither, a delete. The API layer builds it, and <see cref="LeaderlessRows"/> applies
+/// it.
 /// </summary>
 internal sealed record WantedWrite
 {
+    /// <summary>
+    /// The approximate bytes of the stamp that a record with merged columns stores with each element or member.
+    /// </summary>
     private const long PerItem = 24;
 
     /// <summary>The complete new row, in its stored form.</summary>
     public ReadOnlyMemory<byte>? Value { get; init; }
 
-    /// <summary>The changes of a merged row, which are applied atomically.</summary>
+    /// <summary>
+    /// The changes of single columns, which are applied atomically. Only a table with merged columns accepts them.
+    /// </summary>
     public IReadOnlyList<RowStep>? Steps { get; init; }
 
     /// <summary>
@@ -49,7 +58,9 @@ internal sealed record WantedWrite
     /// </summary>
     public long? TtlMs { get; init; }
 
-    /// <summary>The token for the versions that the client has read; null if not specified.</summary>
+    /// <summary>
+    /// The token for the versions that the client has read, and that this write replaces; null if not specified.
+    /// </summary>
     public string? Context { get; init; }
 
     /// <summary>What the client reports about earlier attempts; null if it reports nothing.</summary>
@@ -58,22 +69,32 @@ internal sealed record WantedWrite
     /// <summary>Cancelled when the client has abandoned this attempt, and may have retried elsewhere.</summary>
     public CancellationToken Abandoned { get; init; }
 
-    /// <summary>The timestamp at which it reached this node, if it has waited for a permit since.</summary>
+    /// <summary>
+    /// The timestamp at which the write reached this node, before it queued behind other writes; null for now. A retry
+    /// adds that wait to its age.
+    /// </summary>
     public long? ArrivedAt { get; init; }
 
     /// <summary>The bytes of its value or steps.</summary>
     public long Length => Value?.Length ?? Steps?.Sum(static step => (long)step.Json.Length) ?? 0;
 
-    /// <summary>Whether all members know merged rows with branches.</summary>
+    /// <summary>
+    /// Whether the row may be stored in the newer format for merged columns, in which each concurrent write keeps its
+    /// own branch of the row, with its own expiry. That is so once all members can read it.
+    /// </summary>
     public bool MayBranch { get; init; }
 
     /// <summary>Whether it removes the row.</summary>
     public bool IsDelete => Value is null && Steps is null;
 
     /// <summary>
-    /// Approximately how many bytes it may add to a merged record, which stores a stamp with each element.
+    /// Approximately how many bytes the write may add to a record with merged columns, for reserving memory.
     /// </summary>
     public long MergedLength => LengthOf(Value ?? default) + (Steps?.Sum(static step => LengthOf(step.Json)) ?? 0);
 
+    /// <summary>
+    /// Estimates the stored length of some JSON without parsing it: the commas approximate its number of elements and
+    /// members.
+    /// </summary>
     private static long LengthOf(ReadOnlyMemory<byte> json) => json.Length + (PerItem * json.Span.Count((byte)','));
 }

@@ -13,7 +13,10 @@ internal readonly record struct WriteAttempt(ulong WriteId, long AgeMs)
 {
     private const int Length = sizeof(ulong) + sizeof(long);
 
-    /// <summary>Identifies a request's attempt; null if it can't be ordered among the others.</summary>
+    /// <summary>
+    /// Identifies a request's attempt. Returns null if it can't be ordered among the others: the request has no
+    /// idempotency key, or is a retry without an age.
+    /// </summary>
     public static WriteAttempt? Of(long table, byte[] key, string? idempotencyKey, Repetition? retry)
     {
         if (idempotencyKey is null || retry is { MayBeRetry: true, AgeMs: null })
@@ -23,16 +26,19 @@ internal readonly record struct WriteAttempt(ulong WriteId, long AgeMs)
 
         var row = (long)XxHash3.HashToUInt64(key, table);
         var write = XxHash3.HashToUInt64(Encoding.UTF8.GetBytes(idempotencyKey), row);
+        // The age 0 is reserved for the first attempt.
         return new WriteAttempt(write, retry?.AgeMs is { } age ? Math.Max(age, 1) : 0);
     }
 
-    /// <summary>Reads what <see cref="Encode"/> wrote; null for other bytes.</summary>
+    /// <summary>
+    /// Reads what <see cref="Encode"/> wrote; null if there are too few bytes, as in a read that belongs to no write.
+    /// </summary>
     public static WriteAttempt? Read(ReadOnlySpan<byte> bytes) =>
         bytes.Length < Length
             ? null
             : new WriteAttempt(BitConverter.ToUInt64(bytes), BitConverter.ToInt64(bytes[sizeof(ulong)..]));
 
-    /// <summary>Writes it: <c>write:u64, age:i64</c>.</summary>
+    /// <summary>Encodes the attempt: <c>write:u64, age:i64</c>.</summary>
     public byte[] Encode()
     {
         var bytes = new byte[Length];

@@ -25,9 +25,10 @@ internal sealed class AbandonedRows(
     public IEnumerable<AcceptedLoss> Pending =>
         gossip.State.Losses.Where(loss => loss.Node == options.Node && !Handled.Contains(loss.Id));
 
-    /// <summary>Whether any table is blocked.</summary>
+    /// <summary>Whether any table is blocked on this node.</summary>
     public bool BlocksAny => !gossip.State.Losses.IsEmpty && Pending.Any(IsOfThisDisk);
 
+    /// <summary>The ids of the losses that this folder has handled, from its metadata.</summary>
     private long[] Handled =>
         _handled ??= MemoryMarshal.Cast<byte, long>(local.Open().FindMetadata(MetadataKeys.Losses)).ToArray();
 
@@ -36,20 +37,23 @@ internal sealed class AbandonedRows(
         !gossip.State.Losses.IsEmpty && Pending.Any(loss => loss.Table == table && IsOfThisDisk(loss));
 
     /// <summary>
-    /// The tables that have abandoned a node's disk, although the gossip state from that node does not show it yet.
+    /// Returns the tables that have abandoned another node's disk, although the gossip state
+    /// <paramref name="received"/> from that node does not show it yet. That node's requests for them must be rejected.
     /// </summary>
-    public long[] UnknownTo(string node, CopyFacts received) =>
-        gossip.State.Losses.IsEmpty
-            ? []
-            :
-            [
-                .. gossip
-                    .State.Losses.Where(loss => loss.Node == node)
-                    .Except(received.Losses)
-                    .Select(loss => loss.Table),
-            ];
+    public long[] UnknownTo(string node, CopyFacts received)
+    {
+        if (gossip.State.Losses.IsEmpty)
+        {
+            return [];
+        }
 
-    /// <summary>Handles the pending losses. Only one call may run at a time.</summary>
+        var unknown = gossip.State.Losses.Where(loss => loss.Node == node).Except(received.Losses);
+        return [.. unknown.Select(loss => loss.Table)];
+    }
+
+    /// <summary>
+    /// Sets aside the rows of each pending loss, and records the loss as handled. Only one call may run at a time.
+    /// </summary>
     /// <param name="onEmptied">Called for a table whose rows were removed, before it is served again.</param>
     /// <param name="stop">Cancels the work.</param>
     public async Task HandlePendingAsync(Action<long> onEmptied, CancellationToken stop)
@@ -60,11 +64,8 @@ internal sealed class AbandonedRows(
             {
                 // Try again later if the log has not delivered the table or the layout yet, or there is no space for
                 // the file.
-                if (
-                    tables.Leaderless.FirstOrDefault(one => one.Created == loss.Table) is not { } table
-                    || (loss.Layout > 0 && !(layouts.Of(loss.Table)?.Version >= loss.Layout))
-                    || options.IsDiskLow()
-                )
+                var table = tables.Leaderless.FirstOrDefault(one => one.Created == loss.Table);
+                if (table is null || !KnowsLayoutOf(loss) || options.IsDiskLow())
                 {
                     continue;
                 }
@@ -73,6 +74,7 @@ internal sealed class AbandonedRows(
                 onEmptied(loss.Table);
             }
 
+            // The ids of losses that the gossip state no longer lists are dropped.
             long[] handled = [.. Handled.Intersect(gossip.State.Losses.Select(known => known.Id)), loss.Id];
             await local
                 .Open()
@@ -82,38 +84,54 @@ internal sealed class AbandonedRows(
         }
     }
 
+    /// <summary>
+    /// Whether a loss abandons this disk. It does not if the node had already replaced the lost disk with this one.
+    /// </summary>
     private bool IsOfThisDisk(AcceptedLoss loss) => loss.Successor != local.Open().Origin;
+
+    /// <summary>
+    /// Whether this node has the layout that abandoned the disk, or a later one. A table that all voters store needs
+    /// none.
+    /// </summary>
+    private bool KnowsLayoutOf(AcceptedLoss loss) => loss.Layout <= 0 || layouts.Of(loss.Table)?.Version >= loss.Layout;
 
     /// <summary>
     /// Whether a partition's rows must be set aside. A partition that this disk still owns has kept its majority, and
     /// with it all deletes.
     /// </summary>
-    private bool IsLost(long partition) =>
-        !StorageKeys.IsPlaced(partition)
-        || (
-            layouts.ReplicasOf(partition) is var replicaSet
-            && (replicaSet.LocalIndex < 0 || (replicaSet.Current & (1ul << replicaSet.LocalIndex)) == 0)
-        );
+    private bool IsLost(long partition)
+    {
+        if (!StorageKeys.IsPlaced(partition))
+        {
+            return true;
+        }
 
+        var replicaSet = layouts.ReplicasOf(partition);
+        var isOwner = replicaSet.LocalIndex >= 0 && (replicaSet.Current & (1ul << replicaSet.LocalIndex)) != 0;
+        return !isOwner;
+    }
+
+    /// <summary>Saves the rows of a table's lost partitions to a file, and removes them from the replica.</summary>
     private async Task SetAsideAsync(Table table, CancellationToken stop)
     {
         var replica = await local.OpenAsync(table.Created).ConfigureAwait(false);
         await gossip.PersistAsync().ConfigureAwait(false);
-        await (
-            Partitions.ArePlaced(table)
-                ? layouts.PersistAsync(table.Created).AsTask()
-                : replica.ChangeTablesAsync(stored => stored.With(table.Created, Completeness.Incomplete))
-        ).ConfigureAwait(false);
+
+        // First store that these rows no longer count, so that a crash can't bring them back into service.
+        if (Partitions.ArePlaced(table))
+        {
+            await layouts.PersistAsync(table.Created).ConfigureAwait(false);
+        }
+        else
+        {
+            await replica
+                .ChangeTablesAsync(stored => stored.With(table.Created, Completeness.Incomplete))
+                .ConfigureAwait(false);
+        }
+
         await replica.DrainAsync().ConfigureAwait(false);
 
-        var lost = Partitions
-            .Of(table)
-            .Where(partition =>
-                IsLost(partition)
-                && PlaceRange.Of(partition) is var all
-                && replica.LengthOf(all.From, all.To, 1, 0, descending: false) > 0
-            )
-            .ToList();
+        var lost = Partitions.Of(table).Where(partition => IsLost(partition) && replica.HasRows(partition)).ToList();
         local.Lost.Save(
             replica,
             table.Created,
@@ -123,8 +141,8 @@ internal sealed class AbandonedRows(
         );
         foreach (var partition in lost)
         {
-            // Record the removal first: a stamp promises that the disk has all earlier writes of its origin, which
-            // stops being true.
+            // Record the removal first, which gives the partition a new writer id (origin). A stamp promises that the
+            // disk has all earlier writes of its origin, which stops being true.
             await replica.RecordRemovalAsync(partition, gossip.State.Generation).ConfigureAwait(false);
             foreach (var page in CopyPage.ReadAll(replica, PlaceRange.Of(partition)))
             {

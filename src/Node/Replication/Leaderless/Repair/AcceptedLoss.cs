@@ -12,11 +12,13 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <param name="Id">A random number.</param>
 /// <param name="Table">The table's id: the revision that created it.</param>
 /// <param name="Node">The node whose disk is abandoned.</param>
-/// <param name="Successor">The disk that the node had at that time, which is not abandoned; 0 for none.</param>
+/// <param name="Successor">
+/// The id of the node's new disk, if it already had one then, which is not abandoned; 0 for none.
+/// </param>
 /// <param name="Layout">The version of the first layout without the disk; 0 for a table that all voters store.</param>
 internal readonly record struct AcceptedLoss(long Id, long Table, string Node, ulong Successor, long Layout)
 {
-    /// <summary>Creates one with a new id.</summary>
+    /// <summary>Creates the record of a loss, with a new random id.</summary>
     public static AcceptedLoss Of(CopyMachine machine, long table, string node, ulong successor = 0, long layout = 0) =>
         new(machine.NextId(), table, node, successor, layout);
 

@@ -23,8 +23,8 @@ internal sealed partial class AntiEntropy(CopyParts services, ILogger logger)
     public void RequestComparison(string node) => _requestedAt[node] = services.Time.GetTimestamp();
 
     /// <summary>
-    /// The time since the least recent of the last comparisons with a node finished. If none has, the time since this
-    /// was first queried.
+    /// The time since this replica was last fully compared with a node: the age of the oldest of the partitions' last
+    /// comparisons. If none has finished, it is the time since the first call for that node.
     /// </summary>
     public TimeSpan AgeOf(string node) =>
         services.Time.GetElapsedTime(
@@ -36,16 +36,17 @@ internal sealed partial class AntiEntropy(CopyParts services, ILogger logger)
     /// Whether this replica has compared itself with a majority under the current members, and so has every write that
     /// was acknowledged before they changed.
     /// </summary>
-    public bool IsCaughtUp(CopyHolders members) =>
-        services.Tables.FullyReplicated.All(table =>
+    public bool IsCaughtUp(CopyHolders members)
+    {
+        // A voter is itself part of the majority.
+        var othersNeeded = members.Majority - (members.LocalIndex < 0 ? 0 : 1);
+        return services.Tables.FullyReplicated.All(table =>
             services.Local.Open().Tables.CompletenessOf(table.Created) != Completeness.Incomplete
-            && CountCompared(
-                members,
-                table.Created,
-                finished => finished.Result.Completeness != Completeness.Incomplete
-            )
-                >= members.Majority - (members.LocalIndex < 0 ? 0 : 1)
+            && CountCompared(members, table.Created, WasWithUsableReplica) >= othersNeeded
         );
+
+        static bool WasWithUsableReplica(Pass finished) => finished.Result.Completeness != Completeness.Incomplete;
+    }
 
     /// <summary>
     /// Whether a majority of the other voters have everything that this replica had at the timestamp
@@ -67,7 +68,9 @@ internal sealed partial class AntiEntropy(CopyParts services, ILogger logger)
         return services
             .Tables.Placed.SelectMany(Partitions.Of)
             .Where(partition =>
-                services.ReplicasOf(partition) is { LocalIndex: >= 0, Next: 0 } replicaSet
+                // The other node must still have the disk that the layout names.
+                services.ReplicasOf(partition)
+                    is { LocalIndex: >= 0, Next: 0 } replicaSet
                 && replicaSet.Nodes.IndexOf(node) is >= 0 and var at
                 && replicaSet.Disks[at] == disk
             );
@@ -79,24 +82,23 @@ internal sealed partial class AntiEntropy(CopyParts services, ILogger logger)
     /// <param name="stop">Cancels the comparisons.</param>
     public async Task CompareDueAsync(string node, bool includeVoterTables, CancellationToken stop)
     {
-        foreach (
-            var partition in services
-                .Tables.FullyReplicated.Where(_ => includeVoterTables)
-                .Select(table => table.Created)
-                .Concat(PartitionsSharedWith(node))
-        )
+        var voterTables = services.Tables.FullyReplicated.Where(_ => includeVoterTables).Select(table => table.Created);
+        foreach (var partition in voterTables.Concat(PartitionsSharedWith(node)))
         {
-            if (
-                await IsDueAsync(node, partition, stop).ConfigureAwait(false)
-                && !(await CompareAsync(node, partition, isRateLimited: true, stop).ConfigureAwait(false)).IsFinished
-            )
+            if (!await IsDueAsync(node, partition, stop).ConfigureAwait(false))
+            {
+                continue;
+            }
+
+            var result = await CompareAsync(node, partition, isRateLimited: true, stop).ConfigureAwait(false);
+            if (!result.IsFinished)
             {
                 return;
             }
         }
     }
 
-    /// <summary>Compares a partition with a node now.</summary>
+    /// <summary>Compares a partition with a node now, and records the comparison if it finishes.</summary>
     public async Task<Compared> CompareAsync(string node, long partition, bool isRateLimited, CancellationToken stop)
     {
         var startedAt = services.Time.GetTimestamp();
@@ -111,6 +113,7 @@ internal sealed partial class AntiEntropy(CopyParts services, ILogger logger)
         if (result.IsFinished)
         {
             _finished[(node, partition)] = new Pass(startedAt, services.Time.GetTimestamp(), step, disk, result);
+            // The other node still had the table, so this node's earlier writes without a majority preceded any drop.
             services.Isolated.Confirm(StorageKeys.TableOf(partition), time);
             if (result.Fetched + result.Sent > 0)
             {
@@ -155,21 +158,29 @@ internal sealed partial class AntiEntropy(CopyParts services, ILogger logger)
     /// <summary>Discards the state of dropped tables and former members.</summary>
     public void Prune()
     {
-        foreach (
-            var pair in _finished.Keys.Where(pair =>
-                services.Tables.IsGone(StorageKeys.TableOf(pair.Partition))
-                || (
-                    services.ReplicasOf(pair.Partition) is var replicaSet
-                    && (!replicaSet.Nodes.Contains(pair.Node) || replicaSet is { IsPlaced: true, LocalIndex: < 0 })
-                )
-            )
-        )
+        foreach (var pair in _finished.Keys.Where(pair => IsNoLongerShared(pair.Node, pair.Partition)))
         {
             _finished.TryRemove(pair, out _);
             _firstQueriedAt.TryRemove(pair.Node, out _);
         }
     }
 
+    /// <summary>Whether a partition's table was dropped, or the other node or this one no longer stores it.</summary>
+    private bool IsNoLongerShared(string node, long partition)
+    {
+        if (services.Tables.IsGone(StorageKeys.TableOf(partition)))
+        {
+            return true;
+        }
+
+        var replicaSet = services.ReplicasOf(partition);
+        return !replicaSet.Nodes.Contains(node) || replicaSet is { IsPlaced: true, LocalIndex: < 0 };
+    }
+
+    /// <summary>
+    /// Computes a table's completeness from its current one, and from how many complete replicas this one has been
+    /// compared with.
+    /// </summary>
     private Completeness ComputeCompleteness(long table, Completeness completeness)
     {
         if (services.Abandoned.Blocks(table))
@@ -179,12 +190,16 @@ internal sealed partial class AntiEntropy(CopyParts services, ILogger logger)
 
         var members = services.Gossip.Membership;
         var complete = CountCompared(members, table, finished => finished.Result.Completeness == Completeness.Complete);
-        return completeness switch
+        if (members.LocalIndex < 0)
         {
             // Learners receive no writes, so they are at best newcomers.
-            _ when members.LocalIndex < 0 => completeness != Completeness.Incomplete || complete >= members.Majority
-                ? Completeness.Newcomer
-                : completeness,
+            var isFilled = completeness != Completeness.Incomplete || complete >= members.Majority;
+            return isFilled ? Completeness.Newcomer : completeness;
+        }
+
+        return completeness switch
+        {
+            // Together with this replica, those are a majority.
             Completeness.Newcomer when complete >= members.Majority - 1 => Completeness.Complete,
             // Every write that this replica acknowledged was on a majority, so one of this many others has it.
             Completeness.Incomplete when complete > members.Nodes.Length - members.Majority => Completeness.Complete,
@@ -192,22 +207,51 @@ internal sealed partial class AntiEntropy(CopyParts services, ILogger logger)
         };
     }
 
-    private async Task<bool> IsDueAsync(string node, long partition, CancellationToken stop) =>
-        !_finished.TryGetValue((node, partition), out var last)
-        || last.Step != services.ReplicasOf(partition).Step
-        || last.Disk != services.Local.Open().Origin
-        || last.StartedAt <= _requestedAt.GetValueOrDefault(node)
-        || services.Time.GetElapsedTime(last.EndedAt) >= services.Options.CompareEvery
-        || (last.Result.IsOneWay && services.Time.GetElapsedTime(last.EndedAt) >= _retryDelay)
-        || (
-            last.Result.Completeness != Completeness.Complete
-            && await services
-                .Peers.RequestAllAsync(node, [CopyRequest.ForTable(ReplicaRequestKind.Ping, partition)], stop)
-                .ConfigureAwait(false)
-                is [var response]
-            && response.Completeness > last.Result.Completeness
-        );
+    /// <summary>Whether a partition must be compared with a node, judged by their last finished comparison.</summary>
+    private async Task<bool> IsDueAsync(string node, long partition, CancellationToken stop)
+    {
+        if (!_finished.TryGetValue((node, partition), out var last))
+        {
+            return true;
+        }
 
+        // The owners or this node's disk have changed since.
+        if (last.Step != services.ReplicasOf(partition).Step || last.Disk != services.Local.Open().Origin)
+        {
+            return true;
+        }
+
+        // A comparison was requested since, or the period has passed.
+        if (
+            last.StartedAt <= _requestedAt.GetValueOrDefault(node)
+            || services.Time.GetElapsedTime(last.EndedAt) >= services.Options.CompareEvery
+        )
+        {
+            return true;
+        }
+
+        // The other replica rejected rows, and may accept them by now.
+        if (last.Result.IsOneWay && services.Time.GetElapsedTime(last.EndedAt) >= _retryDelay)
+        {
+            return true;
+        }
+
+        if (last.Result.Completeness == Completeness.Complete)
+        {
+            return false;
+        }
+
+        // The other replica was not complete. If it has been filled since, it may have rows that this one lacks.
+        var responses = await services
+            .Peers.RequestAllAsync(node, [CopyRequest.ForTable(ReplicaRequestKind.Ping, partition)], stop)
+            .ConfigureAwait(false);
+        return responses is [var response] && response.Completeness > last.Result.Completeness;
+    }
+
+    /// <summary>
+    /// Counts the other voters with which this disk has compared a table under the current members, with a result that
+    /// satisfies <paramref name="counts"/>.
+    /// </summary>
     private int CountCompared(CopyHolders members, long table, Func<Pass, bool> counts) =>
         members.Others.Count(node =>
             _finished.TryGetValue((node, table), out var finished)

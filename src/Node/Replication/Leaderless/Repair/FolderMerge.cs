@@ -40,6 +40,7 @@ internal sealed partial class FolderMerge(CopyParts services, Quorums quorums, I
         }
     }
 
+    /// <summary>Writes all records of the folder to the cluster, and returns their number.</summary>
     private async Task<long> MergeAsync(CancellationToken stop)
     {
         await using var old = LocalReplica.Open(
@@ -48,12 +49,14 @@ internal sealed partial class FolderMerge(CopyParts services, Quorums quorums, I
             FolderName,
             services.Options.Machine
         );
+        // A folder from before a recovery may have later tables, whose ids this cluster has reused for others.
         var fork = services.Guard.LastSharedRevision(old);
         var records = 0L;
         foreach (var table in services.Tables.Leaderless.Where(table => table.Created <= fork))
         {
             foreach (var page in Partitions.Of(table).SelectMany(one => CopyPage.ReadAll(old, PlaceRange.Of(one))))
             {
+                // Retry each page until a majority has it, or the table is dropped.
                 while (
                     !services.Tables.IsDropped(table.Created)
                     && !await ReplicateAsync(table, page, stop).ConfigureAwait(false)
@@ -70,6 +73,7 @@ internal sealed partial class FolderMerge(CopyParts services, Quorums quorums, I
         return records;
     }
 
+    /// <summary>Writes a page's rows to the replicas, and returns whether a majority has each.</summary>
     private async Task<bool> ReplicateAsync(Table table, CopyPage page, CancellationToken stop)
     {
         var replica = await services.Local.OpenAsync(table.Created).ConfigureAwait(false);

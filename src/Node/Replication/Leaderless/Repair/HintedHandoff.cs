@@ -3,8 +3,8 @@ using RaftCluster.StateMachine.Copies;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// Hinted handoff: remembers which writes another replica has missed, and sends it those rows as soon as it responds
-/// again. Each such replica has its own task.
+/// Hinted handoff: remembers which rows another replica has missed writes of (the hints), and sends it those rows as
+/// soon as it responds again. Each such replica has its own task.
 /// </summary>
 /// <param name="services">This node's replica, and the connections to the others.</param>
 /// <param name="onOverflow">
@@ -41,7 +41,8 @@ internal sealed class HintedHandoff(CopyParts services, Action<string> onOverflo
     {
         if (node == services.Options.Node || !services.Gossip.Members.Contains(node))
         {
-            // That disk is gone, and a move replaces it.
+            // The layout names a former disk of this node, or a former member. That disk is gone, and a move replaces
+            // it.
             return;
         }
 
@@ -66,7 +67,8 @@ internal sealed class HintedHandoff(CopyParts services, Action<string> onOverflo
                     _ => Task.Run(() => RunAsync(node, hints), CancellationToken.None),
                     _stopping.Token
                 );
-                _nodes[node] = lacking = (hints, running);
+                lacking = (hints, running);
+                _nodes[node] = lacking;
             }
 
             if (lacking.Hints.Add(write.StorageKey))
@@ -92,6 +94,7 @@ internal sealed class HintedHandoff(CopyParts services, Action<string> onOverflo
         _stopping.Dispose();
     }
 
+    /// <summary>Delivers a node's hints until none is left, or it is no longer a member.</summary>
     private async Task RunAsync(string node, Hints hints)
     {
         try
@@ -122,6 +125,10 @@ internal sealed class HintedHandoff(CopyParts services, Action<string> onOverflo
         }
     }
 
+    /// <summary>
+    /// Ends a node's delivery if it has no hints or is no longer a member, and returns whether it has. The lock keeps a
+    /// new hint from being added to a queue that nothing delivers.
+    /// </summary>
     private bool IsDone(string node, Hints hints)
     {
         var isMember = services.Gossip.Members.Contains(node);
@@ -131,16 +138,19 @@ internal sealed class HintedHandoff(CopyParts services, Action<string> onOverflo
         }
     }
 
+    /// <summary>Sends a node the current records of some rows, up to a batch's size.</summary>
     /// <returns>How many of the leading keys no longer need a hint.</returns>
     private async Task<int> DeliverAsync(string node, List<byte[]> storageKeys)
     {
         var replica = services.Local.Open();
+        // The write that left a hint may still be queued for this node's disk.
         await replica.DrainAsync().ConfigureAwait(false);
         var generation = services.Gossip.State.Generation;
         var writes = new List<CopyRequest>();
         var count = 0;
         for (var bytes = 0; count < storageKeys.Count && bytes < BytesPerBatch; count++)
         {
+            // A hint is obsolete if the node no longer owns the row, this node must not send it, or it is gone here.
             if (
                 services.ReplicasOf(StorageKeys.PartitionOf(storageKeys[count])).Nodes.Contains(node)
                 && !services.Abandoned.Blocks(StorageKeys.TableOf(storageKeys[count]))

@@ -12,6 +12,9 @@ internal sealed class LearnerDelivery(CopyParts services)
     /// <summary>How long to wait before sending rows again to a replica that rejected them.</summary>
     private static readonly TimeSpan _retryDelay = TimeSpan.FromSeconds(10);
 
+    /// <summary>
+    /// For each voter and table, the configuration of members under which the last delivery finished.
+    /// </summary>
     private readonly ConcurrentDictionary<(string Node, long Table), long> _deliveredInConfiguration = new();
 
     /// <summary>Whether this node is a learner whose rows a majority of the voters may lack.</summary>
@@ -34,6 +37,7 @@ internal sealed class LearnerDelivery(CopyParts services)
             var result = await comparison.RunAsync(table.Created, stop).ConfigureAwait(false);
             if (result is not { IsFinished: true, IsOneWay: false })
             {
+                // A one-way result means that the voter rejected rows, as on a low disk. Pause before the next attempt.
                 await Task.Delay(result.IsOneWay ? _retryDelay : TimeSpan.Zero, services.Time, stop)
                     .ConfigureAwait(false);
                 return;

@@ -14,16 +14,19 @@ internal sealed partial class LostRows(LeaderlessOptions options, TimeProvider t
     private const string Prefix = LocalReplica.FolderName + ".lost-";
 
     /// <summary>The names of the files.</summary>
-    public string[] Files =>
-        Directory.Exists(options.Data)
-            ?
-            [
-                .. new DirectoryInfo(options.Data)
-                    .GetFiles($"{Prefix}*")
-                    .Select(file => file.Name)
-                    .Order(StringComparer.Ordinal),
-            ]
-            : [];
+    public string[] Files
+    {
+        get
+        {
+            if (!Directory.Exists(options.Data))
+            {
+                return [];
+            }
+
+            var files = new DirectoryInfo(options.Data).GetFiles($"{Prefix}*");
+            return [.. files.Select(file => file.Name).Order(StringComparer.Ordinal)];
+        }
+    }
 
     /// <summary>Writes the live rows to a new file, and logs that. If there are none, no file is left.</summary>
     /// <param name="replica">The replica.</param>
@@ -39,7 +42,8 @@ internal sealed partial class LostRows(LeaderlessOptions options, TimeProvider t
         try
         {
             var rows = Read(replica, ranges, 1000 * now).Where(found => found.Row.Revision >= since);
-            if (Write(rows, path) is > 0 and var count)
+            var count = Write(rows, path);
+            if (count > 0)
             {
                 LogSaved(logger, reason, count, path);
             }
@@ -51,6 +55,7 @@ internal sealed partial class LostRows(LeaderlessOptions options, TimeProvider t
         }
     }
 
+    /// <summary>Writes rows to a file and syncs it, and returns their number. An empty file is deleted.</summary>
     private long Write(IEnumerable<(byte[] Key, ShownRow Row)> rows, string path)
     {
         var count = 0L;
@@ -116,6 +121,7 @@ internal sealed partial class LostRows(LeaderlessOptions options, TimeProvider t
         }
     }
 
+    /// <summary>Returns each version in the ranges that is neither deleted nor expired, with its row's key.</summary>
     private static IEnumerable<(byte[] Key, ShownRow Row)> Read(
         LocalReplica replica,
         IEnumerable<PlaceRange> ranges,

@@ -3,9 +3,10 @@ using RaftCluster.StateMachine;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// Finds the tables that a recovery has lost, in a folder that version 0.3.0 ran afterwards. That version kept such
-/// tables, and recorded no fork. Any table that the folder had at startup was committed earlier. So if an up-to-date
-/// log has not reached the table's revision, the table is lost.
+/// Finds and drops the tables that a recovery has lost, in a folder that version 0.3.0 ran afterwards. That version
+/// kept such tables, and did not record at which revision the recovered cluster continued. A table's id is the revision
+/// that created it, and any table that the folder had at startup was committed earlier. So if an up-to-date log has not
+/// reached that revision, the table is lost.
 /// </summary>
 internal sealed class LostTables(CopyParts services, IStateMachine store)
 {
@@ -13,7 +14,10 @@ internal sealed class LostTables(CopyParts services, IStateMachine store)
 
     private volatile bool _isDone;
 
-    /// <summary>Whether the folder may have such tables.</summary>
+    /// <summary>
+    /// Whether the folder may have such tables: the cluster was recovered or restored, and the folder has a table that
+    /// the log has not reached.
+    /// </summary>
     public bool IsDue => !_isDone && services.Options is { Epoch: > 1, CatchUp: not null } && TablesAheadOfLog.Any();
 
     private IEnumerable<long> TablesAheadOfLog =>
@@ -21,7 +25,10 @@ internal sealed class LostTables(CopyParts services, IStateMachine store)
             table > store.Applied.Revision && services.Local.Open().Tables.Has(table)
         );
 
-    /// <summary>Saves their rows and drops them, before a new table gets one of their revisions.</summary>
+    /// <summary>
+    /// Waits until the log is up to date. Then it saves the rows of the lost tables to files and drops them, before a
+    /// new table gets one of their revisions.
+    /// </summary>
     public async Task RunAsync(CancellationToken stop)
     {
         using var timeout = new CancellationTokenSource(_timeout, services.Time);

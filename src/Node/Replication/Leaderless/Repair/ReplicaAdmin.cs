@@ -19,11 +19,14 @@ internal sealed class ReplicaAdmin(
     PlacedTableAdmin placed
 )
 {
-    /// <summary>Allows one comparison at a time, because each holds pages whose rows may be large.</summary>
+    /// <summary>
+    /// A semaphore that allows one comparison at a time, because each holds pages whose rows may be large.
+    /// </summary>
     private readonly Channel<bool> _comparisons = Channel.CreateBounded<bool>(1);
 
     /// <summary>
-    /// Limits concurrent counts. Each reads every row, and hundreds would occupy the threads that consensus needs.
+    /// A semaphore that limits concurrent counts. Each reads every row, and hundreds would occupy the threads that
+    /// consensus needs.
     /// </summary>
     private readonly Channel<bool> _counts = Channel.CreateBounded<bool>(2);
 
@@ -33,24 +36,18 @@ internal sealed class ReplicaAdmin(
     public Task<(string Node, CopyState? State)[]> GetStatisticsAsync(Table table, CancellationToken stop) =>
         WithPermitAsync(_counts, () => CountAllAsync(table, stop), stop);
 
-    private Task<(string Node, CopyState? State)[]> CountAllAsync(Table table, CancellationToken stop) =>
-        Task.WhenAll(
-            NodesOf(table)
-                .Select(node =>
-                    Task.Run(
-                        async () =>
-                            (
-                                node,
-                                await (
-                                    Partitions.ArePlaced(table)
-                                        ? placed.CountAsync(node, table, stop)
-                                        : CountAsync(node, table.Created, stop)
-                                ).ConfigureAwait(false)
-                            ),
-                        stop
-                    )
-                )
-        );
+    private Task<(string Node, CopyState? State)[]> CountAllAsync(Table table, CancellationToken stop)
+    {
+        return Task.WhenAll(NodesOf(table).Select(node => Task.Run(() => CountOnAsync(node), stop)));
+
+        async Task<(string Node, CopyState? State)> CountOnAsync(string node)
+        {
+            var counting = Partitions.ArePlaced(table)
+                ? placed.CountAsync(node, table, stop)
+                : CountAsync(node, table.Created, stop);
+            return (node, await counting.ConfigureAwait(false));
+        }
+    }
 
     /// <summary>
     /// Compares this node's replica with every other. Afterwards, each replica that responds has all rows that any of
@@ -76,6 +73,10 @@ internal sealed class ReplicaAdmin(
         }
     }
 
+    /// <summary>
+    /// Compares a table that all voters store with each other voter, and again with those that may lack rows which this
+    /// node has fetched meanwhile.
+    /// </summary>
     private async Task<(string Node, Compared Result)[]> CompareAllAsync(Table table, CancellationToken stop)
     {
         var results = await FetchAsync(table, stop).ConfigureAwait(false);
@@ -102,28 +103,26 @@ internal sealed class ReplicaAdmin(
     /// <summary>
     /// Compares this node's replica with every other once. Afterwards it has all rows of those that respond.
     /// </summary>
-    private Task<(string Node, Compared Result)[]> FetchAsync(Table table, CancellationToken stop) =>
-        Task.WhenAll(
-            services.Gossip.Membership.Others.Select(async node =>
-                (
-                    node,
-                    // A silent node is detected sooner on this channel.
-                    await server
-                        .RequestAsync(
-                            node,
-                            [CopyRequest.ForTable(ReplicaRequestKind.Read, table.Created)],
-                            stop,
-                            PeerChannel.CopyReads
-                        )
-                        .ConfigureAwait(false)
-                        is null
-                        ? default
-                        : await entropy
-                            .CompareAsync(node, table.Created, isRateLimited: false, stop)
-                            .ConfigureAwait(false)
-                )
-            )
-        );
+    private Task<(string Node, Compared Result)[]> FetchAsync(Table table, CancellationToken stop)
+    {
+        return Task.WhenAll(services.Gossip.Membership.Others.Select(CompareWithAsync));
+
+        async Task<(string Node, Compared Result)> CompareWithAsync(string node)
+        {
+            // Probe first: a silent node is detected sooner on the channel for reads. Its default result counts as
+            // unfinished.
+            CopyRequest[] probe = [CopyRequest.ForTable(ReplicaRequestKind.Read, table.Created)];
+            if (await server.RequestAsync(node, probe, stop, PeerChannel.CopyReads).ConfigureAwait(false) is null)
+            {
+                return (node, default(Compared));
+            }
+
+            var result = await entropy
+                .CompareAsync(node, table.Created, isRateLimited: false, stop)
+                .ConfigureAwait(false);
+            return (node, result);
+        }
+    }
 
     /// <summary>
     /// Makes the responding replicas equal, and declares them complete: an operator accepts that the writes on lost
@@ -137,9 +136,13 @@ internal sealed class ReplicaAdmin(
         CopyRequest[] accept = [CopyRequest.ForTable(ReplicaRequestKind.AcceptLoss, table.Created)];
         foreach (var (at, (node, result)) in results.Index())
         {
-            var isDone =
-                result is { IsFinished: true, IsOneWay: false }
-                && await server.RequestAsync(node, accept, stop).ConfigureAwait(false) is not null;
+            // Only a replica that now has all rows may be declared complete.
+            var isDone = false;
+            if (result is { IsFinished: true, IsOneWay: false })
+            {
+                isDone = await server.RequestAsync(node, accept, stop).ConfigureAwait(false) is not null;
+            }
+
             results[at].Result = result with { IsFinished = isDone };
         }
 
@@ -190,6 +193,7 @@ internal sealed class ReplicaAdmin(
                 }
             }
 
+            // Continue at the smallest key after the last one.
             from = [.. storageKeys[^1], 0];
         }
 
@@ -209,6 +213,7 @@ internal sealed class ReplicaAdmin(
         var complete =
             results.Count(one => one.Result is { IsFinished: true, Completeness: not Completeness.Incomplete })
             + (members.LocalIndex >= 0 && !services.Local.IsIncomplete(table.Created) ? 1 : 0);
+        // This many replicas overlap every majority.
         if (complete > members.Nodes.Length - members.Majority)
         {
             return;
@@ -231,6 +236,9 @@ internal sealed class ReplicaAdmin(
             ? services.Gossip.Members.Sort(StringComparer.Ordinal)
             : services.Gossip.Membership.Nodes;
 
+    /// <summary>
+    /// Returns the first keys, from a given one on, whose rows have several versions in any replica that responds.
+    /// </summary>
     private async Task<List<byte[]>> FindOpenAsync(Table table, byte[] from, CancellationToken stop)
     {
         var request = new CopyRequest(
@@ -258,23 +266,18 @@ internal sealed class ReplicaAdmin(
         ];
     }
 
+    /// <summary>
+    /// Counts a node's rows of a table that all voters store, page by page; null if it does not respond.
+    /// </summary>
     private async Task<CopyState?> CountAsync(string node, long table, CancellationToken stop)
     {
         var state = new CopyState(0, 0, 0, IsComplete: true);
         for (var remaining = PlaceRange.Of(table); !remaining.IsEmpty; )
         {
             stop.ThrowIfCancellationRequested();
-            if (
-                await server
-                    .RequestAsync(
-                        node,
-                        [new CopyRequest(ReplicaRequestKind.State, remaining.From, 0, default)],
-                        stop,
-                        PeerChannel.CopyReads
-                    )
-                    .ConfigureAwait(false)
-                is not [var response]
-            )
+            CopyRequest[] request = [new CopyRequest(ReplicaRequestKind.State, remaining.From, 0, default)];
+            var responses = await server.RequestAsync(node, request, stop, PeerChannel.CopyReads).ConfigureAwait(false);
+            if (responses is not [var response])
             {
                 return null;
             }

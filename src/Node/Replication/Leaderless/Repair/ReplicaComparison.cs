@@ -13,12 +13,12 @@ namespace RaftCluster.Node.Replication.Leaderless;
 internal readonly record struct Compared(long Rows, long Fetched, long Sent, bool IsFinished, Completeness Completeness)
 {
     /// <summary>
-    /// Whether the other replica rejected rows, as it does when its disk is low. This node still has all of the other's
-    /// rows.
+    /// Whether the other replica rejected the rows that it was sent, as it does when its disk is low. This node has
+    /// still fetched all of the other's rows.
     /// </summary>
     public bool IsOneWay { get; init; }
 
-    /// <summary>The sum of two results.</summary>
+    /// <summary>Adds another result's counts to this one's.</summary>
     public Compared With(Compared other) =>
         new(Rows + other.Rows, Fetched + other.Fetched, Sent + other.Sent, IsFinished && other.IsFinished, Completeness)
         {
@@ -47,35 +47,37 @@ internal sealed class ReplicaComparison(CopyParts services, string node, TokenBu
     public ulong Disk { get; init; }
 
     /// <summary>
-    /// If set, the comparison stops when the partition's <see cref="HolderSet.Step"/> changes from this value.
+    /// If set, the comparison stops when the partition's owners change, so that <see cref="HolderSet.Step"/> differs
+    /// from this value.
     /// </summary>
     public long? Step { get; init; }
 
-    /// <summary>Compares a partition, and sends each replica the rows that it lacks.</summary>
+    /// <summary>
+    /// Compares a partition page by page, and gives each replica the rows that it lacks. The result is unfinished if it
+    /// has to stop early.
+    /// </summary>
     public async Task<Compared> RunAsync(long partition, CancellationToken stop)
     {
         var replica = await services.Local.OpenAsync(StorageKeys.TableOf(partition)).ConfigureAwait(false);
         await services.Gossip.PersistAsync().ConfigureAwait(false);
         // A ping makes the other node finish its pending writes: a disk that this node has lost may have acknowledged
         // one of them.
-        if (
-            await RequestAsync([CopyRequest.ForTable(ReplicaRequestKind.Ping, partition)], stop).ConfigureAwait(false)
-            is null
-        )
+        CopyRequest[] ping = [CopyRequest.ForTable(ReplicaRequestKind.Ping, partition)];
+        if (await RequestAsync(ping, stop).ConfigureAwait(false) is null)
         {
             return _total;
         }
 
         for (var remaining = PlaceRange.Of(partition); !remaining.IsEmpty; )
         {
-            if (
-                (Step is { } step && services.ReplicasOf(partition).Step != step)
-                || services.Abandoned.Blocks(StorageKeys.TableOf(partition))
-            )
+            var haveOwnersChanged = Step is { } step && services.ReplicasOf(partition).Step != step;
+            if (haveOwnersChanged || services.Abandoned.Blocks(StorageKeys.TableOf(partition)))
             {
                 return _total;
             }
 
+            // Take the sweep generation before reading, so that replicas can reject rows that outlive their tombstones
+            // in transit.
             var generation = services.Gossip.State.Generation;
             if (!FetchesUnknownRows)
             {
@@ -101,10 +103,8 @@ internal sealed class ReplicaComparison(CopyParts services, string node, TokenBu
             var (covered, differing, lacking) = page.Diff(response);
             differing.RemoveAll(storageKey => !FetchesUnknownRows && replica.Find(storageKey).IsEmpty);
             LowerCompleteness(response.Completeness);
-            if (
-                await ExchangeAsync(replica, differing, lacking, generation, stop).ConfigureAwait(false)
-                is not { } bytes
-            )
+            var exchanged = await ExchangeAsync(replica, differing, lacking, generation, stop).ConfigureAwait(false);
+            if (exchanged is not { } bytes)
             {
                 return _total;
             }
@@ -125,6 +125,10 @@ internal sealed class ReplicaComparison(CopyParts services, string node, TokenBu
         };
     }
 
+    /// <summary>
+    /// Fetches the rows that differ, and merges them into this replica. Then it sends the other replica the rows that
+    /// it lacks, and the merged records that are newer than its own.
+    /// </summary>
     /// <returns>How many bytes were fetched; null if this replica did not get all rows.</returns>
     private async Task<long?> ExchangeAsync(
         LocalReplica replica,
@@ -135,11 +139,9 @@ internal sealed class ReplicaComparison(CopyParts services, string node, TokenBu
     )
     {
         var before = differing.ConvertAll(storageKey => replica.Find(storageKey));
-        if (
-            await RequestAsync(differing.Select((storageKey, at) => CopyRequest.Read(storageKey, before[at])), stop)
-                .ConfigureAwait(false)
-            is not { } remote
-        )
+        var reads = differing.Select((storageKey, at) => CopyRequest.Read(storageKey, before[at]));
+        var remote = await RequestAsync(reads, stop).ConfigureAwait(false);
+        if (remote is null)
         {
             return null;
         }
@@ -175,6 +177,9 @@ internal sealed class ReplicaComparison(CopyParts services, string node, TokenBu
             : null;
     }
 
+    /// <summary>
+    /// Sends requests to the other node; null if one fails, or another disk than the expected one responds.
+    /// </summary>
     private async Task<CopyAnswer[]?> RequestAsync(IEnumerable<CopyRequest> requests, CancellationToken stop) =>
         await services.Peers.RequestAllAsync(node, requests, stop).ConfigureAwait(false) is { } responses
         && (Disk == 0 || Array.TrueForAll(responses, response => response.Disk == Disk))

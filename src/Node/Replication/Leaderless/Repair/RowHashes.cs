@@ -33,7 +33,7 @@ internal static class RowHashes
         return bytes;
     }
 
-    /// <summary>Reads them.</summary>
+    /// <summary>Decodes what <see cref="Write"/> wrote.</summary>
     /// <exception cref="InvalidDataException">The bytes are malformed.</exception>
     public static IReadOnlyList<RowSum> Read(ReadOnlyMemory<byte> bytes, out bool isComplete)
     {
@@ -47,6 +47,6 @@ internal static class RowHashes
 
         return isComplete || hashes.Count > 0
             ? hashes
-            : throw new InvalidDataException("a replica's response ends before it begins");
+            : throw new InvalidDataException("a replica's response is marked as partial, but has no rows");
     }
 }

@@ -7,12 +7,16 @@ using RaftCluster.StateMachine.Storage.Copies;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// Removes the tombstones of deleted and expired rows, without letting an old version return. It takes two passes. The
-/// first sends a tombstone to every member, marks it, and then starts a new generation. The second makes all members
-/// reject records that were read before that generation, and removes the tombstone if it is unchanged. So no older
-/// version is left on a disk or in flight, however long it was delayed. An absent member delays all this. Each voter
-/// sweeps a share of the keys. A placed partition is swept by its first owner, and only its owners get the tombstone;
-/// the other members must confirm that they have had no hinted row of it since that generation started.
+/// Removes the tombstones of deleted and expired rows, without letting an old version return. Each write between
+/// replicas names the generation in which its record was read, a counter that only sweeps raise. Removal takes two
+/// passes.
+/// <para>The first sends a tombstone to every member, marks it (remembers its hash), and then starts a new generation.
+/// The second makes all members reject records that were read before that generation, and removes the tombstone if it
+/// is unchanged. So no older version is left on a disk or in flight, however long it was delayed. An absent member
+/// delays all this.</para>
+/// <para>Each voter sweeps a share of the keys. A placed partition is swept by its first owner, and only its owners get
+/// the tombstone; the other members must confirm that they have had no hinted row of it (one kept for an owner) since
+/// that generation started.</para>
 /// </summary>
 internal sealed class TombstoneSweep(CopyParts services, ReplicaServer server)
 {
@@ -22,6 +26,7 @@ internal sealed class TombstoneSweep(CopyParts services, ReplicaServer server)
     /// </summary>
     private static readonly long _maxMarks = MemoryPlan.OfProcess.SweepMarks;
 
+    // The sorted marks of the last pass, and the generation that it started afterwards.
     private List<ulong> _marks = [];
     private long _markGeneration;
     private long _remaining;
@@ -33,6 +38,7 @@ internal sealed class TombstoneSweep(CopyParts services, ReplicaServer server)
     public async Task RunAsync(CancellationToken stop)
     {
         var members = services.Gossip.Membership;
+        // A learner stores only partitions of placed tables.
         var tables = members.LocalIndex < 0 ? services.Tables.Placed : services.Tables.Leaderless;
         if (tables.Count == 0)
         {
@@ -45,6 +51,7 @@ internal sealed class TombstoneSweep(CopyParts services, ReplicaServer server)
         );
         // From now on, reject records that were read before the last pass marked its tombstones.
         services.Gossip.Merge(services.Gossip.State with { MinGeneration = _markGeneration });
+        // A ping must name a table, and any will do.
         var first = tables.First().Created;
         // Removing tombstones needs every member to respond. Freeing the values of expired rows needs only a majority.
         var timeOfAll = AwaitsFormerDisks() ? null : await PingAsync(members, first, stop).ConfigureAwait(false);
@@ -56,6 +63,8 @@ internal sealed class TombstoneSweep(CopyParts services, ReplicaServer server)
             var replica = await services.Local.OpenAsync(table.Created).ConfigureAwait(false);
             var replicaSet = services.ReplicasOf(partition);
             var swept = new Swept(members, partition, replicaSet, services.Check(table, default) is not null);
+            // Scan this node's rows of the partition page by page, and sweep the dead ones: those without a live
+            // version.
             for (var unscanned = PlaceRange.Of(partition); !unscanned.IsEmpty && replicaSet.LocalIndex >= 0; )
             {
                 var generation = services.Gossip.State.Generation;
@@ -70,18 +79,22 @@ internal sealed class TombstoneSweep(CopyParts services, ReplicaServer server)
                 }
 
                 var marked = marks.Count;
-                var forgotten = timeOfAll is null
-                    ? 0
-                    : await SweepAsync(swept, dead.FindAll(swept.IsResponsibleFor), marks, generation, stop)
-                        .ConfigureAwait(false);
+                int? forgotten = 0;
+                if (timeOfAll is not null)
+                {
+                    var responsibleFor = dead.FindAll(swept.IsResponsibleFor);
+                    forgotten = await SweepAsync(swept, responsibleFor, marks, generation, stop).ConfigureAwait(false);
+                }
+
                 if (forgotten is null)
                 {
                     // A rejection affects only this page. But once a member is unreachable, the pass removes nothing
                     // more.
                     marks.RemoveRange(marked, marks.Count - marked);
-                    timeOfAll = await PingAsync(members, table.Created, stop).ConfigureAwait(false) is null
-                        ? null
-                        : timeOfAll;
+                    if (await PingAsync(members, table.Created, stop).ConfigureAwait(false) is null)
+                    {
+                        timeOfAll = null;
+                    }
                 }
 
                 remainingTombstones += dead.Count - (forgotten ?? 0);
@@ -100,7 +113,8 @@ internal sealed class TombstoneSweep(CopyParts services, ReplicaServer server)
     }
 
     /// <summary>
-    /// After a recovery, the other disks count as unreachable members until an operator resumes the moves.
+    /// Whether disks from before a recovery may still join. They count as unreachable members until an operator resumes
+    /// the moves.
     /// </summary>
     private bool AwaitsFormerDisks() =>
         services.Tables.Placed.Any(table =>
@@ -108,7 +122,10 @@ internal sealed class TombstoneSweep(CopyParts services, ReplicaServer server)
             && services.Layouts.Settings.AwaitsResume(layout, services.Options.Epoch)
         );
 
-    /// <summary>Starts a generation above every member's, and announces it to them.</summary>
+    /// <summary>
+    /// Starts a generation above every member's, and announces it to them. The first ping learns their generations, and
+    /// the second spreads the new one. Returns whether all have it.
+    /// </summary>
     private async Task<bool> StartGenerationAsync(CopyHolders members, long table, CancellationToken stop)
     {
         if (await PingAsync(members, table, stop).ConfigureAwait(false) is null)
@@ -123,6 +140,10 @@ internal sealed class TombstoneSweep(CopyParts services, ReplicaServer server)
         return isAnnounced;
     }
 
+    /// <summary>
+    /// Sweeps one page's tombstones on all replicas: removes those that the last pass marked, and sends and marks the
+    /// others.
+    /// </summary>
     /// <returns>How many tombstones were removed; null if a member did not respond.</returns>
     private async Task<int?> SweepAsync(
         Swept swept,
@@ -137,19 +158,16 @@ internal sealed class TombstoneSweep(CopyParts services, ReplicaServer server)
             return 0;
         }
 
-        var mayForget =
-            !dead.Exists(row => _marks.BinarySearch(swept.MarkOf(row)) >= 0)
-            || await HadNoHintedRowsAsync(swept, stop).ConfigureAwait(false);
-        if (
-            await SendToAllAsync(
-                    swept,
-                    dead.ConvertAll(row => CopyRequest.Read(row.StorageKey, row.Record)),
-                    stop,
-                    keepsRecords: false
-                )
-                .ConfigureAwait(false)
-            is not { } responses
-        )
+        var mayForget = true;
+        if (dead.Exists(row => _marks.BinarySearch(swept.MarkOf(row)) >= 0))
+        {
+            mayForget = await HadNoHintedRowsAsync(swept, stop).ConfigureAwait(false);
+        }
+
+        // Ask each replica whether it has the same record. It returns none if it does, or if it lacks the row.
+        var reads = dead.ConvertAll(row => CopyRequest.Read(row.StorageKey, row.Record));
+        var responses = await SendToAllAsync(swept, reads, stop, keepsRecords: false).ConfigureAwait(false);
+        if (responses is null)
         {
             return null;
         }
@@ -165,6 +183,8 @@ internal sealed class TombstoneSweep(CopyParts services, ReplicaServer server)
                 && responses.TrueForAll(member => member[at].Record.IsEmpty);
             if (isRemovable && Tombstones.WithoutColumns(row.Record) is { } bare)
             {
+                // A tombstone with merged columns first loses them, and goes in the next pass. Otherwise a row that is
+                // recreated meanwhile could get old columns from a replica that still has it.
                 requests.Add(CopyRequest.Write(row.StorageKey, bare, generation));
                 marks.Add(swept.MarkOf(row with { Record = bare }));
             }
@@ -182,6 +202,7 @@ internal sealed class TombstoneSweep(CopyParts services, ReplicaServer server)
             }
             else if (marks.Count < _maxMarks)
             {
+                // Mark it for the next pass, and send it if any replica lacks it.
                 marks.Add(swept.MarkOf(row));
                 if (responses.Exists(member => member[at].Kind != ReplicaResponseKind.Same))
                 {
@@ -190,6 +211,7 @@ internal sealed class TombstoneSweep(CopyParts services, ReplicaServer server)
             }
         }
 
+        // New writes must be later than the tombstones that are removed, so raise the floor of timestamps first.
         services.Gossip.Merge(services.Gossip.State with { TimestampFloor = floor });
         return await SendToAllAsync(swept, requests, stop).ConfigureAwait(false) is null
             ? null
@@ -228,11 +250,12 @@ internal sealed class TombstoneSweep(CopyParts services, ReplicaServer server)
     /// <returns>
     /// The time of the slowest clock, so that one fast clock removes no row; null if a member did not respond.
     /// </returns>
-    private async Task<long?> PingAsync(CopyHolders members, long table, CancellationToken stop) =>
-        (
-            await SendToAllAsync(members, [CopyRequest.ForTable(ReplicaRequestKind.Ping, table)], stop)
-                .ConfigureAwait(false)
-        )?.Min(member => PingReply.Of(member[0]).Time);
+    private async Task<long?> PingAsync(CopyHolders members, long table, CancellationToken stop)
+    {
+        var responses = await SendToAllAsync(members, [CopyRequest.ForTable(ReplicaRequestKind.Ping, table)], stop)
+            .ConfigureAwait(false);
+        return responses?.Min(member => PingReply.Of(member[0]).Time);
+    }
 
     /// <summary>The time of the slowest clock among the responding voters; null if they are no majority.</summary>
     private async Task<long?> TimeOfMajorityAsync(CopyHolders members, long table, CancellationToken stop)
@@ -244,7 +267,10 @@ internal sealed class TombstoneSweep(CopyParts services, ReplicaServer server)
         return times.Count >= members.Majority ? times.Min() : null;
     }
 
-    /// <summary>Sends requests to all replicas that get a partition's tombstones.</summary>
+    /// <summary>
+    /// Sends requests to all replicas that get a partition's tombstones; null if one fails, or the replicas have
+    /// changed meanwhile.
+    /// </summary>
     private async Task<List<CopyAnswer[]>?> SendToAllAsync(
         Swept swept,
         List<CopyRequest> requests,
@@ -320,17 +346,23 @@ internal sealed class TombstoneSweep(CopyParts services, ReplicaServer server)
         return services.Gossip.Membership.Configuration == members.Configuration ? responses : null;
     }
 
-    /// <summary>The context of one partition in one pass.</summary>
+    /// <summary>
+    /// A partition that a pass is sweeping. <paramref name="IsLoading"/> is set while its table rejects requests on
+    /// this node, as it does until a restore has loaded its rows.
+    /// </summary>
     private sealed record Swept(CopyHolders Members, long Partition, HolderSet ReplicaSet, bool IsLoading)
     {
-        /// <summary>Whether this node is responsible for removing a tombstone.</summary>
+        /// <summary>
+        /// Whether this node is responsible for removing a tombstone: as the first owner of a placed partition that is
+        /// not moving, or otherwise as the voter that the key's hash selects.
+        /// </summary>
         public bool IsResponsibleFor(KeptRow row) =>
             ReplicaSet.IsPlaced
                 ? ReplicaSet is { LocalIndex: 0, Next: 0 } && !IsLoading
                 : ReplicaRecord.HashOf(row.StorageKey) % (ulong)ReplicaSet.Nodes.Length == (ulong)ReplicaSet.LocalIndex;
 
         /// <summary>
-        /// The hash by which a tombstone is marked. In a placed partition it is valid only while the step and the
+        /// The hash by which a tombstone is marked. In a placed partition it is valid only while the owners and the
         /// members stay the same.
         /// </summary>
         public ulong MarkOf(KeptRow row) =>

@@ -22,7 +22,9 @@ internal sealed class VoteTransition(CopyParts services, AntiEntropy entropy)
         && pending.Configuration == members.Configuration
         && services.Time.GetElapsedTime(pending.RequestedAt) < _timeLimit;
 
-    /// <summary>Starts the preparation, unless it has started.</summary>
+    /// <summary>
+    /// Starts the preparation, unless it has started. The leader repeats its request until it is done.
+    /// </summary>
     /// <returns>Whether it is done.</returns>
     public bool Prepare(CopyHolders members)
     {
@@ -30,7 +32,8 @@ internal sealed class VoteTransition(CopyParts services, AntiEntropy entropy)
         {
             if (!IsPending(members))
             {
-                // Publish the change first, so that writes see it before the moment from which comparisons count.
+                // Publish the change first, so that writes see it before the moment from which comparisons count. Until
+                // that moment is set, long.MaxValue lets none count.
                 _pending = new Wish(members.Configuration, long.MaxValue, services.Time.GetTimestamp());
                 _pending = _pending with { Since = services.Time.GetTimestamp() };
                 foreach (var node in members.Others)
@@ -44,7 +47,10 @@ internal sealed class VoteTransition(CopyParts services, AntiEntropy entropy)
         }
     }
 
-    /// <summary>Called when a write is only on this disk, so that the node must deliver its rows again.</summary>
+    /// <summary>
+    /// Restarts the preparation. Called when a write is only on this disk, so that the node must deliver its rows
+    /// again.
+    /// </summary>
     public void Reset()
     {
         lock (_gate)
@@ -53,5 +59,9 @@ internal sealed class VoteTransition(CopyParts services, AntiEntropy entropy)
         }
     }
 
+    /// <summary>
+    /// A requested change: the configuration of members that it applies to, the timestamp from which comparisons count,
+    /// and that of the leader's last request.
+    /// </summary>
     private sealed record Wish(long Configuration, long Since, long RequestedAt);
 }

@@ -29,6 +29,7 @@ internal sealed class VoterGate(CopyParts services, ReplicaServer server)
         var newest = services.Tables.FullyReplicated.Max(table => table.Created);
         using var timeout = new CancellationTokenSource(_timeLimit, services.Time);
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation, timeout.Token);
+        // A live node must itself have fetched or delivered its rows. A dead one can't be waited for.
         var ready = isAlive
             ? PollUntilAsync(node, CopyRequest.ForTable(ReplicaRequestKind.Prepare, newest), limit.Token)
             : Task.FromResult(true);
@@ -40,7 +41,12 @@ internal sealed class VoterGate(CopyParts services, ReplicaServer server)
         var responses = staying.Select(other => PollUntilAsync(other, query, limit.Token)).ToList();
         await foreach (var response in Task.WhenEach(responses))
         {
-            if (await response.ConfigureAwait(false) && ++caughtUp > staying.Length / 2)
+            if (await response.ConfigureAwait(false))
+            {
+                caughtUp++;
+            }
+
+            if (caughtUp > staying.Length / 2)
             {
                 break;
             }
@@ -90,6 +96,10 @@ internal sealed class VoterGate(CopyParts services, ReplicaServer server)
             : $"{node} has yet to deliver its rows of the tables without a leader: {Advice}";
     }
 
+    /// <summary>
+    /// Repeats a request until the node accepts it, with a response that satisfies <paramref name="isEnough"/>; false
+    /// if <paramref name="limit"/> ends the wait first.
+    /// </summary>
     private async Task<bool> PollUntilAsync(
         string node,
         CopyRequest request,
@@ -99,16 +109,18 @@ internal sealed class VoterGate(CopyParts services, ReplicaServer server)
     {
         try
         {
-            while (
-                await server.RequestAsync(node, [request], limit, PeerChannel.CopyReads).ConfigureAwait(false)
-                    is not [var response]
-                || isEnough?.Invoke(response) == false
-            )
+            while (true)
             {
+                var responses = await server
+                    .RequestAsync(node, [request], limit, PeerChannel.CopyReads)
+                    .ConfigureAwait(false);
+                if (responses is [var response] && isEnough?.Invoke(response) != false)
+                {
+                    return true;
+                }
+
                 await Task.Delay(_pause, services.Time, limit).ConfigureAwait(false);
             }
-
-            return true;
         }
         catch (Exception ended) when (ended is OperationCanceledException or ObjectDisposedException)
         {

@@ -24,12 +24,21 @@ internal enum AttemptTrace : byte
 /// </summary>
 internal sealed class AttemptLog(TimeProvider time)
 {
-    /// <summary>Two generations of this size take about 2 MiB.</summary>
+    /// <summary>
+    /// Reads are remembered in two generations of this size, which take about 2 MiB. When the newer is full, the older
+    /// is discarded.
+    /// </summary>
     private const int MaxReads = 32_768;
     private const int MaxRetries = 4096;
 
     private readonly Lock _gate = new();
+
+    /// <summary>For each announced write, the age of its newest attempt.</summary>
     private readonly OrderedDictionary<ulong, long> _retries = [];
+
+    /// <summary>
+    /// For each write, the state of the row when an attempt first read it: a number that each write of the row changes.
+    /// </summary>
     private Dictionary<ulong, long> _reads = [];
     private Dictionary<ulong, long> _olderReads = [];
     private long _readsSince = time.GetTimestamp();
@@ -76,12 +85,14 @@ internal sealed class AttemptLog(TimeProvider time)
     /// <returns><c>trace:u8, state:i64</c>, with the state of the row that an earlier attempt has read.</returns>
     public byte[] Announce(ReadOnlySpan<byte> request)
     {
-        var retry = WriteAttempt.Read(request) ?? throw new InvalidDataException("a repeat has no id");
+        var retry =
+            WriteAttempt.Read(request) ?? throw new InvalidDataException("the announcement of a retry has no id");
         var age = BitConverter.ToInt64(request[^sizeof(long)..]);
         lock (_gate)
         {
             Add(retry);
             _hasUnsavedRetries = true;
+            // The first attempt is older than what this log covers.
             if (time.GetElapsedTime(_horizon).TotalMilliseconds < age)
             {
                 return Respond(AttemptTrace.Unknown, 0);
@@ -145,6 +156,7 @@ internal sealed class AttemptLog(TimeProvider time)
         }
     }
 
+    /// <summary>Discards the older generation of reads, and moves the horizon past it.</summary>
     private void StartGeneration()
     {
         if (_olderReads.Count > 0)

@@ -15,8 +15,14 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
 
     private readonly Lock _gate = new();
     private readonly SortedSet<byte[]> _keys = new(StorageKeyComparer.Instance);
+
+    /// <summary>The partitions that were scanned to fill the index.</summary>
     private readonly HashSet<long> _scanned = [];
+
+    /// <summary>For each table, how often a row has acquired several versions.</summary>
     private readonly Dictionary<long, long> _found = [];
+
+    /// <summary>The partitions with rows that did not fit into the index.</summary>
     private readonly HashSet<long> _overflowed = [];
     private long _bytes;
     private long _overflowResets;
@@ -54,7 +60,8 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
 
         lock (_gate)
         {
-            if (isOpen ? Add(storageKey) : Remove(storageKey))
+            var isChanged = isOpen ? Add(storageKey) : Remove(storageKey);
+            if (isChanged)
             {
                 var table = StorageKeys.TableOf(storageKey);
                 _found[table] = _found.GetValueOrDefault(table) + (isOpen ? 1 : 0);
@@ -94,7 +101,7 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
         }
     }
 
-    /// <summary>The first rows with several versions in a range of one partition.</summary>
+    /// <summary>Returns the keys of the first rows with several versions in a range of one partition.</summary>
     public byte[][] First(LocalReplica replica, PlaceRange range, int maxRows)
     {
         var partition = StorageKeys.PartitionOf(range.From);
@@ -107,6 +114,7 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
             }
         }
 
+        // The index lacks rows of this partition, so scan the range.
         var found = new List<byte[]>();
         while (found.Count < maxRows && !range.IsEmpty)
         {
@@ -134,6 +142,7 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
         }
     }
 
+    /// <summary>Adds a row to the index, or marks its partition as overflowed if the index is full.</summary>
     /// <returns>Whether the row was not yet in the index.</returns>
     private bool Add(byte[] storageKey)
     {
@@ -157,7 +166,7 @@ internal sealed class ConflictIndex(long maxBytes = 16 << 20)
         }
     }
 
-    /// <summary>Called under the lock.</summary>
+    /// <summary>Removes a row from the index, and returns whether it was there. Called under the lock.</summary>
     private bool Remove(byte[] storageKey)
     {
         if (!_keys.Remove(storageKey))

@@ -5,9 +5,10 @@ using RaftCluster.Node.Platform.Configuration;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// The chain of histories from which a cluster was recovered. A replica's folder identifies a table by the revision
-/// that created it, and a recovered cluster reuses revisions. So a table in a folder from an earlier history belongs to
-/// this cluster only if it was created no later than the fork: the last revision that both histories share.
+/// The chain of histories from which a cluster was recovered; each recovery starts a new history. A replica's folder
+/// identifies a table by the revision that created it, and a recovered cluster reuses revisions. So a table in a folder
+/// from an earlier history belongs to this cluster only if it was created no later than the fork: the last revision
+/// that both histories share.
 /// </summary>
 /// <param name="History">The history whose ancestors these are.</param>
 /// <param name="Ancestors">The newest first. A restored cluster has none, since its rows come from the backup.</param>
@@ -15,15 +16,20 @@ internal sealed record CopyLineage(ulong History, ImmutableArray<Ancestor> Ances
 {
     private const string FileName = LocalReplica.FolderName + ".history";
 
-    /// <summary>Every frame between replicas carries the ancestors.</summary>
+    /// <summary>The limit of ancestors, because every frame between replicas carries them.</summary>
     private const int MaxAncestors = 8;
 
     /// <summary>Represents the histories before a recovery by an older version, which recorded no lineage.</summary>
     private const ulong Unrecorded = ulong.MaxValue;
 
-    /// <summary>The last revision that a folder has in common with this history; 0 for none.</summary>
+    /// <summary>
+    /// The last revision that a folder has in common with this history; 0 for none, and <see cref="long.MaxValue"/> for
+    /// all.
+    /// </summary>
     /// <param name="metadata">The folder's metadata.</param>
-    /// <param name="hasRunHere">Whether an older version may have run it in this node's data folder.</param>
+    /// <param name="hasRunHere">
+    /// Whether a version before 0.4.0 may have run the folder in this node's data folder.
+    /// </param>
     public long LastSharedRevision(FolderNote metadata, bool hasRunHere)
     {
         if (metadata.History == History)
@@ -37,12 +43,15 @@ internal sealed record CopyLineage(ulong History, ImmutableArray<Ancestor> Ances
             at = IndexOf(Unrecorded);
         }
 
+        // The folder's history can be taken as it is named: it is reliable, or it is no ancestor and the folder has
+        // never run here.
         if (metadata.IsExact || (at < 0 && !hasRunHere))
         {
             return at < 0 ? 0 : Ancestors[at].Revision;
         }
 
-        // The folder has run past every fork that is not later than its configuration.
+        // Version 0.3.0 kept naming a former history after a recovery, so the stored configuration decides. The folder
+        // has run past every fork that is not later than that configuration, and ends at the oldest fork that is.
         var passed = at < 0 ? Ancestors : Ancestors[..(at + 1)];
         var ahead = passed.Where(ancestor => ancestor.Index > metadata.GossipState.Members.Configuration).ToList();
         if (ahead.Count > 0)
@@ -50,7 +59,8 @@ internal sealed record CopyLineage(ulong History, ImmutableArray<Ancestor> Ances
             return ahead[^1].Revision;
         }
 
-        // The lost end of a log may have had such a configuration too, so the last fork needs more evidence.
+        // The folder seems to have run past every fork. But the lost end of the former log may have had such a
+        // configuration too, so that counts only if the folder has run here.
         return hasRunHere ? long.MaxValue : Ancestors[0].Revision;
     }
 
@@ -62,7 +72,9 @@ internal sealed record CopyLineage(ulong History, ImmutableArray<Ancestor> Ances
     /// <param name="earlier">The lineage that the folder knows already.</param>
     public static CopyLineage Of(ulong history, ulong parent, long index, int parentEpoch, CopyLineage? earlier)
     {
+        // The caller sets the fork's revision with ForkedAt.
         List<Ancestor> ancestors = [new Ancestor(parent, long.MaxValue, index)];
+        // The parent was itself recovered, and no lineage of that is known.
         if (parentEpoch > 1 && earlier?.History != parent)
         {
             ancestors.Add(new Ancestor(Unrecorded, long.MaxValue, Index: 0));
@@ -104,7 +116,7 @@ internal sealed record CopyLineage(ulong History, ImmutableArray<Ancestor> Ances
         DurableFile.Replace(Path.Combine(dataFolder, FileName), bytes.ToArray());
     }
 
-    /// <summary>Writes it, as docs/internals/formats/copies.md describes.</summary>
+    /// <summary>Encodes the lineage, as docs/internals/formats/copies.md describes.</summary>
     public void Write(BinaryWriter writer)
     {
         writer.Write(History);

@@ -13,10 +13,12 @@ internal sealed record CopyMachine
     /// <summary>The real environment.</summary>
     public static CopyMachine Real { get; } = new();
 
-    /// <summary>Generates the ids of disks, runs and jobs.</summary>
+    /// <summary>
+    /// Generates the ids of disks, of jobs, and of runs: each opening of a replica's folder is a run.
+    /// </summary>
     public Random Random { get; init; } = Random.Shared;
 
-    /// <summary>The machine's own clock, which orders the runs of a folder.</summary>
+    /// <summary>The machine's own clock. A run's id starts with its time, so that later runs have higher ids.</summary>
     public TimeProvider Clock { get; init; } = TimeProvider.System;
 
     /// <summary>Opens a replica's log in a folder; null for a <see cref="SegmentedLog"/>.</summary>

@@ -51,6 +51,7 @@ internal sealed record CopyPage(PlaceRange Range, IReadOnlyList<KeptRow> Rows)
             range,
             range.IsEmpty ? [] : replica.Read(range.From, range.To, MaxRows, MaxBytes, range.Descending)
         );
+        // A full page covers the range only up to its last row.
         return page.Rows.Count < MaxRows && page.Bytes < MaxBytes
             ? page
             : page with
@@ -74,7 +75,10 @@ internal sealed record CopyPage(PlaceRange Range, IReadOnlyList<KeptRow> Rows)
     public static long LengthOf(LocalReplica replica, PlaceRange range) =>
         range.IsEmpty ? 0 : replica.LengthOf(range.From, range.To, MaxRows, MaxBytes, range.Descending);
 
-    /// <summary>Serves another node's request to compare a page.</summary>
+    /// <summary>
+    /// Serves another node's request to compare a page. It responds that the page is the same, or with the hash of each
+    /// row.
+    /// </summary>
     public static CopyAnswer RespondToCompare(LocalReplica replica, in CopyRequest request)
     {
         var range = new PlaceRange(

@@ -22,6 +22,7 @@ internal sealed record CopyState(long Rows, long Deleted, ulong Hash, bool IsCom
     public static byte[] Count(LocalReplica replica, PlaceRange range, long now)
     {
         var page = CopyPage.Read(replica, range);
+        // A record that can't be read counts as a row.
         var rows = page.Rows.LongCount(row =>
             ReplicaRecord.TryRead(row.Record)?.Versions.Any(version => Tombstones.IsLive(version, now)) ?? true
         );
@@ -34,7 +35,10 @@ internal sealed record CopyState(long Rows, long Deleted, ulong Hash, bool IsCom
         ];
     }
 
-    /// <summary>Adds a page that a replica has counted with <see cref="Count"/>.</summary>
+    /// <summary>
+    /// Returns these statistics plus one page that a replica has counted with <see cref="Count"/>.
+    /// <paramref name="next"/> is the key at which the next page starts.
+    /// </summary>
     public CopyState With(CopyAnswer response, out byte[] next)
     {
         var reader = new FrameReader(response.Record.Span);

@@ -33,8 +33,8 @@ internal static class ExpiredValues
     }
 
     /// <summary>
-    /// Returns the record without values, or null for no change. A merged row keeps its columns until all members know
-    /// that it is dead, because a concurrent update would need them.
+    /// Returns the record without values, or null for no change. A row with merged columns keeps them until all members
+    /// know that it is dead, because a concurrent update would need them.
     /// </summary>
     private static byte[]? TombstoneOf(RowVersions row, ConflictRule rule)
     {

@@ -23,15 +23,21 @@ internal sealed partial class FolderGuard(
     private readonly PeerMarks _marks = new(local);
     private readonly Lock _gate = new();
 
-    /// <summary>The nodes that have reported no lineage.</summary>
+    /// <summary>
+    /// The nodes that have sent a frame without a lineage, so that they can't tell where the cluster was recovered.
+    /// </summary>
     private readonly ConcurrentDictionary<string, bool> _withoutLineage = new(StringComparer.Ordinal);
     private volatile CopyLineage? _lineage = CopyLineage.Load(options.Data);
     private volatile bool _hasMetOlderNode;
 
+    /// <summary>
+    /// The histories from which the cluster's current one was recovered; null while this node does not know them.
+    /// </summary>
     private CopyLineage? Lineage => _lineage is { } known && known.History == nodes.HistoryId ? known : null;
 
     /// <summary>
-    /// Encodes the prefix of a frame to a node: the gossip state, and this node's <see cref="FrameSender"/>.
+    /// Encodes the prefix of a frame to a node: the gossip state, and this node's <see cref="FrameSender"/>. That has
+    /// two marks: how far this replica has written, and how far the receiver's had when it last reported.
     /// </summary>
     /// <param name="node">The receiver; null if it has not sent its name.</param>
     public byte[] EncodeFor(string? node) =>
@@ -86,8 +92,8 @@ internal sealed partial class FolderGuard(
         return sender;
     }
 
-    /// <summary>Decodes the gossip state from what <see cref="EncodeFor"/> wrote on another node.</summary>
-    public CopyFacts GossipStateOf(ReadOnlyMemory<byte> encoded) => Read(encoded.Span).Facts;
+    /// <summary>Decodes only the gossip state from what <see cref="EncodeFor"/> wrote on another node.</summary>
+    public CopyFacts GossipStateOf(ReadOnlyMemory<byte> encoded) => Read(encoded.Span).State;
 
     /// <summary>
     /// Remembers how far a sender has written. The previous mark must be sent to it first, so that it can detect a
@@ -108,7 +114,10 @@ internal sealed partial class FolderGuard(
     public long LastSharedRevision(LocalReplica aside) =>
         FolderNote.Of(aside, options.Node) is { } metadata ? FindFork(metadata, local.HasServed(aside)) ?? 0 : 0;
 
-    /// <summary>Adopts a folder of a former history, and drops its tables that the cluster does not share.</summary>
+    /// <summary>
+    /// Adopts a folder of a former history, and drops its tables that the cluster does not share. It can't while no
+    /// member has told this node where the histories forked.
+    /// </summary>
     /// <returns>Whether the folder now belongs to this history.</returns>
     public async Task<bool> AdoptAsync()
     {
@@ -128,6 +137,8 @@ internal sealed partial class FolderGuard(
             await local.DropAfterAsync(fork, former.IsExact).ConfigureAwait(false);
             await replica.ForgetDropsAsync().ConfigureAwait(false);
             layouts.Reset();
+            // This node is the only voter of a recovered cluster, so the operator chose this folder. Marks of earlier
+            // runs must not count as a rollback.
             if (options.Epoch > 1 && nodes.Current is { LocalIndex: 0, Nodes.Length: 1 })
             {
                 await replica
@@ -136,6 +147,7 @@ internal sealed partial class FolderGuard(
             }
         }
 
+        // All tables were kept, but the older version's metadata can't prove that they belong to this cluster.
         if (fork == long.MaxValue && !former.IsExact && options.Epoch > 1 && replica.Tables.States.Count > 0)
         {
             LogOlderRecovery(logger);
@@ -153,6 +165,10 @@ internal sealed partial class FolderGuard(
     private static bool PredatesRecoveryFromThisFolder(LocalReplica replica, FolderMark mark) =>
         replica.FindMetadata(MetadataKeys.Recovered) is { Length: > 0 } run && mark.Run < BitConverter.ToUInt64(run);
 
+    /// <summary>
+    /// Finds the fork: the revision after which a folder's history and the cluster's differ.
+    /// <paramref name="hasRunHere"/> says whether a version before 0.4.0 may have run the folder on this node.
+    /// </summary>
     /// <returns>The last revision that the folder shares with the cluster; null while that is unknown.</returns>
     private long? FindFork(FolderNote metadata, bool hasRunHere)
     {
@@ -166,7 +182,9 @@ internal sealed partial class FolderGuard(
             return lineage.LastSharedRevision(metadata, hasRunHere);
         }
 
-        // No older version has run a cluster whose history has an id of its own.
+        // The cluster was never recovered (epoch 1), and an older version may have run this folder in it. That is
+        // possible only if the history has the plain cluster id, as with those versions. The folder is this cluster's
+        // once the log shows its tables.
         if (options.Epoch == 1 && !metadata.IsExact && hasRunHere && nodes.HistoryId == options.ClusterId)
         {
             return tables.Leaderless.Count > 0 ? long.MaxValue : null;
@@ -174,15 +192,21 @@ internal sealed partial class FolderGuard(
 
         if (options.Epoch == 1)
         {
-            // A node with an empty log reports the plain cluster id until it has the first configuration.
+            // Otherwise the folder is of another cluster, and shares nothing. But a node with an empty log reports the
+            // plain cluster id until it has the first configuration, so it can't tell yet.
             return nodes.HistoryId != options.ClusterId || tables.Leaderless.Count > 0 ? 0 : null;
         }
 
-        // A version before 0.4.0 has recovered the cluster, and has recorded no fork.
+        // Without a lineage, a version before 0.4.0 may have recovered the cluster, and recorded no fork. All tables
+        // stay once that is certain: such a node has sent a frame, or no other voter has a lineage.
         return _hasMetOlderNode || gossip.Membership.Others.All(_withoutLineage.ContainsKey) ? long.MaxValue : null;
     }
 
-    private (CopyFacts Facts, FrameSender? Sender) Read(ReadOnlySpan<byte> encoded)
+    /// <summary>
+    /// Splits a frame's prefix into the gossip state and the sender. The state usually equals this node's, and then
+    /// needs no decoding.
+    /// </summary>
+    private (CopyFacts State, FrameSender? Sender) Read(ReadOnlySpan<byte> encoded)
     {
         var (gossipState, expected) = gossip.Current;
         if (!encoded.StartsWith(expected))
@@ -194,6 +218,10 @@ internal sealed partial class FolderGuard(
         return (gossipState, FrameSender.Read(encoded[Math.Min(expected.Length, encoded.Length)..]));
     }
 
+    /// <summary>
+    /// Takes the lineage from a frame's sender if the cluster was recovered and this node lacks it, or records that the
+    /// sender has none.
+    /// </summary>
     private void LearnLineage(FrameSender? sender)
     {
         if (options.Epoch == 1 || Lineage is not null)

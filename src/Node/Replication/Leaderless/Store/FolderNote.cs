@@ -1,8 +1,8 @@
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// The metadata that a replica's folder stores about the cluster: the history in which it has run, and the gossip state
-/// at that time.
+/// The metadata that a replica's folder stores about the cluster: the history in which it has run (a recovery or a
+/// restore starts a new one), and the gossip state at that time.
 /// </summary>
 /// <param name="History">The id of the history.</param>
 /// <param name="GossipState">The gossip state.</param>
@@ -21,7 +21,8 @@ internal sealed record FolderNote(ulong History, CopyFacts GossipState, bool IsE
             return null;
         }
 
-        // Older versions write a shorter gossip state, without the losses.
+        // Versions before 0.4.0 write a shorter gossip state, without the losses. That tells which version wrote the
+        // metadata.
         var encoded = stored.AsSpan(sizeof(ulong));
         var gossipState = CopyFacts.Read(encoded, self);
         return new FolderNote(

@@ -10,6 +10,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <param name="services">Tells which records are outdated, and whether the disk is low.</param>
 internal sealed class IncomingMerge(CopyRequest request, CopyParts services)
 {
+    /// <summary>The response if the change never runs, because the replica no longer stores the table.</summary>
     private static readonly CopyAnswer _gone = CopyAnswer.Reject(ReplicaRejection.TableGone);
 
     /// <summary>The response, which is valid once the write has run.</summary>
@@ -21,22 +22,41 @@ internal sealed class IncomingMerge(CopyRequest request, CopyParts services)
     private ReadOnlyMemory<byte> Merge(ReadOnlyMemory<byte> stored)
     {
         var merged = ReplicaRecord.Merge(stored, request.Record);
-        Response =
-            services.Gossip.IsOutdated(request.Generation) ? CopyAnswer.Reject(ReplicaRejection.Past)
-            : LacksDiskSpace(stored, merged) ? CopyAnswer.Reject(ReplicaRejection.DiskLow)
-            : CopyAnswer.Kept;
-        return Response.IsDone ? merged : stored;
+        if (services.Gossip.IsOutdated(request.Generation))
+        {
+            // The record was read so long ago that a tombstone which covers it may be forgotten.
+            Response = CopyAnswer.Reject(ReplicaRejection.Past);
+            return stored;
+        }
+
+        if (LacksDiskSpace(stored, merged))
+        {
+            Response = CopyAnswer.Reject(ReplicaRejection.DiskLow);
+            return stored;
+        }
+
+        Response = CopyAnswer.Kept;
+        return merged;
     }
 
     /// <summary>
-    /// A low disk still accepts what frees space: shorter records, deletes and expired rows. The sweep needs those on
-    /// every replica. It also accepts read repairs, while enough of its reserve is left.
+    /// Whether a low disk must reject the merge. It still accepts what frees space: shorter records, deletes and
+    /// expired rows. The tombstone sweep needs those on every replica. It also accepts the repairs that reads wait for,
+    /// while enough of its reserve is left.
     /// </summary>
-    private bool LacksDiskSpace(ReadOnlyMemory<byte> stored, ReadOnlyMemory<byte> merged) =>
-        merged.Length >= stored.Length
-        && !merged.Equals(stored)
-        && services.Options.IsDiskLow()
-        && !(request.IsAwaitedByRead && services.Options.HasSpaceForRepairs())
-        && ReplicaRecord.TryRead(merged)?.Versions.Any(version => Tombstones.IsLive(version, services.Clock.Now))
-            != false;
+    private bool LacksDiskSpace(ReadOnlyMemory<byte> stored, ReadOnlyMemory<byte> merged)
+    {
+        if (merged.Length < stored.Length || merged.Equals(stored) || !services.Options.IsDiskLow())
+        {
+            return false;
+        }
+
+        if (request.IsAwaitedByRead && services.Options.HasSpaceForRepairs())
+        {
+            return false;
+        }
+
+        var row = ReplicaRecord.TryRead(merged);
+        return row is null || row.Versions.Any(version => Tombstones.IsLive(version, services.Clock.Now));
+    }
 }

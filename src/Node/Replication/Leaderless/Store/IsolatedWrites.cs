@@ -10,6 +10,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// </summary>
 internal sealed partial class IsolatedWrites(LocalReplicaManager local, ILogger logger)
 {
+    /// <summary>For each such table, the time of its earliest write that reached no majority.</summary>
     private readonly Lazy<ConcurrentDictionary<long, long>> _since = new(() => Load(local.Open()));
     private volatile bool _isChanged;
 
@@ -25,7 +26,10 @@ internal sealed partial class IsolatedWrites(LocalReplicaManager local, ILogger 
         }
     }
 
-    /// <summary>Records that a majority still had a table at a time, so earlier writes preceded any drop.</summary>
+    /// <summary>
+    /// Stops tracking a table if other replicas still had it at a time after its earliest isolated write, which
+    /// therefore preceded any drop.
+    /// </summary>
     public void Confirm(long table, long time)
     {
         if (_since.Value.TryGetValue(table, out var since) && since < time && _since.Value.TryRemove(table, out _))

@@ -20,6 +20,8 @@ internal sealed partial class LocalReplica
 
     /// <summary>The most recent runs, oldest first.</summary>
     private FolderRun[] _runs = [];
+
+    /// <summary>The last log entry that changed rows in this run; 0 for none.</summary>
     private long _written;
 
     /// <summary>A run id above those of all runs of this node's earlier disks.</summary>
@@ -37,7 +39,7 @@ internal sealed partial class LocalReplica
     /// </summary>
     public bool HasNeverMetPeer { get; private set; }
 
-    /// <summary>The most recent tables whose requests it has rejected because they were dropped.</summary>
+    /// <summary>The ids of the most recent tables whose requests it has rejected because they were dropped.</summary>
     public long[] Dropped => MemoryMarshal.Cast<byte, long>(_store.FindMetadata(_droppedKey)).ToArray();
 
     /// <summary>
@@ -52,9 +54,12 @@ internal sealed partial class LocalReplica
             return mark.Position > 0 && mark.Run > Volatile.Read(ref _firstRunId);
         }
 
-        // A run that the folder does not know is either older than all that it knows, or was lost.
+        // A run ended where the next one was opened, and the current one ends at the last write. A run that the folder
+        // does not know is either older than all that it knows, or was lost, so it is compared with the start of the
+        // oldest.
         var next = Array.FindIndex(_runs, run => run.Id == mark.Run) + 1;
-        return mark.Position > (next < _runs.Length ? _runs[next].OpenedAt : Volatile.Read(ref _written));
+        var endOfRun = next < _runs.Length ? _runs[next].OpenedAt : Volatile.Read(ref _written);
+        return mark.Position > endOfRun;
     }
 
     /// <summary>Replaces <see cref="StoredPeerMarks"/>, on the disk.</summary>
@@ -81,8 +86,8 @@ internal sealed partial class LocalReplica
     public Task ForgetDropsAsync() => EnqueueAsync([], () => StoreDropped([]));
 
     /// <summary>
-    /// Continues as a new disk that has the old one's rows. It counts for no read until it is refilled, and gets new
-    /// origins, so that no stamp claims to have seen the lost writes.
+    /// Continues after a rollback as a new disk that has the old one's rows. It counts for no read until it is
+    /// refilled, and gets new writer ids (origins), so that no stamp claims to have seen the lost writes.
     /// </summary>
     /// <param name="mark">The mark that it lacks. Nothing happens if it was already renewed for that.</param>
     /// <returns>Whether this call has renewed it.</returns>
@@ -113,6 +118,10 @@ internal sealed partial class LocalReplica
     private void StoreDropped(long[] tables) =>
         StoreMetadata(_droppedKey, MemoryMarshal.AsBytes(tables.AsSpan()).ToArray());
 
+    /// <summary>
+    /// Stores a new id, marks all tables as incomplete, and replaces the origin of each partition that has its own, all
+    /// in one log entry.
+    /// </summary>
     private void Renew(ulong firstRunId)
     {
         var origin = NewId();
@@ -142,8 +151,8 @@ internal sealed partial class LocalReplica
     }
 
     /// <summary>
-    /// Starts a run. A new replica gets a fresh id, because its predecessors may have written rows that it does not
-    /// have.
+    /// Starts a run, when the folder is opened. A new replica also gets a fresh id, because this node's earlier disks
+    /// may have written rows that it does not have.
     /// </summary>
     private void StartRun()
     {

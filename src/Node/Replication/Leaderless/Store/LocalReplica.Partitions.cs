@@ -10,6 +10,13 @@ internal sealed partial class LocalReplica
     private readonly ConcurrentDictionary<long, long> _writes = new();
     private readonly KeyGaps _gaps;
 
+    /// <summary>Whether the replica has any record of a partition.</summary>
+    public bool HasRows(long partition)
+    {
+        var all = PlaceRange.Of(partition);
+        return LengthOf(all.From, all.To, max: 1, maxBytes: 0, descending: false) > 0;
+    }
+
     /// <summary>A counter that rises when a row of a placed partition is written or removed.</summary>
     public long WritesIn(long partition) => _writes.GetValueOrDefault(partition);
 
@@ -31,8 +38,8 @@ internal sealed partial class LocalReplica
         EnqueueAsync([], () => StoreMetadata(LayoutKey(table), layout()));
 
     /// <summary>
-    /// The origin with which it stamps versions in a partition. It has kept all of that partition's rows since it
-    /// generated this id.
+    /// The writer id (origin) with which the replica stamps versions in a partition. It has kept all of that
+    /// partition's rows since it generated this id.
     /// </summary>
     public ulong OriginOf(long partition)
     {
@@ -54,7 +61,8 @@ internal sealed partial class LocalReplica
             : -1;
 
     /// <summary>
-    /// Records that hinted rows of a partition are about to be removed, and generates a new origin for it.
+    /// Records that hinted rows of a partition (ones that this node does not own) are about to be removed, and
+    /// generates a new origin for it. The metadata is <c>origin:u64, generation:i64</c>.
     /// </summary>
     public Task RecordRemovalAsync(long partition, long generation) =>
         EnqueueAsync(
@@ -76,7 +84,8 @@ internal sealed partial class LocalReplica
 
     private void CountWrite(byte[] storageKey)
     {
-        if (StorageKeys.PartitionOf(storageKey) is var partition && StorageKeys.IsPlaced(partition))
+        var partition = StorageKeys.PartitionOf(storageKey);
+        if (StorageKeys.IsPlaced(partition))
         {
             _writes[partition] = WritesIn(partition) + 1;
         }

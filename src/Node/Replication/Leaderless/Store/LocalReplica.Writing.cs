@@ -10,7 +10,10 @@ internal sealed partial class LocalReplica
     /// <summary>A log entry ends with the record that brings it to this many bytes.</summary>
     private const long MaxEntryBytes = 4 << 20;
 
-    /// <summary>Called under the lock.</summary>
+    /// <summary>
+    /// Wakes the writer thread, or schedules one iteration in an environment without that thread. Called under the
+    /// lock.
+    /// </summary>
     private void WakeWriter()
     {
         if (_machine.ScheduleWrites is not { } schedule)
@@ -40,6 +43,7 @@ internal sealed partial class LocalReplica
         }
     }
 
+    /// <summary>The writer thread's loop. When it ends, it fails the changes that are still queued.</summary>
     private void Run()
     {
         var batches = new List<CopyWrites>();
@@ -98,6 +102,7 @@ internal sealed partial class LocalReplica
         }
     }
 
+    /// <summary>Writes and completes all batches, and empties the list.</summary>
     private void Write(List<CopyWrites> batches)
     {
         while (batches.Count > 0)
@@ -120,7 +125,9 @@ internal sealed partial class LocalReplica
             }
             else if (end == 0)
             {
-                batches[end++].ExclusiveAction!();
+                // The first batch is an exclusive action.
+                end = 1;
+                batches[0].ExclusiveAction!();
             }
 
             for (var at = 0; at < end; at++)
@@ -132,6 +139,7 @@ internal sealed partial class LocalReplica
         }
     }
 
+    /// <summary>Stores a new set of tables, and deletes the rows of those that it lacks.</summary>
     private void Store(CopiedTables tables)
     {
         if (tables == _tables)
@@ -156,6 +164,9 @@ internal sealed partial class LocalReplica
         _tables = tables;
     }
 
+    /// <summary>
+    /// Runs a batch's changes, and adds the new records to <paramref name="changed"/>. Returns their bytes.
+    /// </summary>
     private long ComputeChanges(CopyWrites batch, Dictionary<byte[], ReadOnlyMemory<byte>> changed)
     {
         var bytes = 0L;
@@ -163,6 +174,7 @@ internal sealed partial class LocalReplica
         for (var at = 0; at < batch.Writes.Count; at++)
         {
             var (storageKey, change) = batch.Writes[at];
+            // The table was dropped.
             if (!_tables.Has(StorageKeys.TableOf(storageKey)))
             {
                 continue;
@@ -184,7 +196,7 @@ internal sealed partial class LocalReplica
 
             if (bytes - stored >= MaxEntryBytes)
             {
-                // Small changes may merge into large records.
+                // Small changes may merge into large records, so one batch may need several entries.
                 Store(changed);
                 changed.Clear();
                 stored = bytes;
@@ -194,6 +206,9 @@ internal sealed partial class LocalReplica
         return bytes;
     }
 
+    /// <summary>
+    /// Stores changed records as one log entry, and updates the indexes. An empty record removes its row.
+    /// </summary>
     private void Store(Dictionary<byte[], ReadOnlyMemory<byte>> changed)
     {
         var entry = new ReplicaEntry();
@@ -211,11 +226,13 @@ internal sealed partial class LocalReplica
         }
     }
 
+    /// <summary>Appends an entry to the log, blocks until it is synced, and applies it to the store.</summary>
     private void Store(ReplicaEntry entry)
     {
         var bytes = entry.End();
         var index = _log.LastIndex + 1;
         var stored = _log.StoreAsync([new LogEntry(index, Term: 1, LogEntryKind.Command, bytes)], index, index);
+        // Wait for the sync, and throw its failure. A finished ValueTask needs no Task for that.
         _ = stored.IsCompleted ? stored.Result : stored.AsTask().GetAwaiter().GetResult();
         _store.Apply(index, bytes);
     }

@@ -28,6 +28,8 @@ internal sealed partial class LocalReplica : IAsyncDisposable
 
     private readonly IRaftLog _log;
     private readonly ReplicaStore _store;
+
+    /// <summary>Reports a failure of the store, which ends the process.</summary>
     private readonly Action<StorageException> _failed;
     private readonly CopyMachine _machine;
     private readonly TaskCompletionSource _stopped = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -76,6 +78,7 @@ internal sealed partial class LocalReplica : IAsyncDisposable
                         code == ExitCode.Corrupt ? StorageFault.Corrupt : StorageFault.Disk,
                         why
                     );
+                    // During the opening, the caller handles a failure. Later, it ends the process.
                     if (!Volatile.Read(ref isOpen))
                     {
                         throw fault;
@@ -121,7 +124,10 @@ internal sealed partial class LocalReplica : IAsyncDisposable
         }
     }
 
-    /// <summary>This replica's id, with which it stamps versions. It has kept all rows since it got this id.</summary>
+    /// <summary>
+    /// This replica's random id: it identifies the disk, and is the writer id in the stamps of versions. The replica
+    /// has kept all rows since it got this id.
+    /// </summary>
     public ulong Origin { get; private set; }
 
     /// <summary>The index of rows that have several versions.</summary>
@@ -130,10 +136,12 @@ internal sealed partial class LocalReplica : IAsyncDisposable
     /// <summary>The tables that it stores.</summary>
     public CopiedTables Tables => _tables;
 
-    /// <summary>Whether too many writes that no caller waits for are queued for the disk.</summary>
+    /// <summary>
+    /// Whether so many bytes are queued for the disk that a new write should wait for <see cref="DrainAsync"/> first.
+    /// </summary>
     public bool IsBacklogged => Volatile.Read(ref _waitingBytes) > MaxWaitingBytes;
 
-    /// <summary>The gossip state that [[NoteAsync(Func{byte[]})]] stored; null for none.</summary>
+    /// <summary>The stored history id and gossip state (see <see cref="FolderNote"/>); null for none.</summary>
     public byte[]? StoredGossip => _store.FindMetadata(_gossipKey);
 
     /// <summary>The record of a row; empty if there is none.</summary>
@@ -159,7 +167,10 @@ internal sealed partial class LocalReplica : IAsyncDisposable
     public void Write(CopyWrite write, Action<bool> onCompleted, int bytes = 0) =>
         Enqueue(new CopyWrites([write], onCompleted), bytes);
 
-    /// <summary>Changes rows, and keeps none of their records in memory.</summary>
+    /// <summary>
+    /// Changes rows, and completes when they are on disk. Unlike <see cref="WriteAsync"/>, it keeps none of their
+    /// records in memory.
+    /// </summary>
     /// <exception cref="ObjectDisposedException">The node is stopping.</exception>
     public Task ApplyAsync(IReadOnlyList<CopyWrite> writes) =>
         writes.Count == 0 ? _nothing : EnqueueAsync(writes, keepsResults: false);
@@ -186,6 +197,7 @@ internal sealed partial class LocalReplica : IAsyncDisposable
     /// <summary>Replaces the metadata under one of <see cref="MetadataKeys"/>, on disk.</summary>
     public Task StoreMetadataAsync(byte[] name, byte[] value) => EnqueueAsync([], () => StoreMetadata(name, value));
 
+    /// <summary>Reads from the store, and reports a failure of the store before it rethrows it.</summary>
     private T ReadOrFail<T>(byte[] storageKey, Func<ReplicaStore, byte[], T> read)
     {
         try
@@ -199,6 +211,10 @@ internal sealed partial class LocalReplica : IAsyncDisposable
         }
     }
 
+    /// <summary>
+    /// Queues changes of rows, or an action that runs alone on the writer thread. The task completes when they are on
+    /// disk.
+    /// </summary>
     private Task<ReadOnlyMemory<byte>[]> EnqueueAsync(
         IReadOnlyList<CopyWrite> writes,
         Action? exclusiveAction = null,
@@ -207,18 +223,20 @@ internal sealed partial class LocalReplica : IAsyncDisposable
     {
         var results = new ReadOnlyMemory<byte>[keepsResults ? writes.Count : 0];
         var done = new TaskCompletionSource<ReadOnlyMemory<byte>[]>(TaskCreationOptions.RunContinuationsAsynchronously);
-        Enqueue(
-            new CopyWrites(
-                writes,
-                isWritten =>
-                    _ = isWritten
-                        ? done.TrySetResult(results)
-                        : done.TrySetException(new ObjectDisposedException(nameof(LocalReplica))),
-                keepsResults ? results : null,
-                exclusiveAction
-            )
-        );
+        Enqueue(new CopyWrites(writes, Complete, keepsResults ? results : null, exclusiveAction));
         return done.Task;
+
+        void Complete(bool isWritten)
+        {
+            if (isWritten)
+            {
+                done.TrySetResult(results);
+            }
+            else
+            {
+                done.TrySetException(new ObjectDisposedException(nameof(LocalReplica)));
+            }
+        }
     }
 
     private void Enqueue(in CopyWrites batch, int bytes = 0)
@@ -252,6 +270,7 @@ internal sealed partial class LocalReplica : IAsyncDisposable
         _store.Dispose();
     }
 
+    /// <summary>Applies the log entries that the store lacks after a crash or a stop.</summary>
     private static void Replay(string folder, IRaftLog log, ReplicaStore store)
     {
         const int max = 8 << 20;

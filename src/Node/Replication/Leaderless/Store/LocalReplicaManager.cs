@@ -9,8 +9,10 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
 /// Manages the lifetime of this node's <see cref="LocalReplica"/>. It opens the replica when the first table needs it,
-/// imports the rows of a restored backup, sets a damaged or rolled-back folder aside, and knows for which tables the
-/// replica may have lost rows.
+/// imports the rows of a restored backup, sets a damaged or rolled-back folder aside, and drops the tables of a former
+/// history (from before a recovery). It also knows for which tables the replica may have lost rows: those that the node
+/// has served (<see cref="StartedTables"/>) but the folder lacks, and those created up to
+/// <see cref="IReplicaNodes.LostUpTo"/>, when the node has lost its data folder.
 /// </summary>
 /// <param name="options">The settings.</param>
 /// <param name="nodes">The members that store replicas.</param>
@@ -29,23 +31,26 @@ internal sealed partial class LocalReplicaManager(
     public const string BackupPrefix = LocalReplica.FolderName + ".backup-";
 
     /// <summary>
-    /// The marker file, in a restored data folder, that says the rows of placed tables were left out. It holds their
-    /// <see cref="TableLayout.AwaitedBackup"/>.
+    /// The marker file, in a restored data folder, that says the rows of placed tables were left out. It holds the time
+    /// of the backup that has them (<see cref="TableLayout.AwaitedBackup"/>).
     /// </summary>
     public const string RowsLaterName = LocalReplica.FolderName + ".later";
 
     /// <summary>
-    /// The marker file that says the folder's rows were found damaged while in use. They might otherwise open without
-    /// an error.
+    /// The marker file that says the folder's rows were found damaged while in use. Without it, the next start might
+    /// open them without an error.
     /// </summary>
     private const string DamagedName = "damaged";
 
     /// <summary>
-    /// The marker file that says the folder was rolled back, and other replicas are newer. A joining node does not know
-    /// those yet.
+    /// The marker file that says the folder was rolled back, so that the next start sets it aside. Unlike a damaged
+    /// folder, that happens even if the node knows no other voters, as one that is still joining does not.
     /// </summary>
     private const string RolledBackName = "set-back";
 
+    /// <summary>
+    /// The tables that this node has served, listed outside the replica's folder so that the list survives its loss.
+    /// </summary>
     private readonly StartedTables _started = new(options.Data);
     private readonly Lock _opening = new();
     private LocalReplica? _replica;
@@ -70,8 +75,8 @@ internal sealed partial class LocalReplicaManager(
     public LocalReplica? Current => Volatile.Read(ref _replica);
 
     /// <summary>
-    /// Whether the open folder names another history, although an older version may have run it here in the current
-    /// one.
+    /// Whether a version before 0.4.0 may have run the open folder on this node since the last recovery. Such a version
+    /// kept the former history's id in the folder, so that id proves nothing about its tables.
     /// </summary>
     public bool HasRunUnderOlderVersion { get; private set; }
 
@@ -90,6 +95,8 @@ internal sealed partial class LocalReplicaManager(
             if (_replica is null)
             {
                 var replica = OpenFolder();
+                // The folder names another history than the cluster's. If this node has served its tables without ever
+                // recording the current history, an older version ran it.
                 var isFormer =
                     FolderNote.Of(replica, options.Node) is { } metadata && metadata.History != nodes.HistoryId;
                 HasRunUnderOlderVersion = isFormer && !_started.HasHistory(nodes.HistoryId) && HasServed(replica);
@@ -126,13 +133,16 @@ internal sealed partial class LocalReplicaManager(
             : table <= nodes.LostUpTo || _started.Has(table);
 
     /// <summary>
-    /// Whether this node has served a folder's tables before. A crash may have left an empty table unrecorded.
+    /// Whether this node has served a folder's tables before, as opposed to the folder having been copied here. A crash
+    /// may have left an empty table unrecorded, so such a table does not count against it.
     /// </summary>
     public bool HasServed(LocalReplica replica) =>
         replica.Tables.States.Keys.Any(_started.Has)
         && replica.Tables.States.Keys.All(table => _started.Has(table) || !LostRows.HasRecords(replica, table));
 
-    /// <summary>Records that the folder names a history, and that this node has served its tables in it.</summary>
+    /// <summary>
+    /// Records that the folder has stored the id of this history, and that this node has served its tables in it.
+    /// </summary>
     public void RecordHistory(ulong history)
     {
         _started.Add(Open().Tables.States.Keys);
@@ -140,7 +150,8 @@ internal sealed partial class LocalReplicaManager(
     }
 
     /// <summary>
-    /// Records the tables that an earlier disk of this node may have had. The node knows that only until it restarts.
+    /// Adds the tables that a lost disk of this node may have had to the list of served tables.
+    /// <see cref="IReplicaNodes.LostUpTo"/> identifies them, but only until the node restarts.
     /// </summary>
     public void RecordLostTables() =>
         _started.Add(
@@ -196,20 +207,21 @@ internal sealed partial class LocalReplicaManager(
     /// Drops the tables that a former history created after a revision, because new tables will reuse their ids. This
     /// may be the last replica of their rows, so those are saved to files first.
     /// </summary>
-    /// <param name="revision">The last revision that the folder shares with the cluster.</param>
+    /// <param name="revision">The last revision that the folder shares with the cluster: the fork.</param>
     /// <param name="isCertain">
-    /// Whether it is certain to share no more. If not, a table that is emptied here counts for no read.
+    /// Whether the fork is known exactly. If it is not, a dropped table may really be the cluster's table of the same
+    /// id, whose replica then counts for no read until it is refilled.
     /// </param>
     public async Task DropAfterAsync(long revision, bool isCertain)
     {
         var replica = Open();
         var lost = replica.Tables.States.Keys.Where(table => table > revision).ToList();
 
-        // The folder may have replaced one with which this node acknowledged writes to a table of the cluster.
-        var served = definitions
-            .FullyReplicated.Where(_ => !isCertain || nodes.Current.Others.Any())
-            .Select(table => table.Created)
-            .ToList();
+        // If the cluster has a table with the same id as a dropped one, this node may have acknowledged writes to it,
+        // with a folder that this one has replaced. That table stays listed as served, so that it starts incomplete.
+        // The exception is a certain fork without other voters, where no node could refill it.
+        var mayHaveLostWrites = !isCertain || nodes.Current.Others.Any();
+        List<long> served = mayHaveLostWrites ? [.. definitions.FullyReplicated.Select(table => table.Created)] : [];
         _started.Add(lost.Intersect(served));
         foreach (var table in lost)
         {
@@ -282,6 +294,10 @@ internal sealed partial class LocalReplicaManager(
         return LocalReplica.Open(options.Data, Fail, machine: options.Machine);
     }
 
+    /// <summary>
+    /// Saves a table's rows to a file. If that fails, the node ends, and sets the complete folder aside at its next
+    /// start.
+    /// </summary>
     private void SaveLost(LocalReplica replica, long table)
     {
         try
@@ -336,6 +352,9 @@ internal sealed partial class LocalReplicaManager(
         }
     }
 
+    /// <summary>
+    /// Ends the process after a storage failure. It first marks a corrupt folder, so that the next start sets it aside.
+    /// </summary>
     private void Fail(StorageException failed)
     {
         if (failed.Fault == StorageFault.Corrupt)
@@ -349,7 +368,7 @@ internal sealed partial class LocalReplicaManager(
     [LoggerMessage(
         1911,
         LogLevel.Warning,
-        "this node's replica of the tables without a leader is reset, to be filled by the others: {Reason}; what it was is in {Aside}"
+        "this node's replica of the tables without a leader is reset, to be filled by the others: {Reason}; the old folder is now {Aside}"
     )]
     private static partial void LogSetAside(ILogger logger, string reason, string aside);
 
@@ -362,6 +381,10 @@ internal sealed partial class LocalReplicaManager(
         return replica;
     }
 
+    /// <summary>
+    /// The completeness of a table that the replica starts to store. It is incomplete if this node may have had rows of
+    /// it before.
+    /// </summary>
     private Completeness InitialCompleteness(long table)
     {
         if (table <= nodes.LostUpTo || _started.Has(table))

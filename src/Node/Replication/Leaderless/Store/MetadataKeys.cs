@@ -14,6 +14,9 @@ internal static class MetadataKeys
     /// <summary>The state of <see cref="IsolatedWrites"/>.</summary>
     public static readonly byte[] Isolated = "isolated"u8.ToArray();
 
-    /// <summary>The run in which the cluster was recovered from this folder, for <see cref="FolderGuard"/>.</summary>
+    /// <summary>
+    /// The id of the first run (opening of the folder) after the cluster was recovered from this folder, for
+    /// <see cref="FolderGuard"/>.
+    /// </summary>
     public static readonly byte[] Recovered = "recovered"u8.ToArray();
 }

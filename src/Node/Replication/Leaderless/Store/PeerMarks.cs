@@ -3,8 +3,8 @@ using RaftCluster.Node.Consensus.Transport;
 namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
-/// Remembers the highest <see cref="FolderMark"/> that each other member's replica has reported. It is sent back to
-/// that member, which detects from it that its folder was rolled back. Thread-safe.
+/// Remembers the highest <see cref="FolderMark"/> (how far it has written) that each other member's replica has
+/// reported. The mark is sent back to that member, which detects from it that its folder was rolled back. Thread-safe.
 /// </summary>
 internal sealed class PeerMarks(LocalReplicaManager local)
 {
@@ -58,6 +58,7 @@ internal sealed class PeerMarks(LocalReplicaManager local)
         return local.Open().StorePeerMarksAsync(bytes.ToArray());
     }
 
+    /// <summary>The marks, which are read from the folder on first use. Called under the lock.</summary>
     private Dictionary<string, FolderMark> Marks()
     {
         if (_marks is null)

@@ -44,12 +44,15 @@ internal static class ReplicaDump
     /// <returns>Null if the bytes are truncated or malformed.</returns>
     public static KeptRow? ReadNext(ref ReadOnlySpan<byte> bytes)
     {
+        // The offset at which the key ends. A valid key has at least a partition's id.
         var end = bytes.Length < 2 ? 0 : 2 + BinaryPrimitives.ReadUInt16LittleEndian(bytes);
-        if (
-            end < 2 + StorageKeys.PrefixLength
-            || bytes.Length < end + 4
-            || BinaryPrimitives.ReadUInt32LittleEndian(bytes[end..]) is var length && length > bytes.Length - end - 4
-        )
+        if (end < 2 + StorageKeys.PrefixLength || bytes.Length < end + 4)
+        {
+            return null;
+        }
+
+        var length = BinaryPrimitives.ReadUInt32LittleEndian(bytes[end..]);
+        if (length > bytes.Length - end - 4)
         {
             return null;
         }

@@ -23,7 +23,10 @@ internal sealed class ReplicaMaintenance(
 {
     private static readonly TimeSpan _pollInterval = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>On a low disk, expired rows are swept this often instead of once per period.</summary>
+    /// <summary>
+    /// On a low disk, tombstones and expired rows are swept this often, instead of once per
+    /// <see cref="LeaderlessOptions.CompareEvery"/>.
+    /// </summary>
     private static readonly TimeSpan _sweepIntervalOnLowDisk = TimeSpan.FromSeconds(15);
 
     private readonly CancellationTokenSource _stopping = new();
@@ -56,6 +59,7 @@ internal sealed class ReplicaMaintenance(
 
     private async Task RunAsync(CancellationToken stop)
     {
+        // The first wake-up comes when a table without a leader exists.
         await _wakes.Reader.WaitToReadAsync(stop).ConfigureAwait(false);
         _sweptAt = services.Time.GetTimestamp();
         await using var timer = services.Time.CreateTimer(_ => Wake(), null, _pollInterval, _pollInterval);
@@ -71,6 +75,7 @@ internal sealed class ReplicaMaintenance(
 
             await SyncTablesAsync().ConfigureAwait(false);
             NotifyWitnesses();
+            // Handle tables that a recovery has lost, and rows of a disk that a table has abandoned.
             if (lost.IsDue)
             {
                 StartJobIfIdle("lost tables", lost.RunAsync);
@@ -78,9 +83,11 @@ internal sealed class ReplicaMaintenance(
 
             if (services.Abandoned.Pending.Any())
             {
-                StartJobIfIdle("given-up rows", token => services.Abandoned.HandlePendingAsync(entropy.Forget, token));
+                StartJobIfIdle("abandoned rows", token => services.Abandoned.HandlePendingAsync(entropy.Forget, token));
             }
 
+            // Compare with each other member. Voters compare the tables that all voters store, and so does a learner
+            // that is about to get its vote.
             var members = services.Gossip.Membership;
             entropy.Prune();
             foreach (var node in services.Gossip.Members.Where(node => node != services.Options.Node))
@@ -96,13 +103,14 @@ internal sealed class ReplicaMaintenance(
                 }
             }
 
+            // A learner sends its rows to the voters.
             foreach (var node in members.LocalIndex < 0 ? members.Nodes : [])
             {
                 StartJobIfIdle($"deliver {node}", token => delivery.RunDueAsync(node, token));
             }
 
             StartJobIfIdle("index", IndexAsync);
-            StartJobIfIdle("strays", hintedRows.RunAsync);
+            StartJobIfIdle("hinted rows", hintedRows.RunAsync);
             if (services.Layouts.Rows.IsLeader)
             {
                 StartJobIfIdle("moves", mover.RunAsync);
@@ -120,26 +128,35 @@ internal sealed class ReplicaMaintenance(
 
             if (reclaimer.IsDue)
             {
-                StartJobIfIdle("room", token => Task.Run(() => reclaimer.Reclaim(token), token));
+                StartJobIfIdle("space reclaim", token => Task.Run(() => reclaimer.Reclaim(token), token));
             }
         }
     }
 
+    /// <summary>
+    /// Adds new tables to the replica and removes dropped ones. It also stores the state that is otherwise only in
+    /// memory.
+    /// </summary>
     private async Task SyncTablesAsync()
     {
         var replica = services.Local.Open();
         foreach (var table in services.Tables.Leaderless)
         {
             await services.Local.OpenAsync(table.Created).ConfigureAwait(false);
-            await (
-                Partitions.ArePlaced(table)
-                    ? services.Layouts.PersistAsync(table.Created).AsTask()
-                    : entropy.UpdateCompletenessAsync(table.Created)
-            ).ConfigureAwait(false);
+            if (Partitions.ArePlaced(table))
+            {
+                await services.Layouts.PersistAsync(table.Created).ConfigureAwait(false);
+            }
+            else
+            {
+                await entropy.UpdateCompletenessAsync(table.Created).ConfigureAwait(false);
+            }
         }
 
         foreach (var gone in replica.Tables.States.Keys.Where(services.Tables.IsGone))
         {
+            // Writes that this node acknowledged without a majority may have followed the drop, so their rows are saved
+            // first.
             await replica.DrainAsync().ConfigureAwait(false);
             services.Isolated.SaveDropped(gone);
             await replica.ChangeTablesAsync(tables => tables.Without(gone)).ConfigureAwait(false);
@@ -157,6 +174,10 @@ internal sealed class ReplicaMaintenance(
         }
     }
 
+    /// <summary>
+    /// Tells the witnesses, the members that would detect a rollback of this node's folder, how far its replica has
+    /// written.
+    /// </summary>
     private void NotifyWitnesses()
     {
         if (services.Tables.Leaderless.Count == 0)
@@ -177,12 +198,14 @@ internal sealed class ReplicaMaintenance(
             );
         }
 
+        // In the first pass, the greeting already contacts all of them.
         foreach (var node in isFirstPass ? [] : services.Witnesses.Outdated)
         {
             StartJobIfIdle($"mark {node}", token => services.Witnesses.ExchangeMarksAsync(node, token));
         }
     }
 
+    /// <summary>Fills the index of rows with several versions, for the tables that keep concurrent versions.</summary>
     private async Task IndexAsync(CancellationToken stop)
     {
         foreach (
@@ -197,11 +220,12 @@ internal sealed class ReplicaMaintenance(
         }
     }
 
-    private bool IsSweepDue() =>
-        services.Time.GetElapsedTime(Volatile.Read(ref _sweptAt)) is var since
-        && (
-            since >= services.Options.CompareEvery || (since >= _sweepIntervalOnLowDisk && services.Options.IsDiskLow())
-        );
+    private bool IsSweepDue()
+    {
+        var since = services.Time.GetElapsedTime(Volatile.Read(ref _sweptAt));
+        return since >= services.Options.CompareEvery
+            || (since >= _sweepIntervalOnLowDisk && services.Options.IsDiskLow());
+    }
 
     private async Task SweepAsync(CancellationToken stop)
     {
@@ -213,6 +237,7 @@ internal sealed class ReplicaMaintenance(
         }
     }
 
+    /// <summary>Starts a job, unless the previous one of that name is still running.</summary>
     private void StartJobIfIdle(string name, Func<CancellationToken, Task> job)
     {
         if (!_jobs.TryGetValue(name, out var before) || before.IsCompleted)

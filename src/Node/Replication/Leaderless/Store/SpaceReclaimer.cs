@@ -51,6 +51,10 @@ internal sealed class SpaceReclaimer
             return isFinished;
         });
 
+    /// <summary>
+    /// Rewrites files if enough garbage has accumulated, or only flushes if many keys were removed. Returns false if it
+    /// lacked the free space to finish.
+    /// </summary>
     private bool Reclaim(LocalReplica replica, LeaderlessOptions options, CancellationToken stop)
     {
         var garbage = replica.Garbage;
@@ -59,6 +63,7 @@ internal sealed class SpaceReclaimer
         var gain = isLow
             ? garbage.Replaced - _garbageAtLastReclaim.Replaced
             : garbage.Shrunk - _garbageAtLastReclaim.Shrunk;
+        // A rewrite pays off after a drop, or if it frees a quarter of the store; on a low disk, a thirty-second.
         var isWorthIt =
             garbage.Drops != _garbageAtLastReclaim.Drops
             || (gain >= MinGarbageBytes && gain >= replica.Files.RawBytes / (isLow ? 32 : 4));
@@ -79,6 +84,7 @@ internal sealed class SpaceReclaimer
         return isFinished;
     }
 
+    /// <summary>Queries the replica's store; 0 if it is not open.</summary>
     private long WhileOpen(Func<ReplicaStore, long> query)
     {
         try

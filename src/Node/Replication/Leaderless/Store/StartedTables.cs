@@ -7,7 +7,8 @@ namespace RaftCluster.Node.Replication.Leaderless;
 
 /// <summary>
 /// Lists the tables for which this node may have acknowledged writes, in a file outside the replica's folder. Without
-/// it, a replica that has lost a table could not be told from one that has just learned of the table. Thread-safe.
+/// it, a replica that has lost a table could not be told from one that has just learned of the table. The file has one
+/// line for each table, and one for each history of the cluster in which the node has run. Thread-safe.
 /// </summary>
 internal sealed class StartedTables(string dataFolder)
 {
@@ -25,8 +26,8 @@ internal sealed class StartedTables(string dataFolder)
     public bool HasHistory(ulong history) => WithLines(lines => lines.Contains(NameOfHistory(history)));
 
     /// <summary>
-    /// Records that a folder here names this history reliably (see <see cref="FolderNote.IsExact"/>). Older versions
-    /// leave the line unchanged.
+    /// Records that version 0.4.0 or later has stored this history's id in a folder here, so that the id is reliable
+    /// (see <see cref="FolderNote.IsExact"/>). Older versions leave the line unchanged.
     /// </summary>
     public void AddHistory(ulong history) => Change(lines => lines.Add(NameOfHistory(history)));
 
@@ -38,6 +39,7 @@ internal sealed class StartedTables(string dataFolder)
             )
         );
 
+    /// <summary>Changes the lines, and rewrites the file if any was added or removed.</summary>
     private void Change(Action<HashSet<string>> change) =>
         WithLines(tables =>
         {
@@ -56,6 +58,7 @@ internal sealed class StartedTables(string dataFolder)
     private static string NameOfHistory(ulong history) =>
         string.Create(CultureInfo.InvariantCulture, $"history {history:x16}");
 
+    /// <summary>Runs an action on the lines under the lock. The file is read on first use.</summary>
     private bool WithLines(Func<HashSet<string>, bool> act)
     {
         lock (_gate)

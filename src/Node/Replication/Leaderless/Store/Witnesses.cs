@@ -6,7 +6,7 @@ namespace RaftCluster.Node.Replication.Leaderless;
 /// <summary>
 /// Detects a rollback of this node's folder with the help of a few other members, the witnesses. Each remembers how far
 /// this replica has written (its <see cref="FolderMark"/>), and sends that back in every frame. The node contacts them
-/// after its start, and keeps them informed of its writes.
+/// after its start (the greeting), and keeps them informed of its writes.
 /// </summary>
 internal sealed class Witnesses(
     string self,
@@ -58,6 +58,7 @@ internal sealed class Witnesses(
             await _greeted
                 .Task.WaitAsync(_timeout, time, cancellation)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            // After one timeout, later requests don't wait again.
             if (!cancellation.IsCancellationRequested)
             {
                 _greeted.TrySetResult();
@@ -65,7 +66,10 @@ internal sealed class Witnesses(
         }
     }
 
-    /// <summary>Exchanges marks with all witnesses, until the first has responded.</summary>
+    /// <summary>
+    /// Exchanges marks with all witnesses. It returns once the first has responded or all have failed, and releases the
+    /// waiting requests.
+    /// </summary>
     public async Task GreetAsync(CancellationToken stop)
     {
         await foreach (
@@ -78,6 +82,7 @@ internal sealed class Witnesses(
             }
         }
 
+        // A folder from before a recovery must be adopted before requests can use it.
         if (gossip.FormerHistory is null)
         {
             _greeted.TrySetResult();
