@@ -58,8 +58,8 @@ public sealed class DocumentTests : IAsyncLifetime
     [Fact]
     public async Task Unchanged_y_websocket_editors_merge_fold_and_show_cursors()
     {
-        var modules = Path.Combine(Repository.Root, "samples/editor");
-        Assert.SkipUnless(Directory.Exists($"{modules}/node_modules"), "needs 'npm ci' in samples/editor");
+        var modules = Path.Combine(Repository.Root, "samples");
+        Assert.SkipUnless(Directory.Exists($"{modules}/node_modules"), "needs 'npm ci' in samples");
         string[] arguments =
         [
             Path.Combine(Repository.Root, "tests/Node/Features/Documents/editors.cjs"),

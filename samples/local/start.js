@@ -2,7 +2,7 @@ import { createInterface } from 'node:readline'
 import { setTimeout } from 'node:timers/promises'
 import { startApp } from './app.js'
 
-const app = await startApp({ port: Number(process.env.PORT ?? 8080) })
+const app = await startApp(process.argv[2], { port: Number(process.env.PORT ?? 8080) })
 for (const signal of ['SIGINT', 'SIGTERM']) {
   process.on(signal, () => app.stop().finally(() => process.exit()))
 }
