@@ -160,6 +160,52 @@ public sealed class CallerLimitTests : LimitedPair
     }
 
     [Fact]
+    public async Task Worker_beyond_its_limits_still_extends_and_settles()
+    {
+        var token = await TokenAsync("'readBytes':100,'writeBytes':1");
+        await Leader.DoAsync("PUT /v1/subscriptions/jobs {'table':'kv'}");
+        await Leader.DoAsync($"PUT /v1/kv/a {new string('x', 5000)}");
+        var taken = await Follower.DoAsync("POST /v1/subscriptions/jobs/take?wait=1m", token);
+        var claim = taken.Json.GetProperty("claim").GetRawText();
+        await WaitForUsageAsync(Follower, "readBytes", bytes => bytes > 5000);
+
+        AssertLimited(await Follower.SendAsync("POST /v1/subscriptions/jobs/take", token), "readBytes");
+        await Follower.DoAsync($"POST /v1/subscriptions/jobs/extend {{'claim':{claim}}}", token);
+        await Follower.DoAsync($"POST /v1/subscriptions/jobs/settle {{'claim':{claim},'done':[]}}", token);
+    }
+
+    [Theory]
+    [InlineData("/a")]
+    [InlineData("?where=n:eq:2")]
+    public async Task Reads_of_a_table_without_a_leader_are_charged(string target)
+    {
+        await using var node = await GuardedNode.StartAsync();
+        await node.DoAsync("PUT /v1/tables/t {'leaderless':{}}");
+        var row = $$"""{"n":1,"text":"{{new string('x', 5000)}}"}""";
+        string[] headers = [$"Authorization: Bearer {GuardedNode.Admin}", "Content-Type: application/json"];
+        Assert.Equal(201, (await node.Node.SendAsync("PUT", "/v1/tables/t/rows/a", row, headers)).Status);
+        var token = await node.MakeTokenAsync("web", "{'role':'read','limits':{'readBytes':1}}");
+
+        await node.DoAsync($"GET /v1/tables/t/rows{target}", token);
+
+        AssertLimited(await node.SendAsync("GET /v1/tables/t/rows/a", token), "readBytes");
+    }
+
+    [Fact]
+    public async Task Audit_log_has_the_change_of_a_limit_and_no_line_for_a_429()
+    {
+        var token = await Leader.MakeTokenAsync("web", "{'role':'admin'}");
+        await Leader.DoAsync("PATCH /v1/tokens/web {'limits':{'requests':1}}");
+        await Leader.DoAsync("GET /v1/tokens", token);
+
+        AssertLimited(await Leader.SendAsync("DELETE /v1/tokens/web", token), "requests");
+
+        var log = await File.ReadAllTextAsync(Leader.Node.Services.Audit!.Path, Cancellation);
+        Assert.Contains("token.change", log, StringComparison.Ordinal);
+        Assert.DoesNotContain("token.revoke", log, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Refusal_comes_before_the_body()
     {
         var token = await TokenAsync("'requests':1");

@@ -27,6 +27,8 @@ internal sealed partial class WatchStream
             return null;
         }
 
+        // The stream looks its caller up each second, and the limits may have changed since the last request.
+        account.Apply(call.Caller!.Limits);
         var isCovered = _watches.Count == 0;
         if ((isCovered ? account.AdmitRequest() : account.Enter(RequestKind.Plain)) is not null)
         {

@@ -257,6 +257,9 @@ internal sealed partial class WatchStream(
                 );
                 break;
             case WatchRequest.RequestUnionOneofCase.ProgressRequest:
+                // It can't be rejected, so it is slowed.
+                _ = await call.PauseAsync(Limit.Requests);
+                call.Account?.Charge(Limit.Requests, 1);
                 await api.Session.CatchUpAsync();
                 _progressFrom = Math.Max(1, api.Store.Applied.Revision);
                 break;
