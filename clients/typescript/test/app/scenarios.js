@@ -88,6 +88,23 @@ async function revokedToken({ nodes, control, name }) {
   equal(await codeOf(client.kv.put('other', 'v')), 'forbidden')
 }
 
+/** A page must be allowed to read a 429 and its Retry-After. */
+async function rateLimit({ nodes, control, name }) {
+  const token = await control('token', { role: 'write', limits: { requests: 10 } })
+  const pauses = []
+  async function recordingFetch(target, init) {
+    const response = await fetch(target, init)
+    if (response.status === 429) pauses.push(Number(response.headers.get('Retry-After')))
+    return response
+  }
+  const client = new RaftCluster({ nodes, token, timeout: TIMEOUT, fetch: recordingFetch })
+  let added = 0
+  for (; pauses.length === 0; added += 20) {
+    await client.transact({ then: Array(20).fill({ op: 'add', key: name }) })
+  }
+  equal([pauses[0] > 0, Number((await client.kv.get(name)).value)], [true, added])
+}
+
 /** The client starts at the leader, with a feed, a lock, a waiter for that lock, and four writers. */
 const failover = fault => async ({ client, control, name }) => {
   const end = new AbortController()
@@ -131,7 +148,9 @@ const failover = fault => async ({ client, control, name }) => {
 }
 
 export async function runAll(platform, control) {
-  const scenarios = { rows, locks, revokedToken, killedLeader: failover('kill'), frozenLeader: failover('freeze') }
+  const scenarios = {
+    rows, locks, revokedToken, rateLimit, killedLeader: failover('kill'), frozenLeader: failover('freeze'),
+  }
   const token = await control('token', { role: 'admin' })
   for (const [title, scenario] of Object.entries(scenarios)) {
     const nodes = await control('nodes')
