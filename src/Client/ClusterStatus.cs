@@ -84,7 +84,7 @@ public sealed record ClusterStatus
 }
 
 /// <summary>The status of a node's scheduled backups.</summary>
-/// <param name="Folder">The folder, on the node's machine.</param>
+/// <param name="Folder">The folder on the node's machine, or the URL of the bucket.</param>
 /// <param name="File">The newest backup file; null if there is none yet.</param>
 /// <param name="Kind"><c>full</c> or <c>increment</c>.</param>
 /// <param name="At">When it was made.</param>
@@ -101,7 +101,29 @@ public sealed record BackupStatus(
     long? Bytes,
     DateTimeOffset? Next,
     string? Error
-);
+)
+{
+    /// <summary>Whether the node encrypts its backups.</summary>
+    public bool Encrypted { get; init; }
+
+    /// <summary>The newest revision that the node's archive restores; null if it has none.</summary>
+    public long? ArchivedRevision { get; init; }
+
+    /// <summary>The age of the last moment at which the archive had everything; null without an archive.</summary>
+    public double? ArchiveLagSeconds { get; init; }
+
+    /// <summary>How often the node archives new revisions; null without an archive.</summary>
+    public double? ArchiveEverySeconds { get; init; }
+
+    /// <summary>The full backup or increment that is being written; null if there is none.</summary>
+    public BackupUpload? Upload { get; init; }
+}
+
+/// <summary>The progress of a scheduled backup.</summary>
+/// <param name="File">Its name.</param>
+/// <param name="Bytes">How much is written so far.</param>
+/// <param name="ExpectedBytes">An estimate of its length; null for an increment.</param>
+public sealed record BackupUpload(string File, long Bytes, long? ExpectedBytes = null);
 
 /// <summary>The id and address of a cluster's leader.</summary>
 /// <param name="Id">Its id.</param>

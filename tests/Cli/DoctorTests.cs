@@ -43,6 +43,9 @@ public sealed class DoctorTests
             { "expires", "certificate", "Warning", "10 days" },
             { "clock source", "clock source", "Note", "hpet" },
             { "no backups", "backup", "Warning", "the backups in /backups fail: no room" },
+            { "archive", "archive", "Good", "reaches revision 4 and is at most 1m 20s behind" },
+            { "archive behind", "archive", "Warning", "s3://vault reaches revision 4 and is at most 1m 21s behind" },
+            { "archive empty", "archive", "Warning", "has been waiting for its first backup for 1m 21s" },
             { "copies", "copies", "Warning", "is incomplete" },
             { "copies on a low disk", "copies", "Warning", "counts for no read: its disk is low" },
             { "no room for snapshot", "disk", "Critical", "its disk has no space for a snapshot of 3 GiB" },
@@ -246,10 +249,26 @@ public sealed class DoctorTests
                     Snapshot = third && member == id ? SnapshotOf(ill) : null,
                 }),
             ],
-            Backup =
-                ill == "no backups" && third
-                    ? new BackupStatus("/backups", null, null, null, null, null, _now, "no room")
-                    : null,
+            Backup = ill switch
+            {
+                "no backups" when third => new BackupStatus("/backups", null, null, null, null, null, _now, "no room"),
+                "archive" or "archive behind" or "archive empty" when third => new BackupStatus(
+                    "s3://vault",
+                    null,
+                    null,
+                    null,
+                    null,
+                    null,
+                    _now,
+                    null
+                )
+                {
+                    ArchivedRevision = ill == "archive empty" ? null : 4,
+                    ArchiveEverySeconds = 10,
+                    ArchiveLagSeconds = ill == "archive" ? 80 : 80.5,
+                },
+                _ => null,
+            },
             Disk = ill switch
             {
                 "disk low" or "copies on a low disk" when third => disk with { Low = true, Free = 1 << 20 },

@@ -38,6 +38,28 @@ public sealed class StatusTests
     }
 
     [Fact]
+    public async Task Archive_is_shown_with_its_lag_upload_and_error()
+    {
+        await using var node = await FakeNode.StartAsync();
+        const string Backup = """
+            "backup":{"folder":"s3://vault","error":"403","archivedRevision":7,"archiveLagSeconds":94.2,
+            "archiveEverySeconds":10,"upload":{"file":"f","bytes":1048576,"expectedBytes":3145728}},"members"
+            """;
+        var view = View("n1", "leader", 50, 50, "aa", "[]").Replace("\"members\"", Backup, StringComparison.Ordinal);
+        _ = node.On("GET", "/v1/cluster", 200, view);
+        var (text, json) = (new Prompt { Endpoints = node.Url }, new Prompt { Endpoints = node.Url });
+
+        Assert.Equal(ExitCodes.Ok, await text.RunAsync("status"));
+        Assert.Contains("n1 reaches revision 7 and is at most 1m 35s behind.", text.Out, StringComparison.Ordinal);
+        Assert.Contains("a backup to s3://vault: 1 MiB of about 3 MiB.", text.Out, StringComparison.Ordinal);
+        Assert.Contains("the backups of n1 fail: 403", text.Error, StringComparison.Ordinal);
+
+        Assert.Equal(ExitCodes.Ok, await json.RunAsync("status", "--json"));
+        var backup = JsonElement.Parse(json.Out).GetProperty("nodes")[0].GetProperty("backup");
+        Assert.Equal(94.2, backup.GetProperty("archiveLagSeconds").GetDouble());
+    }
+
+    [Fact]
     public async Task Different_versions_are_told_with_the_state_version_of_the_cluster()
     {
         await using var one = await FakeNode.StartAsync();

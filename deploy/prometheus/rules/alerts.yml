@@ -162,6 +162,14 @@ groups:
         annotations:
           summary: 'the newest backup of {{ $labels.instance }} is older than twice the backup interval'
           runbook: docs/runbooks/RaftClusterBackupTooOld.md
+      - alert: RaftClusterArchiveBehind
+        expr: 'raftcluster_archive_lag_seconds > 2 * raftcluster_archive_interval_seconds + 60'
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'the archive of {{ $labels.instance }} is {{ $value | humanizeDuration }} behind'
+          runbook: docs/runbooks/RaftClusterArchiveBehind.md
       - alert: RaftClusterCertificateExpires
         expr: 'raftcluster_certificate_expiry_timestamp_seconds - time() < 14 * 86400'
         for: 10m

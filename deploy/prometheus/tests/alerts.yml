@@ -612,6 +612,40 @@ tests:
       - eval_time: 90m
         alertname: RaftClusterBackupTooOld
         exp_alerts: []
+  - name: RaftClusterArchiveBehind fires
+    interval: 1m
+    input_series:
+      - series: 'raftcluster_archive_interval_seconds{job="raftcluster",instance="n1:8001"}'
+        values: '10x60'
+      - series: 'raftcluster_archive_lag_seconds{job="raftcluster",instance="n1:8001"}'
+        values: '0+60x60'
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: RaftClusterArchiveBehind
+        exp_alerts:
+          - exp_labels:
+              severity: warning
+              job: 'raftcluster'
+              instance: 'n1:8001'
+            exp_annotations:
+              summary: 'the archive of n1:8001 is 10m 0s behind'
+              runbook: docs/runbooks/RaftClusterArchiveBehind.md
+  - name: RaftClusterArchiveBehind stays quiet
+    interval: 1m
+    # n1 has a short outage, and n2 archives once an hour.
+    input_series:
+      - series: 'raftcluster_archive_interval_seconds{job="raftcluster",instance="n1:8001"}'
+        values: '10x60'
+      - series: 'raftcluster_archive_lag_seconds{job="raftcluster",instance="n1:8001"}'
+        values: '5x5 60+60x4 5x50'
+      - series: 'raftcluster_archive_interval_seconds{job="raftcluster",instance="n2:8001"}'
+        values: '3600x60'
+      - series: 'raftcluster_archive_lag_seconds{job="raftcluster",instance="n2:8001"}'
+        values: '3000+60x60'
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: RaftClusterArchiveBehind
+        exp_alerts: []
   - name: RaftClusterCertificateExpires fires
     interval: 1m
     input_series:

@@ -106,6 +106,24 @@ internal static class StatusCommand
         ];
     }
 
+    private static IEnumerable<string> BackupLines(NodeView view)
+    {
+        if (view.Status?.Backup is not { } backup)
+        {
+            yield break;
+        }
+
+        if (ArchiveText.Lag(backup) is { } lag)
+        {
+            yield return $"The archive of {view.Id} {lag}.";
+        }
+
+        if (backup.Upload is { } upload)
+        {
+            yield return $"{view.Id} is writing a backup to {backup.Folder}: {ArchiveText.Progress(upload)}.";
+        }
+    }
+
     private static async Task<int> ShowAsync(CommandContext context, StatusReport report, Option<bool> disk)
     {
         if (context.Json)
@@ -137,6 +155,11 @@ internal static class StatusCommand
             if (report.Formats is { } formats)
             {
                 await context.Terminal.Out.WriteLineAsync(formats);
+            }
+
+            foreach (var line in report.Views.SelectMany(BackupLines))
+            {
+                await context.Terminal.Out.WriteLineAsync(line);
             }
 
             if (context.Parsed.GetValue(disk))

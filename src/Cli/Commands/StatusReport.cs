@@ -184,7 +184,8 @@ internal sealed record StatusReport(ImmutableArray<NodeView> Views, string? Lead
                     view.Status?.Version,
                     view.Status?.StateVersion,
                     view.Status?.OwnStateVersion,
-                    view.Status is { IncompleteCopies: > 0 and var incomplete } ? incomplete : null
+                    view.Status is { IncompleteCopies: > 0 and var incomplete } ? incomplete : null,
+                    view.Status?.Backup
                 )),
             ]
         );

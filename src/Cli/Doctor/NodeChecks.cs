@@ -30,6 +30,7 @@ internal static class NodeChecks
             .. Retention(patient),
             .. Certificate(patient),
             .. Backups(patient),
+            .. Archive(patient),
             .. Clock(patient),
             .. Snapshot(patient),
             .. ReplicaChecks.Of(patient),
@@ -340,6 +341,23 @@ internal static class NodeChecks
                 ),
                 _ => new Finding(Severity.Good, "backup", patient.Name, $"made in {backup.Folder}"),
             };
+        }
+    }
+
+    private static IEnumerable<Finding> Archive(Patient patient)
+    {
+        if (patient.View.Status?.Backup is { } backup && ArchiveText.Lag(backup) is { } lag)
+        {
+            var message = $"the archive in {backup.Folder} {lag}";
+            yield return ArchiveText.IsBehind(backup)
+                ? new Finding(
+                    Severity.Warning,
+                    "archive",
+                    patient.Name,
+                    message,
+                    "It lacks the newer writes. Check that the node has a leader, and see 'raftctl status' for errors."
+                )
+                : new Finding(Severity.Good, "archive", patient.Name, message);
         }
     }
 

@@ -156,7 +156,8 @@ internal sealed record NodeLine(
     string? Version = null,
     int? StateVersion = null,
     int? OwnStateVersion = null,
-    int? IncompleteCopies = null
+    int? IncompleteCopies = null,
+    BackupStatus? Backup = null
 );
 
 internal sealed record UpLine(

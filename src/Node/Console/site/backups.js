@@ -2,14 +2,23 @@
 
 import { Refusal, send } from './api.js';
 import { command, field, h, keyed, notice, setText } from './dom.js';
-import { bytes, moment, number } from './format.js';
+import { bytes, duration, moment, number } from './format.js';
 import { shown } from './token.js';
 import { head } from './parts.js';
 import { follow } from './watch.js';
 
-const COLUMNS = ['Node', 'Folder', 'Newest', 'Made', 'Reaches revision', 'Size', 'Next', 'Failure'];
+const COLUMNS = ['Node', 'Location', 'Newest', 'Made', 'Reaches revision', 'Size', 'Next', 'Archive', 'Failure'];
 
 export const title = 'Backups';
+
+const progress = ({ bytes: written, expectedBytes }) =>
+  `being written: ${bytes(written)}${expectedBytes ? ` of about ${bytes(expectedBytes)}` : ''}`;
+
+function archiveLag({ archivedRevision, archiveLagSeconds }) {
+  if (archiveLagSeconds === undefined) return 'off';
+  if (archivedRevision === undefined) return 'waits for its first backup';
+  return `revision ${number(archivedRevision)}, ${duration(archiveLagSeconds * 1000)} behind`;
+}
 
 export function mount(root) {
   const said = h('div', { id: 'outcome', 'aria-live': 'polite' });
@@ -76,7 +85,7 @@ export function mount(root) {
           body,
         ),
       ),
-      h('p', { class: 'hint' }, 'A node makes them with --backup-folder and --backup-every.'),
+      h('p', { class: 'hint' }, 'A node makes them with --backup-folder or --backup-url. --archive-every saves what is new.'),
     ),
   );
   return follow(draw);
@@ -105,7 +114,8 @@ export function mount(root) {
                 moment(made.at),
                 number(made.revision),
                 bytes(made.bytes),
-                moment(made.next),
+                made.upload ? progress(made.upload) : moment(made.next),
+                archiveLag(made),
                 made.error ?? 'none',
               ];
         COLUMNS.slice(1).forEach((_, at) => setText(row.children[at + 1], told[at] ?? '–'));

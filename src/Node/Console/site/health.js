@@ -1,7 +1,7 @@
 // What is wrong with the cluster, what to do, and the command for it. The same things that `raftctl doctor` looks at.
 
 import { siteFindings, subscriptionFindings } from './deliveries.js';
-import { bytes, entries, number } from './format.js';
+import { bytes, duration, entries, number } from './format.js';
 import { reportFindings, withOlderHistory } from './reports.js';
 import { quoted } from './shell.js';
 
@@ -141,6 +141,11 @@ function working(add, node, leader) {
     add('warning', `drained-${id}`, `${id} is drained: it avoids leadership.`, 'Expected during maintenance; end it when that has ended.', `raftctl node undrain ${id}`);
   }
   if (view.backup?.error) {
-    add('warning', `backup-${id}`, `${id} could not make its backup: ${view.backup.error}`, 'It tries again every minute; see the folder.', 'raftctl status');
+    add('warning', `backup-${id}`, `${id} could not make its backup: ${view.backup.error}`, 'It retries by itself; check the folder or the bucket.', 'raftctl status');
+  }
+  // The same threshold as in the alert and in raftctl doctor.
+  if (view.backup?.archiveLagSeconds > 2 * view.backup?.archiveEverySeconds + 60) {
+    add('warning', `archive-${id}`, `The archive of ${id} is ${duration(view.backup.archiveLagSeconds * 1000)} behind.`,
+      'It lacks the newer writes. Check that the node has a leader and reaches its folder or bucket.', 'raftctl status');
   }
 }

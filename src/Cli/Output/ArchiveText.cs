@@ -1,0 +1,32 @@
+using RaftCluster.Client;
+using RaftCluster.Shared;
+
+namespace RaftCluster.Cli;
+
+/// <summary>Describes a node's archive, for <c>status</c> and <c>doctor</c>.</summary>
+internal static class ArchiveText
+{
+    /// <summary>Whether the lag exceeds the threshold that the alert and the console use too.</summary>
+    internal static bool IsBehind(BackupStatus backup) =>
+        backup.ArchiveLagSeconds > (2 * backup.ArchiveEverySeconds) + 60;
+
+    /// <summary>How far the archive reaches, as the end of a sentence; null if the node does not archive.</summary>
+    internal static string? Lag(BackupStatus backup)
+    {
+        if (backup.ArchiveLagSeconds is not { } seconds)
+        {
+            return null;
+        }
+
+        var lag = Measures.Format(TimeSpan.FromSeconds(Math.Ceiling(Math.Max(1, seconds))));
+        return backup.ArchivedRevision is { } revision
+            ? $"reaches revision {Numbers.Format(revision)} and is at most {lag} behind"
+            : $"has been waiting for its first backup for {lag}";
+    }
+
+    /// <summary>The progress of an upload.</summary>
+    internal static string Progress(BackupUpload upload) =>
+        upload.ExpectedBytes is { } expected
+            ? $"{Bytes.Format(upload.Bytes)} of about {Bytes.Format(expected)}"
+            : $"{Bytes.Format(upload.Bytes)} so far";
+}
