@@ -19,6 +19,7 @@ internal static partial class BenchCommand
             CostBesideEtcd(),
             WholeSuite(),
             Growth(),
+            Archive(),
             Measure(),
             InPairs(),
             CatchUp(),

@@ -10,6 +10,19 @@ internal static class Memory
     /// </summary>
     public static long Resident(int process) => Number($"/proc/{process}/status", "VmRSS:") << 10;
 
+    /// <summary>The maximum of <see cref="Resident"/> so far (<c>VmHWM</c>); null once the process has ended.</summary>
+    public static long? Peak(int process)
+    {
+        try
+        {
+            return Number($"/proc/{process}/status", "VmHWM:") << 10;
+        }
+        catch (Exception ended) when (ended is IOException or InvalidOperationException)
+        {
+            return null;
+        }
+    }
+
     /// <summary>The bytes a process had the disk write.</summary>
     public static long Written(int process) => Number($"/proc/{process}/io", "write_bytes:");
 

@@ -32,6 +32,9 @@ internal sealed class RaftServers(string program, string folder, params string[]
     /// <summary>How many nodes there are: odd.</summary>
     public int Count { get; init; } = 3;
 
+    /// <summary>Further options of a first member, by its number from 0.</summary>
+    public Func<int, string[]> OptionsOf { get; init; } = _ => [];
+
     /// <summary>Further options of the nodes that join.</summary>
     public string[] JoinOptions { get; set; } = [];
 
@@ -67,7 +70,12 @@ internal sealed class RaftServers(string program, string folder, params string[]
         for (var i = 0; i < Count; i++)
         {
             _nodes.Add(new IPEndPoint(IPAddress.Loopback, ports[i]));
-            _arguments.Add([.. Arguments($"n{i + 1}", ports[i], ports[Count + i]), "--members", members]);
+            _arguments.Add([
+                .. Arguments($"n{i + 1}", ports[i], ports[Count + i]),
+                "--members",
+                members,
+                .. OptionsOf(i),
+            ]);
         }
 
         for (var i = 0; i < Count; i++)

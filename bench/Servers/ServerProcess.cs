@@ -27,6 +27,9 @@ internal sealed partial class ServerProcess : IAsyncDisposable
     /// <summary>When it was started, as a <see cref="Stopwatch.GetTimestamp"/>.</summary>
     public long Started { get; }
 
+    /// <summary>Its exit code, once it has ended.</summary>
+    public int ExitCode => _process.ExitCode;
+
     /// <summary>Starts a process.</summary>
     /// <param name="file">The program.</param>
     /// <param name="arguments">Its arguments.</param>
