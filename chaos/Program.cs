@@ -1,5 +1,6 @@
 using System.CommandLine;
 using RaftCluster.Chaos;
+using RaftCluster.Chaos.Archive;
 using RaftCluster.Chaos.Devices;
 using RaftCluster.Chaos.Documents;
 using RaftCluster.Chaos.Flood;
@@ -24,6 +25,7 @@ var root = new RootCommand(
     SitesCommand.Create(),
     DocumentsCommand.Create(),
     DevicesCommand.Create(),
+    ArchiveCommand.Create(),
     FloodCommand.Create(),
     PowerCommand.Create(),
 };

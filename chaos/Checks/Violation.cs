@@ -67,6 +67,9 @@ internal enum Promise
     /// <summary>A backup that a node sent to its end can be restored.</summary>
     BackupsRestore,
 
+    /// <summary>A node with recipients stores no backup in clear.</summary>
+    BackupsAreEncrypted,
+
     /// <summary>Writes and reads go on in time once a majority can.</summary>
     RecoveryIsBounded,
 

@@ -34,6 +34,12 @@ internal sealed class JudgedCommand(
 {
     private const int RoundsOfMutant = 5;
 
+    /// <summary>The default of <c>--faults</c>.</summary>
+    public string DefaultFaults { get; init; } = "all";
+
+    /// <summary>Returns why this machine can't run the command, or null if it can.</summary>
+    public Func<string?> SkipReason { get; init; } = static () => null;
+
     /// <summary>Makes it, with the options that all such commands have.</summary>
     public Command Create(string description)
     {
@@ -52,7 +58,7 @@ internal sealed class JudgedCommand(
         var faults = Checked(
             "--faults",
             "The faults inside a cluster: names with commas between, all, or none.",
-            "all",
+            DefaultFaults,
             static text =>
                 FaultList.Parse(text, out var unknown) is not null && unknown is null
                     ? null
@@ -134,6 +140,12 @@ internal sealed class JudgedCommand(
     private async Task<int> RunAsync(ParseResult parsed, RunOptions options, string[] mutants, CancellationToken stop)
     {
         var console = Terminal.Open();
+        if (SkipReason() is { } reason)
+        {
+            console.WriteLine($"skipped: {reason}");
+            return Verdicts.Skipped;
+        }
+
         try
         {
             options = options with

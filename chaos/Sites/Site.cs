@@ -164,11 +164,14 @@ internal sealed class Site(string name, ChaosRun run, RunOptions options) : IAsy
 
     /// <summary>Starts one node from the backup, at the address of the first one that it had.</summary>
     /// <param name="revision">The revision of the increment to stop at; null to take the backup alone.</param>
-    public async Task RestoreAsync(long? revision = null)
+    public Task RestoreAsync(long? revision = null) =>
+        RestoreFromAsync(revision is null ? [Backup] : [Backup, Increment, "--to-revision", $"{revision}"]);
+
+    /// <summary>The same from any source, given as arguments of <c>backup restore</c>.</summary>
+    public async Task RestoreFromAsync(string[] source)
     {
         _restoredData = Path.Combine(options.Folder, $"restored-{Life}");
-        string[] files = revision is null ? [Backup] : [Backup, Increment, "--to-revision", $"{revision}"];
-        await RunToolAsync(["backup", "restore", .. files, .. Place()]);
+        await RunToolAsync(["backup", "restore", .. source, .. Place()]);
         await StartRestoredAsync();
     }
 
