@@ -49,7 +49,9 @@ public sealed class FolderArchiveTests : IAsyncLifetime
         (await RestoreAsync("--to-revision", $"{positions[1].Revision}")).Reaches(positions[1]);
         foreach (var time in new[] { positions[1].Time, positions[2].Time, positions[4].Time - 1 })
         {
-            (await RestoreAsync("--to-time", TimeText(time))).Reaches(positions.FindLast(each => each.Time <= time));
+            // A whole millisecond includes its microseconds.
+            var last = time % 1000 == 0 ? time + 999 : time;
+            (await RestoreAsync("--to-time", TimeText(time))).Reaches(positions.FindLast(each => each.Time <= last));
         }
 
         (await RunAsync("verify", Backups, "--json", "--scratch", _folder.Path)).Reaches(positions[^1]);
