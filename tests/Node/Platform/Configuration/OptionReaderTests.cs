@@ -420,7 +420,7 @@ public sealed class OptionReaderTests
                 "--node n1 --data d --audit-log ~/audit",
                 "--audit-log '~/audit' begins with ~, which nothing has replaced by your home folder: write the whole path"
             },
-            { "--node n1 --data d --backup-every 1h", "--backup-every requires --backup-folder" },
+            { "--node n1 --data d --backup-every 1h", "--backup-every requires --backup-folder or --backup-url" },
             {
                 "--node n1 --data d --backup-folder b --backup-keep 0",
                 "--backup-keep '0' is not an integer from 1 to 10000"

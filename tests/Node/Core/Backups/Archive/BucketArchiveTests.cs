@@ -277,10 +277,11 @@ public sealed class BucketArchiveTests(S3Servers servers) : IClassFixture<S3Serv
         var peak = 0L;
         await Eventually.HoldsAsync(
             "the restore ends",
+            TimeSpan.FromMinutes(15),
             () =>
             {
                 peak = Math.Max(peak, PeakMemoryOf(restore));
-                return restore.HasExited;
+                return Task.FromResult(restore.HasExited);
             }
         );
         var output = await restore.StandardOutput.ReadToEndAsync(Token);
