@@ -214,7 +214,7 @@ internal static class BackupCommand
         new("files")
         {
             Description =
-                "A folder of scheduled backups, s3://BUCKET/PREFIX, or a full backup and its increments in their order.",
+                "A folder of scheduled backups, s3://BUCKET/PREFIX, or a full backup and its increments in order.",
             Arity = ArgumentArity.OneOrMore,
         };
 

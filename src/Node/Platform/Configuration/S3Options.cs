@@ -64,7 +64,7 @@ public sealed partial record S3Url(string Bucket, string Key)
     /// <summary>The syntax, for error messages.</summary>
     public const string Form = "s3://BUCKET/PREFIX, of letters, digits, '-', '_', '.' and '='";
 
-    /// <summary>What the keys below this place start with. The slash keeps <c>prod</c> apart from <c>prod2</c>.</summary>
+    /// <summary>The start of the keys below it. The slash keeps <c>prod</c> apart from <c>prod2</c>.</summary>
     public string KeyPrefix => Key.Length == 0 ? "" : Key + "/";
 
     /// <summary>Parses a URL, with or without a last slash; null if it is invalid.</summary>

@@ -235,7 +235,8 @@ internal static partial class BackupCommand
         {
             error.WriteLine(
                 $"raftcluster-node: {table} rejects requests until its rows are loaded: let the other nodes join, run "
-                    + $"'raftctl table placement {table} --wait', and then 'raftctl backup load {chain.Backups[^1].Input.Name}'"
+                    + $"'raftctl table placement {table} --wait', and then "
+                    + $"'raftctl backup load {chain.Backups[^1].Input.Name}'"
             );
         }
 

@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace RaftCluster.Node.Core.Backups.Archive;
 
-/// <summary>Revisions that can be restored: those of a full backup, and of the files that follow without a gap.</summary>
+/// <summary>Revisions that can be restored: those of a full backup and the files that follow without a gap.</summary>
 /// <param name="From">The first revision.</param>
 /// <param name="To">The last revision.</param>
 /// <param name="FromTime">The earliest time that can be restored.</param>

@@ -146,7 +146,7 @@ internal sealed partial class BackupScheduler : IAsyncDisposable
         }
     }
 
-    /// <summary>Whether a full backup can't wait: there is none with the current keys, or segments have a gap.</summary>
+    /// <summary>Whether a full backup can't wait: none has the current keys, or segments have a gap.</summary>
     private bool NeedsFullNow(AgeRecipients? recipients)
     {
         var ledger = _archive.Ledger;

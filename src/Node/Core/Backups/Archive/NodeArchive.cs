@@ -40,7 +40,7 @@ internal sealed partial class NodeArchive(
     /// <summary>What the node has there.</summary>
     public ArchiveLedger Ledger { get; } = new();
 
-    /// <summary>Whether the store has been listed, and has no other cluster's files under this history's name.</summary>
+    /// <summary>Whether the store was listed, and has no other cluster's files under this history's name.</summary>
     public bool IsWritable => _isWritable;
 
     /// <summary>

@@ -4,13 +4,13 @@ using RaftCluster.Shared;
 
 namespace RaftCluster.Node.Core.Backups.S3;
 
-/// <summary>The profile <c>default</c> of a credentials file in AWS's format, which is reloaded when it changes.</summary>
+/// <summary>The profile <c>default</c> of a credentials file in AWS's format, reloaded when it changes.</summary>
 internal sealed class S3Credentials : AWSCredentials
 {
     private readonly WatchedFiles<ImmutableCredentials> _file;
 
     /// <summary>Reads the file.</summary>
-    /// <exception cref="BackupException">It can't be read, or has no keys. The message quotes nothing of it.</exception>
+    /// <exception cref="BackupException">It can't be read, or has no keys. The message never quotes it.</exception>
     public S3Credentials(string path, TimeProvider time, ILogger log)
     {
         try

@@ -8,7 +8,7 @@ using RaftCluster.Tests.StateMachine;
 
 namespace RaftCluster.Tests.Node.Core.Backups.Archive;
 
-/// <summary>SeaweedFS or rclone's server on loopback, with the bucket <c>vault</c>. <c>.ci/s3</c> installs them.</summary>
+/// <summary>SeaweedFS or rclone's server on loopback, with a bucket. <c>.ci/s3</c> installs them.</summary>
 internal sealed class S3Server : IAsyncDisposable
 {
     public const string Seaweed = "weed";
