@@ -17,6 +17,7 @@ internal static partial class BenchCommand
         new("Puts the same load on this product and on etcd, in turn.")
         {
             CostBesideEtcd(),
+            SignInCost(),
             WholeSuite(),
             Growth(),
             Archive(),

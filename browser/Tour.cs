@@ -26,6 +26,7 @@ internal static class Tour
         new("leases", "leases", "tbody td"),
         new("members", "members", "tbody td"),
         new("sites", "sites", "tbody td"),
+        new("issuers", "issuers", "tbody td"),
         new("tokens", "tokens", "tbody td"),
         new("backups", "backups", "tbody td"),
         new("budgets", "budgets", "tbody td"),
@@ -74,6 +75,7 @@ internal static class Tour
             ("locks/jobs/nightly?owner=worker-2&ttl=1h&guard=reports/", ""),
             ("tokens/web", """{"role":"write","on":["kv/web/","users"],"limits":{"requests":200}}"""),
             ("tokens/prometheus", """{"role":"monitor"}"""),
+            ("issuers/shop", IssuerTests.Definition),
             ("subscriptions/mails", """{"table":"users"}"""),
             ("sites/eu", """{"own":true}"""),
             // The link points back at this cluster, so it waits.

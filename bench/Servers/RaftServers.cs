@@ -150,18 +150,24 @@ internal sealed class RaftServers(string program, string folder, params string[]
         );
 
     /// <summary>Makes a token that may write all rows, and has no limits.</summary>
-    public Task<string> MakeTokenAsync(CancellationToken stop) =>
-        Until.AnsweredAsync(
-            "a token is made",
-            _processes,
-            async () =>
-            {
-                using var body = new StringContent("""{"role":"write"}""", null, "application/json");
-                using var answer = await _http.PutAsync(new Uri($"http://{_nodes[0]}/v1/tokens/bench"), body, stop);
-                using var made = JsonDocument.Parse(await answer.Content.ReadAsStringAsync(stop));
-                return answer.IsSuccessStatusCode ? made.RootElement.GetProperty("token").GetString() : null;
-            },
-            stop
+    public async Task<string> MakeTokenAsync(CancellationToken stop) =>
+        (await PutAsync("/v1/tokens/bench", """{"role":"write"}""", stop)).GetProperty("token").GetString()!;
+
+    /// <summary>Sends JSON as an administrator, until the cluster accepts it.</summary>
+    /// <returns>The response.</returns>
+    public async Task<JsonElement> PutAsync(string path, string json, CancellationToken stop) =>
+        JsonElement.Parse(
+            await Until.AnsweredAsync(
+                $"{path} is written",
+                _processes,
+                async () =>
+                {
+                    using var body = new StringContent(json, null, "application/json");
+                    using var response = await _http.PutAsync(new Uri($"http://{_nodes[0]}{path}"), body, stop);
+                    return response.IsSuccessStatusCode ? await response.Content.ReadAsStringAsync(stop) : null;
+                },
+                stop
+            )
         );
 
     /// <summary>Waits until a node answers a path with success.</summary>

@@ -60,6 +60,9 @@ internal sealed class ControlPlane : IAsyncDisposable
         _http.DefaultRequestHeaders.Authorization = new AuthenticationHeaderValue("Bearer", token);
     }
 
+    /// <summary>The address of the API server.</summary>
+    public Uri Url => _http.BaseAddress!;
+
     /// <summary>Makes connections to servers whose certificates a CA signed.</summary>
     public static SocketsHttpHandler Trusting(string authority)
     {

@@ -143,8 +143,16 @@ public sealed class DescribedAnswerTests
         var pem = JsonSerializer.Serialize(ca.ExportCertificatePem());
         var issuer = $"{{'issuer':'i','audience':'a','keysUrl':'{provider.Url}','ca':{pem},'limits':{{'open':1}}}}";
         Check(new("201", "PUT", "/v1/issuers/a"), await node.DoAsync($"PUT /v1/issuers/a {issuer}"));
-        var token = await node.MakeTokenAsync("t", "{'role':'read','on':['t'],'ttl':'1h'}");
+        var token = await node.MakeTokenAsync("t", "{'role':'read','on':['t'],'ttl':'1h','limits':{'requests':1}}");
         Check(new("200", "GET", "/v1/whoami"), await node.DoAsync("GET /v1/whoami", token));
+        Answer limited;
+        do
+        {
+            limited = await node.SendAsync("GET /v1/whoami", token);
+        } while (limited.Status == 200);
+
+        Check(new("429", "GET", "/v1/whoami"), limited);
+        Check(new("200", "GET", "/v1/node/callers"), await node.DoAsync("GET /v1/node/callers"));
     }
 
     /// <summary>Checks a node whose disk is full, and which finds itself at another member's address.</summary>

@@ -93,6 +93,22 @@ public sealed class IssuerTests : SignInFixture
     }
 
     [Fact]
+    public async Task Audit_log_has_the_callers_name_and_no_jwt_or_private_key()
+    {
+        await DefineAsync("{'rules':[{'role':'admin'}]}");
+        var jwt = Jwt();
+
+        await ExpectAsync(400, $"PUT /v1/issuers/shop {Definition("{'keys':{'keys':[{'d':'private-part'}]}}")}");
+        await ExpectAsync(200, "DELETE /v1/issuers/shop", jwt);
+
+        var log = await File.ReadAllTextAsync(Follower.Services.Audit!.Path, Cancellation);
+        Assert.Matches("(?s)issuer.define.*\"audience\":\"raft\".*issuer.delete", log);
+        Assert.Contains("\"token\":\"shop:ada\"", log, StringComparison.Ordinal);
+        Assert.DoesNotContain("private-part", log, StringComparison.Ordinal);
+        Assert.DoesNotContain(jwt.Split('.')[2], log, StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Row_is_stored_as_it_always_was()
     {
         await DefineAsync($"{{'issuer':'i','keysUrl':'{Provider.Url}/jwks'}}");

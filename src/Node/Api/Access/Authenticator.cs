@@ -171,7 +171,7 @@ internal sealed class Authenticator(
 
         var token = authorization[Scheme.Length..].Trim();
         var name = NameIn(token);
-        if (Jwt.LooksLikeOne(token) && (name is null || Jwt.IsWellFormed(token)))
+        if (Jwt.LooksLikeOne(token) && (name is null || Jwt.Parse(token) is not null))
         {
             return await FindNewestJwtAsync(token);
         }

@@ -3,7 +3,7 @@ using RaftCluster.Node.Core.Tables;
 
 namespace RaftCluster.Node.Api;
 
-/// <summary>Reads JSON that an identity provider wrote, in which any member may be missing or of another type.</summary>
+/// <summary>Reads JSON that an identity provider wrote, in which a member may be missing or of any type.</summary>
 internal static class ForeignJson
 {
     /// <summary>

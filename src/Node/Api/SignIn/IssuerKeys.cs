@@ -83,8 +83,8 @@ internal sealed class IssuerKeys(
     }
 
     /// <summary>
-    /// Has an issuer's keys fetched because a JWT names an unknown one. Anybody can send such JWTs, so callers share the
-    /// result of a recent attempt.
+    /// Has an issuer's keys fetched because a JWT names an unknown one. Anybody can send such JWTs, so callers share
+    /// the result of a recent attempt.
     /// </summary>
     /// <returns>Whether the leader's rows have the keys that the provider listed at that attempt.</returns>
     public Task<bool> RefreshThrottledAsync(string name)

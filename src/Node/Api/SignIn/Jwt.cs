@@ -25,9 +25,6 @@ internal sealed record Jwt(string Text, JsonElement Header, JsonElement Claims)
     public static bool LooksLikeOne(ReadOnlySpan<char> token) =>
         token is ['e', 'y' or 'w', ..] && token.Count('.') == 2;
 
-    /// <summary>Whether a token that <see cref="LooksLikeOne"/> can be parsed.</summary>
-    public static bool IsWellFormed(string token) => Parse(token) is not null;
-
     /// <summary>Parses a token that <see cref="LooksLikeOne"/>; null if it is malformed.</summary>
     public static Jwt? Parse(string text)
     {
@@ -55,9 +52,9 @@ internal sealed record Jwt(string Text, JsonElement Header, JsonElement Claims)
 
     /// <summary>The time in a claim such as <c>exp</c>; null if it is missing or not a number.</summary>
     public DateTimeOffset? TimeOf(string claim) =>
-        Claims.Member(claim) is { ValueKind: JsonValueKind.Number } seconds
+        Claims.Member(claim) is { ValueKind: JsonValueKind.Number } number && number.TryGetDouble(out var seconds)
             ? DateTimeOffset.FromUnixTimeMilliseconds(
-                (long)(Math.Clamp(seconds.GetDouble(), 0, DateTimeOffset.MaxValue.ToUnixTimeSeconds()) * 1000)
+                (long)(Math.Clamp(seconds, 0, DateTimeOffset.MaxValue.ToUnixTimeSeconds()) * 1000)
             )
             : null;
 

@@ -83,7 +83,7 @@ internal static class JwtRights
             };
     }
 
-    /// <summary>The caller with a right on some rows. It lacks each capability that no rule for all rows gives.</summary>
+    /// <summary>The caller with a right on some rows. Only rules for all rows give it capabilities.</summary>
     private static Caller Limited(Caller unlimited, Right right, ImmutableArray<Scope> scopes) =>
         unlimited.LimitedTo(right, scopes) with
         {
